@@ -31,7 +31,7 @@ option(UNDERSTUDY_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_WERROR "Treat compiler warnings as errors" OFF)
 option(UNDERSTUDY_BENCHMARKS "Build the benchmarks" OFF)
 option(UNDERSTUDY_FUZZERS "Build the libFuzzer targets (needs clang)" OFF)
-option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/mutants.hpp for mutation testing" OFF)
+option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/core/mutants.hpp for mutation testing" OFF)
 set(UNDERSTUDY_SANITIZE "" CACHE STRING "Sanitizers for every target: 'address,undefined' or 'thread'")
 
 if((UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS) AND NOT (PROJECT_IS_TOP_LEVEL AND UNDERSTUDY_NODE AND UNDERSTUDY_ROCKSDB AND

@@ -8,7 +8,7 @@ BUILD ?= build
 JOBS ?= $(shell nproc)
 PATTERN ?= leader-follower
 PATTERNS = leader-follower leader-leader leaderless active-active active-passive
-CLUSTER ?= $(if $(filter leader-follower,$(PATTERN)),demo.toml,apps/demo/$(PATTERN).toml)
+CLUSTER ?= $(if $(filter leader-follower,$(PATTERN)),apps/demo/demo.toml,apps/demo/$(PATTERN).toml)
 PREFIX ?= /usr/local
 # With ON, `make build` and `make test` treat warnings as errors.
 WERROR ?= ON
@@ -199,8 +199,8 @@ format: deps
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
-	@git ls-files '*.hpp' ':!apps/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
+	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/samples/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.hpp' ':!apps/samples/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
 	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
 
 clean:

@@ -1,27 +1,19 @@
-# Sets `result` to the sources in the given folders and below them.
-function(sources_in result)
-  list(TRANSFORM ARGN APPEND /*.cpp)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARGN})
-  set(${result} ${sources} PARENT_SCOPE)
-endfunction()
+# cmake/folders.txt lists the folders of each library.
 
 # The patterns, and the parts that they share. This code reaches the outside only through ports.
-sources_in(actor_sources active_passive client entity health leader_follower leader_leader leaderless multi_writer
-           replica router singleton stateless)
-understudy_library(actors SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
+understudy_library(actors LINK understudy::runtime)
 
 # The assembly of a node, and the subsystems that every node runs beside its services.
 understudy_schemas(TARGET us_node_schemas
-                   FILES backup/backup.capnp http/api.capnp status/cluster_status.capnp
-                         status/dashboard/node_report.capnp status/entities/operator_api.capnp status/otlp.capnp)
+                   FILES admin/dashboard/node_report.capnp admin/http/api.capnp admin/status/cluster_status.capnp
+                         admin/status/entities/operator_api.capnp admin/status/otlp.capnp cluster/backup/backup.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
-sources_in(node_sources backup cluster http node partitions status)
-list(FILTER node_sources EXCLUDE REGEX "/actors/node/zone_server")
-understudy_library(node SOURCES ${node_sources}
-                   LINK understudy::actors understudy::live us_node_schemas)
-if(UNDERSTUDY_ROCKSDB)
-  target_link_libraries(us_node PUBLIC understudy::rocks)
-endif()
+understudy_library(node LINK understudy::actors understudy::live us_node_schemas)
+foreach(optional rocks addresses)
+  if(TARGET us_${optional})
+    target_link_libraries(us_node PUBLIC understudy::${optional})
+  endif()
+endforeach()
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
                            UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}
                            UNDERSTUDY_VERSION_MINOR=${PROJECT_VERSION_MINOR}
@@ -39,15 +31,14 @@ else()
   set(UNDERSTUDY_CHART_JS ${CMAKE_CURRENT_BINARY_DIR}/no_charts.js)
   file(CONFIGURE OUTPUT ${UNDERSTUDY_CHART_JS} CONTENT "// Built with UNDERSTUDY_CHARTS=OFF.\n")
 endif()
-file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS status/dashboard/web/*)
+file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS admin/dashboard/web/*)
 understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")
 
 # The DNS server of <understudy/dns.hpp>. Few programs need it, so the others neither compile it nor link ldns.
 if(UNDERSTUDY_DNS)
-  sources_in(dns_sources dns ${PROJECT_SOURCE_DIR}/runtime/dns ${PROJECT_SOURCE_DIR}/runtime/net/dns)
-  understudy_library(dns SOURCES node/zone_server.cpp ${dns_sources} LINK understudy::actors understudy::live
-                     LINK_PRIVATE understudy::ldns understudy::xxhash)
+  understudy_library(dns LINK understudy::actors understudy::live LINK_PRIVATE understudy::ldns understudy::xxhash)
 endif()
 
-add_subdirectory(testkit)
+understudy_library(testkit LINK understudy::node understudy::simulator)
+add_subdirectory(testkit/lab)

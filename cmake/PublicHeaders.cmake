@@ -4,8 +4,7 @@
 get_filename_component(UNDERSTUDY_ROOT ${CMAKE_CURRENT_LIST_DIR} DIRECTORY)
 
 # Each of these directories holds public headers as understudy/NAME.hpp.
-set(UNDERSTUDY_PUBLIC_DIRS ${UNDERSTUDY_ROOT}/runtime/include ${UNDERSTUDY_ROOT}/actors/include
-                           ${UNDERSTUDY_ROOT}/apps/lab/include)
+set(UNDERSTUDY_PUBLIC_DIRS ${UNDERSTUDY_ROOT}/runtime/include ${UNDERSTUDY_ROOT}/actors/include)
 
 # Sets `result` to the absolute paths of the public files that match `pattern`, such as *.hpp.
 function(understudy_public_files pattern result)

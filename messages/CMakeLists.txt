@@ -8,4 +8,4 @@ understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp 
                    active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp
                    http.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
                    empty.capnp entity.capnp inspection.capnp cluster.capnp schema_catalog.capnp)
-understudy_library(messages SOURCES flat_copy.cpp frame.cpp memory.cpp wire.cpp LINK us_schemas LINK_PRIVATE understudy::xxhash)
+understudy_library(messages LINK us_schemas LINK_PRIVATE understudy::xxhash)

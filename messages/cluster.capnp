@@ -1,6 +1,6 @@
 @0xb3d85e1f7c40a962;
 # The cluster view, and the messages of the metadata group's controller. The fields of ClusterView
-# are documented in runtime/cluster/cluster_view.hpp.
+# are documented in runtime/node/cluster/cluster_view.hpp.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
@@ -103,7 +103,7 @@ struct ViewUpdate {
   clusterId @1 :UInt64;      # 0 if the sender does not know the id.
 }
 
-# actors/cluster/founder.hpp describes the next four messages.
+# actors/cluster/metadata/founder.hpp describes the next four messages.
 
 struct InitRequest {         # Asks the coordinator to create the cluster.
   millis @0 :UInt32;         # For how long the request holds.
@@ -149,7 +149,7 @@ struct MoveReports {         # Sent repeatedly by each node that takes part in a
 struct RoomRequest {}        # Sent by the controller to each node, which replies with NodeRoom.
 
 struct NodeRoom {
-  # See node_room in runtime/cluster/node_room.hpp.
+  # See node_room in runtime/node/cluster/node_room.hpp.
   memoryRoom @0 :Int64;
   diskTotal @1 :UInt64;
   diskAvailable @2 :UInt64;
@@ -193,7 +193,7 @@ struct ClusterCommand {
   }
 
   struct Recovery {
-    # See recovery_order in actors/cluster/recovery_rules.hpp.
+    # See recovery_order in actors/cluster/metadata/recovery_rules.hpp.
     lost @0 :List(Text);
     viewVersion @1 :UInt64;
     groups @2 :List(Group);
@@ -284,7 +284,7 @@ struct JoinProbe {           # Sent to the new node's address. The reply has the
 struct ClusterMetadata {     # The only record of the metadata group.
   viewVersion @0 :UInt64;
   view @1 :Data;
-  authority @2 :Text;        # See cluster_metadata in actors/cluster/controller_rules.hpp.
+  authority @2 :Text;        # See cluster_metadata in actors/cluster/metadata/controller_rules.hpp.
   joinAttempts @3 :List(UInt64);  # Pairs of a node id and an attempt id.
 }
 

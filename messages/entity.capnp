@@ -301,7 +301,7 @@ struct OutboxReply {
 
 struct ActorRequest {
   # One attempt to execute a call, which the caller's actor proxy repeats until it gets the
-  # ActorReply. See actors/client/calls/execution_table.hpp.
+  # ActorReply. See actors/application/calls/execution_table.hpp.
   start @0 :UInt64;          # Identifies one start of the sending actor proxy.
   id @1 :UInt64;             # Increases with each attempt of that start.
   slot @5 :UInt32;           # Held by one pending call at a time.

@@ -1,5 +1,5 @@
 @0xc7a4e1905b3df862;
-# The small JSON bodies that all paths of the HTTP API share. See make_json() in runtime/json/json.hpp.
+# The small JSON bodies that all paths of the HTTP API share. See make_json() in runtime/core/json/json.hpp.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");

@@ -26,7 +26,7 @@ struct HelloRejected {  # Rejects a handshake. The sender closes the connection 
   foreignCluster @1 :Bool;
   # True if the two nodes appear to belong to different clusters of the same name.
   clusterId @2 :UInt64;      # The sender's cluster id, or 0.
-  removedByView @3 :UInt64;  # See excluding_version() in runtime/cluster/former_member_mark.hpp.
+  removedByView @3 :UInt64;  # See excluding_version() in runtime/node/cluster/former_member_mark.hpp.
   outdatedDirectory @4 :Bool;  # True if that view excludes only the receiver's data directory.
 }
 
@@ -61,14 +61,14 @@ struct Heartbeat {
   addresses @9 :List(AddressReport);  # The services whose addresses the sender is not fit to hold.
 
   struct AddressReport {
-    # See runtime/cluster/address_table.hpp.
+    # See runtime/node/cluster/address_table.hpp.
     service @0 :Text;
     fitness @1 :UInt8;
     reason @2 :Text;
   }
 
   struct Times {
-    # See actors/health/speed_monitor.hpp. All values are microseconds.
+    # See actors/heartbeat/speed_monitor.hpp. All values are microseconds.
     sent @0 :UInt32;         # The sender's monotonic clock, which wraps around.
     echo @1 :UInt32;         # The receiver's last `sent` plus the time since its arrival, or 0.
     ownDelay @2 :UInt32;     # The delay of a frame that the sender's load can explain.
@@ -81,7 +81,7 @@ struct Heartbeat {
   }
 
   struct Memory {
-    # See memory_report in runtime/node/memory_limit.hpp.
+    # See memory_report in runtime/node/limits/memory_limit.hpp.
     limitBytes @0 :UInt64;
     roomBytes @1 :Int64;
     recordBytes @2 :UInt64;
@@ -90,7 +90,7 @@ struct Heartbeat {
 
 struct BusyHeartbeat {
   # A heartbeat datagram that bypasses the event loops, so that peers can distinguish a busy node
-  # from a dead node. See runtime/net/datagrams/live_busy_heartbeat.hpp.
+  # from a dead node. See runtime/live/net/datagrams/live_busy_heartbeat.hpp.
   incarnation @0 :UInt64;
   busyMillis @1 :UInt32;
   # How long the sender's event loop has been running the current task. 0 if no task is running.

@@ -1,9 +1,9 @@
 #include "actors/client/call_observer.hpp"
 
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work_spans.hpp"
-#include "runtime/telemetry/telemetry.hpp"
-#include "runtime/telemetry/tracer.hpp"
+#include "runtime/entity/work/work_spans.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/tracer.hpp"
 
 namespace understudy {
 

@@ -1,8 +1,8 @@
 #include "actors/client/client_coordinator.hpp"
 
-#include "actors/replica/replies.hpp"
+#include "actors/replication/replica/requests/replies.hpp"
 #include "messages/text.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 

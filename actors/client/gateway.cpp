@@ -3,12 +3,12 @@
 #include <understudy/actor.hpp>
 
 #include "actors/client/call_observer.hpp"
-#include "actors/replica/scheduling/request_queue.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
-#include "runtime/cluster/user_directory.hpp"
-#include "runtime/node/memory_limit.hpp"
-#include "runtime/service/request_budget.hpp"
-#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/core/calls/request_budget.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 
 #include <caf/actor_system.hpp>
 

@@ -1,7 +1,7 @@
 #include "actors/client/late_reply.hpp"
 
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/stored_record.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 
 namespace understudy {
 

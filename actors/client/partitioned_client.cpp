@@ -2,8 +2,8 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
-#include "runtime/crdt/version_vector.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/service/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
 

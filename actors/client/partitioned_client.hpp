@@ -19,7 +19,7 @@
 /// The client counts each request once in the node's request metrics.
 
 #include "actors/client/service_client.hpp"  // IWYU pragma: export
-#include "runtime/telemetry/request_result.hpp"
+#include "runtime/node/telemetry/request_result.hpp"
 
 #include <unordered_map>
 

@@ -7,7 +7,7 @@
 /// be used only from its client's actor.
 
 #include "runtime/node/context.hpp"
-#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 
 #include <deque>
 #include <optional>

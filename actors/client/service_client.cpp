@@ -1,12 +1,12 @@
 #include "actors/client/service_client.hpp"
 
 #include "actors/client/batch_encoding.hpp"
-#include "actors/replica/replies.hpp"
-#include "actors/replica/transfer_time.hpp"
+#include "actors/replication/replica/requests/replies.hpp"
+#include "actors/replication/replica/requests/transfer_time.hpp"
 #include "messages/text.hpp"
-#include "runtime/cluster/user_directory.hpp"
-#include "runtime/coverage.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -30,9 +30,9 @@
 #include "actors/client/client_session.hpp"
 #include "actors/client/pending_batches.hpp"
 #include "messages/handlers.hpp"
+#include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
+#include "runtime/core/records/partition.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/service/outcome.hpp"  // IWYU pragma: export
-#include "runtime/service/partition.hpp"
 
 #include <caf/actor.hpp>
 #include <capnp/any.h>

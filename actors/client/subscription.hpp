@@ -1,9 +1,10 @@
 #pragma once
-/// The interface of a node's watch hub (actors/entity/watch_hub.hpp), which repeats reads of the
-/// committed state of entities. Any thread may post `start_watch` and `resume_watch` to the hub.
+/// The interface of a node's watch hub (actors/application/entity/watch_hub.hpp), which repeats
+/// reads of the committed state of entities. Any thread may post `start_watch` and `resume_watch`
+/// to the hub.
 
 #include "messages/ids.hpp"
-#include "runtime/service/outcome.hpp"
+#include "runtime/core/calls/outcome.hpp"
 
 #include <capnp/message.h>
 #include <capnp/schema.h>

@@ -2,7 +2,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/cluster/node_discovered.hpp"
+#include "runtime/node/cluster/node_discovered.hpp"
 
 #include <caf/actor_system.hpp>
 

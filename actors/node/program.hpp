@@ -5,7 +5,7 @@
 
 #include <understudy/app.hpp>
 
-#include "actors/partitions/replica_factory.hpp"
+#include "actors/cluster/partitions/replica_factory.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
 

@@ -1,7 +1,7 @@
 // Checks that the data directory of a node matches the configuration of the services.
 #include "actors/node/program.hpp"
-#include "actors/replica/partition_files.hpp"
-#include "runtime/cluster/former_member_mark.hpp"
+#include "actors/replication/replica/partition_files.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/storage/manifest.hpp"
 
 namespace understudy {

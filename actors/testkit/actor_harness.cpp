@@ -1,8 +1,8 @@
 #include "actors/testkit/actor_harness.hpp"
 
-#include "actors/client/actor_host.hpp"
-#include "actors/client/calls/actor_proxy.hpp"
-#include "actors/client/job_runner.hpp"
+#include "actors/application/calls/actor_proxy.hpp"
+#include "actors/application/plain/actor_host.hpp"
+#include "actors/application/plain/job_runner.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
 #include "runtime/simulation/simulation.hpp"
 

@@ -1,8 +1,8 @@
 #include "actors/testkit/elastic_operator.hpp"
 
-#include "actors/cluster/founder.hpp"
-#include "actors/cluster/planner.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "actors/cluster/metadata/founder.hpp"
+#include "actors/cluster/metadata/placement/planner.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

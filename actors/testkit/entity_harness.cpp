@@ -2,7 +2,7 @@
 
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/stored_work.hpp"
+#include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <algorithm>

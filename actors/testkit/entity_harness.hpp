@@ -4,9 +4,9 @@
 /// advances, and every other receiver is a probe.
 
 #include "actors/testkit/probe_state.hpp"
+#include "runtime/core/calls/principal.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/entity/table_access.hpp"
-#include "runtime/service/principal.hpp"
-#include "runtime/service/receiver_info.hpp"
 
 #include <chrono>
 #include <memory>

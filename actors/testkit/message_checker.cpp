@@ -1,7 +1,7 @@
 #include "actors/testkit/message_checker.hpp"
 
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/stored_record.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/import_records.hpp"
 

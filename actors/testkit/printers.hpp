@@ -3,7 +3,7 @@
 /// which would otherwise show the bytes of a pointer. GoogleTest finds a PrintTo() only in the
 /// namespace of the printed type.
 
-#include "runtime/printable.hpp"
+#include "runtime/core/printable.hpp"
 
 #include <capnp/blob.h>
 #include <capnp/schema.h>

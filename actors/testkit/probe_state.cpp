@@ -1,6 +1,6 @@
 #include "actors/testkit/probe_state.hpp"
 
-#include "runtime/service/receiver_info.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
 
 #include <stdexcept>
 #include <utility>

@@ -2,7 +2,7 @@
 /// The untyped state below understudy::probe: the messages that a probe has received, and the
 /// functions through which the surrounding test harness reacts.
 
-#include "runtime/entity/call_transport.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 
 #include <deque>
 #include <functional>

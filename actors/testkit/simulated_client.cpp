@@ -2,7 +2,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/client/actor_transport.hpp"
+#include "actors/application/plain/actor_transport.hpp"
 #include "actors/client/partitioned_client.hpp"
 #include "runtime/simulation/sim_node.hpp"
 

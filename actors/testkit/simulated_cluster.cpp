@@ -1,14 +1,14 @@
 #include <understudy/config.hpp>
 #include <understudy/simulated_cluster.hpp>
 
-#include "actors/leader_follower/open_store.hpp"
 #include "actors/node/program.hpp"
-#include "actors/replica/partition_files.hpp"
+#include "actors/replication/leader_follower/open_store.hpp"
+#include "actors/replication/replica/partition_files.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/failure_checker.hpp"
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/stored_record.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/ports/http_transport.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"

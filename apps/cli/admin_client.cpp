@@ -1,13 +1,13 @@
 #include "apps/cli/admin_client.hpp"
 
-#include "actors/http/admin_responses.hpp"
+#include "actors/admin/http/admin_responses.hpp"
 #include "apps/cli/output.hpp"
 #include "apps/cli/server_screen.hpp"
-#include "runtime/config/node_endpoints.hpp"
-#include "runtime/json/json.hpp"
-#include "runtime/net/http/http_client.hpp"
-#include "runtime/net/tls/tls_credentials.hpp"
-#include "runtime/users/user_table.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/net/http/http_client.hpp"
 
 #include <fmt/format.h>
 

@@ -7,8 +7,8 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/cluster/node_contact.hpp"
-#include "runtime/net/http/message.hpp"
+#include "runtime/core/net/message.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
 
 #include <string>
 #include <vector>

@@ -1,10 +1,10 @@
 #include "apps/cli/cluster_status.hpp"
 
-#include "actors/http/dashboard_api.hpp"
-#include "actors/status/partition_status.hpp"
-#include "actors/status/verdict.hpp"
+#include "actors/admin/http/dashboard_api.hpp"
+#include "actors/admin/status/partition_status.hpp"
+#include "actors/admin/status/verdict.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/json/json.hpp"
+#include "runtime/core/json/json.hpp"
 
 #include <algorithm>
 #include <map>

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/admin/status/cluster_status.capnp.h"
 
 namespace understudy {
 

@@ -2,11 +2,11 @@
 /// The commands and actions of understudy::main(), each with the options that it uses.
 /// tests/system/operator/options_test.py walks this table.
 
+#include "actors/node/host/join_procedure.hpp"
 #include "apps/cli/command_parser.hpp"
-#include "apps/cli/commands/backup_commands.hpp"
+#include "apps/cli/commands/cluster/settings_command.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/settings_command.hpp"
-#include "apps/cli/host/join_procedure.hpp"
+#include "apps/cli/commands/data/backup_commands.hpp"
 
 namespace understudy {
 

@@ -2,7 +2,7 @@
 /// Prints the output of all commands. A text may come from a client, a file or another node, as
 /// the reason for a dead letter does, so print_text() escapes every control character.
 
-#include "runtime/printable.hpp"
+#include "runtime/core/printable.hpp"
 
 #include <fmt/format.h>
 

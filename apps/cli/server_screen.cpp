@@ -1,17 +1,17 @@
 #include "apps/cli/server_screen.hpp"
 
-#include "actors/http/nodes_api.hpp"
+#include "actors/admin/http/nodes_api.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/config/node_endpoints.hpp"
-#include "runtime/json/json.hpp"
-#include "runtime/net/http/http_client.hpp"
-#include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/live/net/http/http_client.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 
 #include <algorithm>
 #include <thread>
 
-#include "actors/http/api.capnp.h"
+#include "actors/admin/http/api.capnp.h"
 
 namespace understudy {
 

@@ -141,7 +141,7 @@ async def active_passive(story):
 
 Pattern = collections.namedtuple("Pattern", "file cluster story has_one_leader")
 PATTERNS = {
-    "leader-follower": Pattern("demo.toml", Cluster, leader_follower, True),
+    "leader-follower": Pattern("apps/demo/demo.toml", Cluster, leader_follower, True),
     "leader-leader": Pattern("apps/demo/leader-leader.toml", RelayedCluster, leader_leader, False),
     "leaderless": Pattern("apps/demo/leaderless.toml", Cluster, leaderless, False),
     "active-active": Pattern("apps/demo/active-active.toml", Cluster, active_active, False),

@@ -3,7 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "apps/guard/key_exchange.hpp"
-#include "runtime/net/links/link_hello.hpp"
+#include "runtime/live/net/links/link_hello.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -19,8 +19,8 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/net/datagrams/address_cache.hpp"
-#include "runtime/net/datagrams/datagram_transport.hpp"
+#include "runtime/live/net/datagrams/address_cache.hpp"
+#include "runtime/live/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
 

@@ -1,10 +1,10 @@
 #include "apps/guard/guard_config.hpp"
 
-#include "runtime/config/address_config.hpp"
 #include "runtime/config/check_reader.hpp"
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_validator.hpp"
-#include "runtime/config/toml_file.hpp"
+#include "runtime/core/config/address_config.hpp"
+#include "runtime/core/config/toml_file.hpp"
 
 #include <algorithm>
 

@@ -6,11 +6,11 @@
 
 #include <understudy/config.hpp>
 
-#include "actors/active_passive/group.hpp"
-#include "actors/status/cluster_health.hpp"
+#include "actors/admin/status/cluster_health.hpp"
+#include "actors/failover/active_passive/group.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/health_check.hpp"
-#include "runtime/ports/ip_prefix.hpp"
+#include "runtime/core/config/ip_prefix.hpp"
 
 #include <chrono>
 #include <map>

@@ -1,7 +1,7 @@
 #pragma once
 /// Runs the user's hooks as child processes, outside the event loop.
 
-#include "actors/active_passive/hook_runner.hpp"
+#include "actors/failover/active_passive/hooks/hook_runner.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_command.hpp"

@@ -1,9 +1,9 @@
 #include "apps/guard/key_exchange.hpp"
 
-#include "runtime/net/links/dialer.hpp"
-#include "runtime/net/tls/certificate_store.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/posix_error.hpp"
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/live/net/links/dialer.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 
 #include <poll.h>
 #include <set>

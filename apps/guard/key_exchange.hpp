@@ -15,13 +15,13 @@
 /// The class owns one thread, which serves all sockets. Inbound connections are limited in number,
 /// bytes and time, and their handshakes get a quarter of the thread's time.
 
-#include "runtime/net/datagrams/address_cache.hpp"
-#include "runtime/net/datagrams/datagram_keyring.hpp"
-#include "runtime/net/log_limiter.hpp"
-#include "runtime/net/tls/handshake_budget.hpp"
-#include "runtime/net/unauthenticated_connections.hpp"
+#include "runtime/core/net/socket.hpp"
+#include "runtime/live/net/datagrams/address_cache.hpp"
+#include "runtime/live/net/datagrams/datagram_keyring.hpp"
+#include "runtime/live/net/log_limiter.hpp"
+#include "runtime/live/net/tls/handshake_budget.hpp"
+#include "runtime/live/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/posix/socket.hpp"
 
 #include <functional>
 #include <thread>

@@ -1,15 +1,15 @@
-#include "actors/active_passive/takeover_rules.hpp"
-#include "actors/replica/reporting.hpp"
-#include "actors/status/verdict.hpp"
+#include "actors/admin/status/verdict.hpp"
+#include "actors/failover/active_passive/takeover_rules.hpp"
+#include "actors/replication/replica/reporting.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/output.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/hook_commands.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/json/json.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/printable.hpp"
 #include "runtime/live/file_modes.hpp"
-#include "runtime/printable.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>
@@ -22,7 +22,7 @@
 #include <string>
 #include <thread>
 
-#include "actors/http/api.capnp.h"
+#include "actors/admin/http/api.capnp.h"
 
 namespace guard {
 

@@ -1,7 +1,7 @@
 #include "apps/lab/check_command.hpp"
 
-#include "runtime/checkers/history/history_file.hpp"
-#include "runtime/checkers/linearizability.hpp"
+#include "runtime/simulation/checkers/history/history_file.hpp"
+#include "runtime/simulation/checkers/linearizability.hpp"
 
 #include <CLI/CLI.hpp>
 

@@ -1,6 +1,6 @@
 // Entry point of the `lab` program, which runs experiments on clusters and checks client histories.
+#include "actors/testkit/lab/command.hpp"
 #include "apps/lab/check_command.hpp"
-#include "apps/lab/compare/command.hpp"
 #include "apps/lab/notes_service.hpp"
 
 #include <CLI/CLI.hpp>

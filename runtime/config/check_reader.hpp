@@ -8,7 +8,7 @@
 /// "argument"]`.
 
 #include "runtime/config/health_check.hpp"
-#include "runtime/config/toml_reader.hpp"
+#include "runtime/core/config/toml_reader.hpp"
 
 namespace understudy {
 

@@ -6,7 +6,7 @@
 #include <understudy/config.hpp>
 
 #include "runtime/config/command_line.hpp"
-#include "runtime/config/toml_reader.hpp"
+#include "runtime/core/config/toml_reader.hpp"
 
 #include <string>
 #include <vector>

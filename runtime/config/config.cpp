@@ -2,11 +2,11 @@
 
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/failure_domains.hpp"
-#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
-#include "runtime/config/program_state.hpp"
 #include "runtime/config/shared_settings.hpp"
-#include "runtime/config/toml_file.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/toml_file.hpp"
 
 #include <algorithm>
 #include <cctype>

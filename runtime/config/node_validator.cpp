@@ -1,6 +1,6 @@
 #include "runtime/config/node_validator.hpp"
 
-#include "runtime/config/node_endpoints.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 
 #include <algorithm>
 #include <filesystem>

@@ -6,7 +6,7 @@
 #include <understudy/config.hpp>
 
 #include "messages/ids.hpp"
-#include "runtime/config/toml_reader.hpp"
+#include "runtime/core/config/toml_reader.hpp"
 
 #include <map>
 #include <optional>

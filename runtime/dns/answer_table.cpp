@@ -1,7 +1,7 @@
 #include "runtime/dns/answer_table.hpp"
 
+#include "runtime/core/ensure.hpp"
 #include "runtime/dns/rotation.hpp"
-#include "runtime/ensure.hpp"
 
 #include <algorithm>
 #include <map>

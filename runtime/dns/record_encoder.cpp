@@ -1,8 +1,8 @@
 #include "runtime/dns/record_encoder.hpp"
 
+#include "runtime/core/ensure.hpp"
 #include "runtime/dns/ldns.hpp"
 #include "runtime/dns/query.hpp"
-#include "runtime/ensure.hpp"
 
 #include <cstdlib>
 #include <memory>

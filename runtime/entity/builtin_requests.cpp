@@ -1,12 +1,12 @@
 #include "runtime/entity/builtin_requests.hpp"
 
-#include "runtime/entity/dead_letter_resolver.hpp"
-#include "runtime/entity/inbox.hpp"
-#include "runtime/entity/inspection.hpp"
-#include "runtime/entity/jobs.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/entity/node_environment.hpp"
-#include "runtime/entity/stored_work.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/entity/operations/dead_letter_resolver.hpp"
+#include "runtime/entity/operations/inspection.hpp"
+#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/work/inbox.hpp"
+#include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/execute.hpp"
 

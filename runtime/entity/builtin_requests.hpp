@@ -5,8 +5,8 @@
 /// request, so every replication pattern executes it with its usual quorums. Every OutboxRequest is
 /// safe to repeat and safe to send from any node.
 
+#include "runtime/core/calls/principal.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/service/principal.hpp"
 
 #include <memory>
 

@@ -3,11 +3,11 @@
 /// implements this interface (node_environment.hpp), and so does understudy::alone. Unit tests
 /// therefore run the same code for timers, open requests, tables and steps as a cluster.
 
-#include "runtime/entity/invocation.hpp"
-#include "runtime/entity/work_tally.hpp"
+#include "runtime/core/calls/invocation.hpp"
+#include "runtime/entity/work/work_tally.hpp"
 #include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/telemetry/trace_context.hpp"
 #include "runtime/service/execute.hpp"
-#include "runtime/telemetry/trace_context.hpp"
 
 #include <kj/function.h>
 

@@ -7,7 +7,7 @@
 /// A message that this version of the program cannot handle is *set aside*, with all later messages
 /// to the same entity, so that the other entities behind it in the channel continue.
 
-#include "runtime/entity/pending_effects.hpp"
+#include "runtime/entity/work/pending_effects.hpp"
 
 #include <string>
 #include <variant>

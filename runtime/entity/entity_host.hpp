@@ -5,12 +5,12 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/entity/dispatch_environment.hpp"
-#include "runtime/entity/work_index.hpp"
-#include "runtime/metrics.hpp"
+#include "runtime/entity/work/work_index.hpp"
 #include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
-#include "runtime/service/acknowledgement.hpp"
 
 #include <atomic>
 #include <deque>

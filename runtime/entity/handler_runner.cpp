@@ -1,10 +1,10 @@
 #include "runtime/entity/handler_runner.hpp"
 
-#include "runtime/entity/jobs.hpp"
-#include "runtime/entity/stored_work.hpp"
-#include "runtime/entity/work_spans.hpp"
-#include "runtime/mutants.hpp"
-#include "runtime/storage/state/key_hash.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/work/stored_work.hpp"
+#include "runtime/entity/work/work_spans.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,12 +1,12 @@
 #include "runtime/entity/node_environment.hpp"
 
-#include "runtime/entity/stored_record.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/memory_account.hpp"
-#include "runtime/node/memory_limit.hpp"
-#include "runtime/telemetry/telemetry.hpp"
-#include "runtime/telemetry/tracer.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/tracer.hpp"
 
 #include <fmt/format.h>
 

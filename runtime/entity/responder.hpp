@@ -3,8 +3,8 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/entity/call_transport.hpp"
-#include "runtime/entity/invocation.hpp"
+#include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/invocation.hpp"
 
 #include <string>
 #include <utility>

@@ -1,7 +1,7 @@
 #include "runtime/entity/staged_requests.hpp"
 
-#include "runtime/entity/work_spans.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/work/work_spans.hpp"
 
 #include <fmt/format.h>
 

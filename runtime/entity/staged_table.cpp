@@ -1,7 +1,7 @@
 #include "runtime/entity/staged_table.hpp"
 
-#include "runtime/entity/jobs.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/operations/jobs.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <fmt/format.h>

@@ -10,8 +10,8 @@
 /// The cursor does not contain the id, and so outlives a clear(). The tag alone is the cursor of a
 /// reader that has found the table empty.
 
-#include "runtime/entity/outbox.hpp"
 #include "runtime/entity/table_access.hpp"
+#include "runtime/entity/work/outbox.hpp"
 
 #include <list>
 #include <map>

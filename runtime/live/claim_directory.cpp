@@ -1,4 +1,4 @@
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/manifest.hpp"
 
 #include <algorithm>

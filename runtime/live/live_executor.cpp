@@ -1,7 +1,7 @@
 #include "runtime/live/live_executor.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/config/program_state.hpp"
+#include "runtime/core/config/program_state.hpp"
 #include "runtime/live/memory/allocator.hpp"
 
 #include <pthread.h>

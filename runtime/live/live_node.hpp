@@ -7,8 +7,8 @@
 #include <understudy/error.hpp>
 
 #include "runtime/live/live_system.hpp"
+#include "runtime/live/net/links/local_network.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
-#include "runtime/net/links/local_network.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

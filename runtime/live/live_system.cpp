@@ -1,8 +1,8 @@
 #include "runtime/live/live_system.hpp"
 
+#include "runtime/core/net/quiet_thread.hpp"
 #include "runtime/live/memory/allocator.hpp"
-#include "runtime/net/descriptor_budget.hpp"
-#include "runtime/posix/quiet_thread.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
 
 #include <csignal>
 

@@ -1,6 +1,6 @@
 #include "runtime/live/process_metrics.hpp"
 
-#include "runtime/net/descriptor_budget.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
 
 #include <fstream>
 #include <sys/resource.h>

@@ -1,7 +1,7 @@
 #pragma once
 /// Reads the standard `process_*` metrics of the Prometheus client libraries from Linux.
 
-#include "runtime/metrics.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
 
 namespace understudy {
 

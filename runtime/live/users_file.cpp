@@ -1,7 +1,7 @@
 #include "runtime/live/users_file.hpp"
 
-#include "runtime/cluster/user_directory.hpp"
-#include "runtime/config/toml_file.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <utility>
 

@@ -4,8 +4,8 @@
 
 #include <understudy/config.hpp>
 
+#include "runtime/core/users/user_table.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/users/user_table.hpp"
 
 #include <string>
 

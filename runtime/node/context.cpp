@@ -1,6 +1,6 @@
 #include "runtime/node/context.hpp"
 
-#include "runtime/cluster/user_directory.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
 #include <cstdio>

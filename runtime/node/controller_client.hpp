@@ -1,6 +1,7 @@
 #pragma once
 /// The interface through which a node's actors and threads reach the controller, which edits the
-/// cluster view. The node's view agent (actors/cluster/view_agent.hpp) carries the messages.
+/// cluster view. The node's view agent (actors/cluster/metadata/view_agent.hpp) carries the
+/// messages.
 
 #include <understudy/error.hpp>
 
@@ -68,7 +69,7 @@ inline constexpr std::string_view concurrent_change_text =
     "another command has changed the settings or users in the meantime; repeat this command";
 
 /// Subscribes `watcher` to the node's cluster view. The partition manager sends `view_changed`
-/// (actors/replica/replica_interface.hpp) to the watcher now and after each change.
+/// (actors/replication/replica/replica_interface.hpp) to the watcher now and after each change.
 struct watch_view {
   caf::actor watcher;
 };

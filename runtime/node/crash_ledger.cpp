@@ -1,6 +1,6 @@
 #include "runtime/node/crash_ledger.hpp"
 
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <algorithm>

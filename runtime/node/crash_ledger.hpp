@@ -5,9 +5,9 @@
 /// While a handler runs, a `work_scope` names the work. If the process then receives SIGABRT,
 /// SIGSEGV, SIGBUS, SIGFPE or SIGILL on that thread, or calls exit(), the work's id is appended to
 /// the file `crashes` in the data directory. After the restart, the node announces its crashes to
-/// the other nodes (actors/entity/crash_reporter.hpp), and each node counts the crashes of all
-/// nodes. A handler that never returns counts too, because the stall detector then sends SIGABRT to
-/// the handler's thread (runtime/posix/stall_detector.hpp).
+/// the other nodes (actors/application/entity/crash_reporter.hpp), and each node counts the crashes
+/// of all nodes. A handler that never returns counts too, because the stall detector then sends
+/// SIGABRT to the handler's thread (runtime/live/posix/stall_detector.hpp).
 ///
 /// The evidence is exact: a failover, a power loss or `kill -9` never counts against any work. The
 /// ledger therefore does not detect work that the kernel's out-of-memory killer ends.

@@ -3,7 +3,7 @@
 /// the directory, so that the node does not start again (former_member_mark.hpp).
 
 #include "runtime/caf/post.hpp"
-#include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/context.hpp"
 
 namespace understudy {

@@ -1,6 +1,6 @@
 #include <understudy/actor.hpp>
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <bit>
 #include <utility>

@@ -1,7 +1,7 @@
 #include "runtime/node/node_watcher.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 
 #include <caf/actor_cast.hpp>
 

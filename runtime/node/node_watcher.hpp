@@ -10,7 +10,7 @@
 /// Suppose that node b restarts so quickly that node a never suspects it. The work that node a has
 /// given to node b is gone all the same, so node a reports unreachable, restarted and reachable.
 
-#include "runtime/cluster/node_status.hpp"
+#include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

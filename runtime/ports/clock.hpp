@@ -3,7 +3,7 @@
 /// simulator provides virtual time with per-node offsets, drift, jumps and pauses.
 
 #include "runtime/caf/task.hpp"
-#include "runtime/ports/time.hpp"
+#include "runtime/core/time.hpp"
 
 #include <caf/actor.hpp>
 

@@ -1,6 +1,6 @@
 #pragma once
 /// The interface through which a node measures its memory and returns free memory to the operating
-/// system. runtime/node/memory_limit.hpp decides what follows from the measurements.
+/// system. runtime/node/limits/memory_limit.hpp decides what follows from the measurements.
 ///
 /// Call all functions on the event loop.
 

@@ -18,8 +18,8 @@
 
 #include <understudy/error.hpp>
 
+#include "runtime/core/config/ip_prefix.hpp"
 #include "runtime/ports/clock.hpp"
-#include "runtime/ports/ip_prefix.hpp"
 
 #include <caf/actor.hpp>
 

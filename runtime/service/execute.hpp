@@ -16,7 +16,7 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/service/request_budget.hpp"
+#include "runtime/core/calls/request_budget.hpp"
 
 #include <cstddef>
 #include <optional>

@@ -1,7 +1,7 @@
 #include "runtime/service/hidden_keys.hpp"
 
-#include "runtime/service/record_kinds.hpp"
-#include "runtime/storage/state/key_range.hpp"
+#include "runtime/core/records/key_range.hpp"
+#include "runtime/core/records/record_kinds.hpp"
 
 #include <algorithm>
 #include <array>

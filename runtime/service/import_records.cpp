@@ -1,7 +1,7 @@
 #include "runtime/service/import_records.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include "messages/snapshot.capnp.h"

@@ -1,6 +1,6 @@
 #include "runtime/service/unknown_fields.hpp"
 
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -2,10 +2,11 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/cluster/former_member_mark.hpp"
-#include "runtime/cluster/node_status.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
@@ -14,7 +15,6 @@
 #include "runtime/simulation/ports/sim_memory.hpp"
 #include "runtime/simulation/ports/sim_observer.hpp"
 #include "runtime/simulation/world.hpp"
-#include "runtime/telemetry/telemetry.hpp"
 
 #include <caf/send.hpp>
 

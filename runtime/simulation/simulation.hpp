@@ -20,8 +20,8 @@
 /// actor outlives the actor's node, or the actors never become idle. The message contains the seed
 /// and the last entries of the timeline.
 
-#include "runtime/config/timing.hpp"
-#include "runtime/coverage.hpp"
+#include "runtime/core/config/timing.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"

@@ -2,7 +2,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>

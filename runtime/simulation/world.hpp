@@ -13,7 +13,7 @@
 /// to that of the event, and the node's further events wait until the others have caught up.
 
 #include "runtime/caf/systems.hpp"
-#include "runtime/coverage.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 #include "runtime/simulation/incarnation.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/storage/manifest.hpp"
 
-#include "runtime/bytes.hpp"
+#include "runtime/core/bytes.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segment_files.hpp"

@@ -1,7 +1,7 @@
 #include "runtime/supervision/restart_report.hpp"
 
-#include "runtime/node/finding_code.hpp"
-#include "runtime/printable.hpp"
+#include "runtime/core/printable.hpp"
+#include "runtime/node/findings/finding_code.hpp"
 #include "runtime/service/execute.hpp"
 
 namespace understudy::supervision {

@@ -19,5 +19,5 @@ understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2 SOAK
 find_program(NODE_PROGRAM NAMES node nodejs)
 if(NODE_PROGRAM)
   understudy_test_run(html_report LABEL unit COMMAND ${NODE_PROGRAM} ${CMAKE_CURRENT_SOURCE_DIR}/lab/html_report_test.js
-                                                     ${PROJECT_SOURCE_DIR}/apps/lab/compare/report)
+                                                     ${PROJECT_SOURCE_DIR}/actors/testkit/lab/report)
 endif()

@@ -83,38 +83,38 @@ fuzz_target(resp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(users
             SOURCES tests/fuzz/users_fuzz.cpp LINK us_runtime
-            PRODUCT runtime/users/user_table.cpp runtime/config/toml_file.cpp runtime/config/toml_reader.cpp
-                    runtime/config/variables.cpp runtime/service/principal.cpp
+            PRODUCT runtime/core/users/user_table.cpp runtime/core/config/toml_file.cpp runtime/core/config/toml_reader.cpp
+                    runtime/core/config/variables.cpp runtime/core/calls/principal.cpp
             LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
-            PRODUCT runtime/crdt/cells.cpp runtime/crdt/entry.cpp runtime/crdt/sibling_store.cpp
-                    runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
-                    runtime/crdt/reset_log.cpp runtime/crdt/absent_revisions.cpp messages/memory.cpp
+            PRODUCT runtime/service/crdt/cells.cpp runtime/service/crdt/entry.cpp runtime/service/crdt/sibling_store.cpp
+                    runtime/service/crdt/records.cpp runtime/service/crdt/version_vector.cpp
+                    runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp messages/memory.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
                     runtime/storage/state/keyed_hash.cpp
             LIBRARIES -lxxhash)
 fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live
-            PRODUCT runtime/net/tls/tls_channel.cpp runtime/net/tls/tls_credentials.cpp runtime/net/tls/pem.cpp
-                    runtime/net/tls/certificate_authority.cpp runtime/net/datagrams/datagram_keyring.cpp
-                    runtime/posix/socket.cpp runtime/posix/posix_error.cpp runtime/config/endpoint.cpp
-                    runtime/ports/ip_prefix.cpp runtime/posix/atomic_file.cpp
+            PRODUCT runtime/core/net/tls_channel.cpp runtime/core/net/tls_credentials.cpp runtime/core/net/pem.cpp
+                    runtime/live/net/tls/certificate_authority.cpp runtime/live/net/datagrams/datagram_keyring.cpp
+                    runtime/core/net/socket.cpp runtime/core/net/posix_error.cpp runtime/core/config/endpoint.cpp
+                    runtime/core/config/ip_prefix.cpp runtime/live/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
             SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime json_test_schemas
-            PRODUCT runtime/json/json_decoder.cpp runtime/json/json_document.cpp runtime/json/json_encoder.cpp
-            SCHEMAS tests/runtime/json/json_test
+            PRODUCT runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+            SCHEMAS tests/runtime/core/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
-            PRODUCT runtime/net/http/request_parser.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
-                    runtime/json/json_encoder.cpp
+            PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/net/message.cpp runtime/core/net/kj_support.cpp
+                    runtime/core/json/json_encoder.cpp
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
             SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_dns understudy::ldns
             PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp
-                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/ports/ip_prefix.cpp
+                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/core/config/ip_prefix.cpp
             LIBRARIES -lldns -lfmt)

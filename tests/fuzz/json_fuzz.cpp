@@ -1,9 +1,9 @@
 // Differential fuzz target for the JSON decoder and encoder. The decoder must accept the same
 // syntax as a second parser, and a Reader must show the values that the second parser has found.
 // Whatever the encoder writes must be accepted as a request, and must give the same values again.
-#include "runtime/json/json.hpp"
-#include "runtime/json/json_document.hpp"
-#include "runtime/json/json_format.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/json/json_document.hpp"
+#include "runtime/core/json/json_format.hpp"
 #include "tests/fuzz/reference_json.hpp"
 
 #include <capnp/message.h>
@@ -12,7 +12,7 @@
 #include <cmath>
 #include <cstdint>
 
-#include "tests/runtime/json/json_test.capnp.h"
+#include "tests/runtime/core/json/json_test.capnp.h"
 
 namespace {
 

@@ -1,6 +1,6 @@
 // Fuzz target for the bytes that reach a node before any authentication: TLS handshakes, signed
 // datagrams and certificate files. The first byte selects the decoder. No input may authenticate.
-#include "runtime/net/datagrams/datagram_keyring.hpp"
+#include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "tests/support/test_authority.hpp"
 
 #include <cstdint>

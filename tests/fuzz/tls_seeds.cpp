@@ -1,6 +1,6 @@
 // Writes the seed corpus of tls_fuzz to the directory given as the argument: the first messages of
 // a handshake, a datagram that is signed with a wrong key, and a certificate.
-#include "runtime/net/datagrams/datagram_keyring.hpp"
+#include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "tests/fuzz/seed_file.hpp"
 #include "tests/support/test_authority.hpp"
 

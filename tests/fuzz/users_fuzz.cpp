@@ -1,6 +1,6 @@
 // Fuzz target for the decoders of the Authorization header and of the users file. No input may log
 // in without the secret, and every accepted file must survive being written and read again.
-#include "runtime/users/user_table.hpp"
+#include "runtime/core/users/user_table.hpp"
 
 #include <cstdint>
 #include <cstdlib>

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Measures the swarm: runs it alone against bugs of runtime/mutants.def, on fresh seeds, and prints one line for each bug.
+# Measures the swarm: runs it alone against bugs of runtime/core/mutants.def, on fresh seeds, and prints one line for each bug.
 # A finding counts only if the same seed passes without the bug.
 # usage: tests/mutants/swarm.sh BUILD SECONDS BUG...      BUILD must be configured with -DUNDERSTUDY_MUTANTS=ON
 #        tests/mutants/swarm.sh --list                    prints the bugs in code that the simulator runs
 set -uf
 if [ "${1:-}" = --list ]; then
   cd "$(dirname "$0")/../.." || exit 2
-  git grep -ho 'bug::[a-z_]*' -- actors apps/kv/commands apps/kv/scans 'runtime/*/*' ':!actors/http' ':!runtime/live' ':!runtime/net' \
-    ':!runtime/posix' ':!runtime/storage/rocks' | cut -c6- | sort -u
+  git grep -ho 'bug::[a-z_]*' -- actors apps/kv/commands apps/kv/scans 'runtime/*/*' ':!actors/admin/http' ':!runtime/live' ':!runtime/live/net' \
+    ':!runtime/live/posix' ':!runtime/storage/rocks' | cut -c6- | sort -u
   exit
 fi
 [ $# -ge 3 ] || { echo "usage: swarm.sh BUILD SECONDS BUG..." >&2; exit 2; }

@@ -1,6 +1,6 @@
 #include "tests/support/disk_backends.hpp"
 
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
 

@@ -5,8 +5,8 @@
 
 #include <understudy/simulated_cluster.hpp>
 
-#include "actors/partitions/partition_manager.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <functional>

@@ -1,6 +1,6 @@
 #include "tests/support/manual_node.hpp"
 
-#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 
 #include <caf/send.hpp>
 

@@ -1,6 +1,6 @@
 #include "tests/support/process_cluster.hpp"
 
-#include "runtime/net/free_ports.hpp"
+#include "runtime/live/net/free_ports.hpp"
 #include "tests/support/client_socket.hpp"
 
 #include <algorithm>

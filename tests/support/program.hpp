@@ -1,7 +1,7 @@
 #pragma once
 /// Helpers for tests that run a program as a child process and check the output and the exit code.
 
-#include "apps/cli/host/descriptors.hpp"
+#include "actors/node/host/descriptors.hpp"
 #include "apps/cli/launcher/child_process.hpp"
 
 #include <chrono>

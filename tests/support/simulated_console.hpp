@@ -2,12 +2,12 @@
 /// The operator's tools for a simulated cluster: `status`, `/readyz`, the commands of `nodes`, and
 /// `recover`. Each function advances the time until the nodes have answered.
 
-#include "actors/cluster/recovery_plan.hpp"
-#include "actors/status/node_status.hpp"
-#include "actors/status/readiness.hpp"
-#include "actors/status/verdict.hpp"
+#include "actors/admin/status/node_status.hpp"
+#include "actors/admin/status/readiness.hpp"
+#include "actors/admin/status/verdict.hpp"
+#include "actors/cluster/metadata/recovery_plan.hpp"
 #include "messages/text.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/simulation/simulation.hpp"
 

@@ -2,8 +2,8 @@
 /// A certificate authority in a temporary directory, which issues node and user certificates for
 /// one test. All functions throw std::runtime_error on failure.
 
-#include "runtime/net/tls/certificate_authority.hpp"
-#include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <stdexcept>

@@ -1,6 +1,6 @@
 #include "tests/swarm/actor_trial.hpp"
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 

@@ -2,7 +2,7 @@
 /// An operator who runs the documented procedures at the worst moments. The cluster may refuse a
 /// command, or not answer. Each function advances the time while it waits.
 
-#include "actors/backup/agent_client.hpp"
+#include "actors/cluster/backup/agent_client.hpp"
 #include "tests/swarm/workload.hpp"
 
 namespace understudy::swarm {

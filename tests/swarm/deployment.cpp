@@ -1,11 +1,11 @@
 #include "tests/swarm/deployment.hpp"
 
-#include "actors/leader_follower/group.hpp"
+#include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
-#include "apps/cli/host/node_configuration.hpp"
-#include "runtime/cluster/former_member_mark.hpp"
-#include "runtime/cluster/node_settings.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "actors/replication/leader_follower/group.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "runtime/simulation/incarnation.hpp"
 
 namespace understudy::swarm {

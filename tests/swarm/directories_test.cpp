@@ -1,7 +1,7 @@
 // Tests nodes that boot without their volumes, and volumes that return afterwards. The nodes start
 // from files, as real nodes do.
-#include "runtime/cluster/former_member_mark.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"
 

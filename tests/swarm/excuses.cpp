@@ -1,6 +1,6 @@
 #include "tests/swarm/excuses.hpp"
 
-#include "actors/replica/partition_files.hpp"
+#include "actors/replication/replica/partition_files.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_file.hpp"
 

@@ -8,9 +8,9 @@
 /// have been on that disk alone. Even such a write is excused only if its level is `async`, and
 /// its request has reached node a.
 
-#include "runtime/cluster/cluster_view.hpp"
-#include "runtime/service/acknowledgement.hpp"
-#include "runtime/service/partition.hpp"
+#include "runtime/core/calls/acknowledgement.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <deque>

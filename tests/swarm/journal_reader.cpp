@@ -1,8 +1,8 @@
 #include "tests/swarm/journal_reader.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/entity/stored_record.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/excuses.hpp"
 

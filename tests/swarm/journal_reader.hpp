@@ -1,7 +1,7 @@
 #pragma once
 /// Reads the loss journals of the nodes, as `losses` does, and finds the clients' requests in them.
 
-#include "runtime/loss_journal/loss.hpp"
+#include "runtime/node/loss_journal/loss.hpp"
 #include "runtime/simulation/sim_node.hpp"
 
 #include <map>

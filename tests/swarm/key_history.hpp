@@ -6,7 +6,7 @@
 /// can undo it may have come later. With several writers, a write that merely wins a conflict does
 /// not count, because the loser belongs into a journal.
 
-#include "runtime/service/outcome.hpp"
+#include "runtime/core/calls/outcome.hpp"
 #include "tests/swarm/excuses.hpp"
 #include "tests/swarm/statistics.hpp"
 

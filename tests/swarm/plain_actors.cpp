@@ -1,6 +1,6 @@
 #include "tests/swarm/plain_actors.hpp"
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
 

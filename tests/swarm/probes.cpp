@@ -3,7 +3,7 @@
 #include "messages/text.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/node/memory_account.hpp"
+#include "runtime/node/limits/memory_account.hpp"
 #include "tests/swarm/workload.hpp"
 
 #include "tests/support/record_counter.capnp.h"

@@ -1,6 +1,6 @@
 #include "tests/swarm/slow_nodes.hpp"
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "tests/swarm/probes.hpp"
 
 namespace understudy::swarm {

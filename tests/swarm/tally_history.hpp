@@ -5,11 +5,11 @@
 /// executed. Counters merge under every pattern, so each reply shows exactly which writes it has
 /// seen, and the check needs no search.
 
-#include "runtime/config/patterns.hpp"
-#include "runtime/ports/time.hpp"
-#include "runtime/service/acknowledgement.hpp"
-#include "runtime/service/outcome.hpp"
-#include "runtime/service/read_policy.hpp"
+#include "runtime/core/calls/acknowledgement.hpp"
+#include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/calls/read_policy.hpp"
+#include "runtime/core/config/patterns.hpp"
+#include "runtime/core/time.hpp"
 #include "tests/swarm/excuses.hpp"
 #include "tests/swarm/statistics.hpp"
 

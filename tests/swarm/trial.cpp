@@ -1,8 +1,8 @@
 #include "tests/swarm/trial.hpp"
 
-#include "actors/leader_follower/recovery/truncation_journal.hpp"
+#include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
 #include "runtime/config/shared_settings.hpp"
-#include "runtime/node/memory_account.hpp"
+#include "runtime/node/limits/memory_account.hpp"
 #include "tests/swarm/actor_trial.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"

@@ -11,7 +11,7 @@
 /// 6. The nodes must have released everything (*leftovers*).
 /// 7. A backup from the storm must restore into a new cluster.
 
-#include "runtime/coverage.hpp"
+#include "runtime/core/coverage.hpp"
 #include "tests/swarm/scenario.hpp"
 #include "tests/swarm/statistics.hpp"
 

@@ -1,9 +1,9 @@
 #include "tests/swarm/workload.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/entity/stored_record.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
-#include "runtime/users/user_table.hpp"
 
 #include <fmt/ranges.h>
 

@@ -20,14 +20,14 @@ const std::vector<banned>& banned_words() {
   static const std::vector<std::string_view> product{"messages/", "runtime/", "actors/"};
   static const std::vector<std::string_view> everything{"messages/", "runtime/", "actors/", "apps/",
                                                         "tests/"};
-  static const std::vector<std::string_view> live{"runtime/live/", "runtime/net/",
-                                                  "runtime/posix/"};
-  static const std::vector<std::string_view> real_time{"runtime/live/", "runtime/net/",
-                                                       "runtime/posix/", "apps/", "tests/bench/"};
+  static const std::vector<std::string_view> live{"runtime/live/", "runtime/live/net/",
+                                                  "runtime/live/posix/"};
+  static const std::vector<std::string_view> real_time{
+      "runtime/live/", "runtime/live/net/", "runtime/live/posix/", "apps/", "tests/bench/"};
   static const std::vector<std::string_view> may_sleep = [] {
     auto paths = real_time;
     paths.emplace_back("tests/support/waiting.hpp");
-    paths.emplace_back("tests/support/failing_files.cpp");  // Imitates a slow disk.
+    paths.emplace_back("tests/support/preload/failing_files.cpp");  // Imitates a slow disk.
     return paths;
   }();
   static const std::vector<std::string_view> commands{"apps/cli/", "apps/guard/", "apps/balance/"};

@@ -14,13 +14,14 @@ namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
 /// Folders of actors/ that all patterns share.
-constexpr std::array<std::string_view, 4> shared_actors{"actors/client", "actors/health",
-                                                        "actors/multi_writer", "actors/replica"};
+constexpr std::array<std::string_view, 4> shared_actors{"actors/client", "actors/heartbeat",
+                                                        "actors/replication/multi_writer",
+                                                        "actors/replication/replica"};
 /// Folders of actors/ that assemble a node, or that run beside its services. They may choose the
 /// port implementations. Every folder that is in neither list holds one pattern.
 constexpr std::array<std::string_view, 8> node_folders{
-    "actors/backup", "actors/cluster",    "actors/http",   "actors/include",
-    "actors/node",   "actors/partitions", "actors/status", "actors/testkit"};
+    "actors/cluster/backup", "actors/cluster/metadata",   "actors/admin/http",   "actors/include",
+    "actors/node",           "actors/cluster/partitions", "actors/admin/status", "actors/testkit"};
 
 /// The folders of actors/ in order. A file includes only its own folder and those before it. The
 /// public headers are outside the order, because several folders implement them.
@@ -101,8 +102,8 @@ void expect_includes(std::string_view folder, Allowed allowed, const std::string
 
 /// Returns the name of the port implementation that `path` belongs to, or "" for portable code.
 std::string_view implementation_of(std::string_view path) {
-  if (path.starts_with("runtime/live/") || path.starts_with("runtime/net/") ||
-      path.starts_with("runtime/posix/"))
+  if (path.starts_with("runtime/live/") || path.starts_with("runtime/live/net/") ||
+      path.starts_with("runtime/live/posix/"))
     return "live";
   if (path.starts_with("runtime/simulation/")) return "simulation";
   if (path.starts_with("runtime/storage/rocks/")) return "rocks";
@@ -121,7 +122,8 @@ bool is_pattern(std::string_view path) {
 /// Returns true for the one allowed dependency between patterns. A singleton is an active-passive
 /// group whose active node runs an actor instead of holding addresses.
 bool may_depend_on(std::string_view path, std::string_view other) {
-  return path.starts_with("actors/singleton/") && other.starts_with("actors/active_passive/");
+  return path.starts_with("actors/application/singleton/") &&
+         other.starts_with("actors/failover/active_passive/");
 }
 
 TEST(Includes, UsePathsFromTheProjectRoot) {
@@ -199,9 +201,11 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const std::string sample : {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/",
-                                   "apps/chat/", "apps/embedded/", "apps/orders/", "apps/starter/",
-                                   "apps/tags/", "apps/throttle/", "apps/workers/"}) {
+  for (const std::string sample :
+       {"apps/samples/auction/", "apps/balance/", "apps/samples/counter/", "apps/kv/",
+        "apps/samples/chat/", "apps/samples/embedded/", "apps/samples/orders/",
+        "apps/samples/starter/", "apps/samples/tags/", "apps/samples/throttle/",
+        "apps/samples/workers/"}) {
     ASSERT_TRUE(
         std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
     expect_includes(

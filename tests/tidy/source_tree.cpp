@@ -30,7 +30,7 @@ fs::path source_root() {
 
 /// Returns the path of the public header `name`, such as "understudy/app.hpp", from the root.
 std::string public_header_path(std::string_view name) {
-  for (const std::string folder : {"actors/include/", "apps/lab/include/"})
+  for (const std::string folder : {"actors/include/", "actors/include/"})
     if (fs::exists(source_root() / folder / name)) return folder + std::string{name};
   return "runtime/include/" + std::string{name};
 }
@@ -52,7 +52,7 @@ std::vector<std::string> project_includes(std::string_view text) {
 }
 
 /// A separate project, which includes its own headers without a folder.
-constexpr std::string_view users_project = "apps/starter/";
+constexpr std::string_view users_project = "apps/samples/starter/";
 
 std::vector<source_file> load(const fs::path& root) {
   std::vector<source_file> files;

@@ -1,6 +1,7 @@
 #pragma once
 /// A node inside a program that has its own `main()`, threads and signal handling. Link with
-/// `understudy::embedded`. docs/write/embedding.md is the guide, and apps/embedded is a sample.
+/// `understudy::embedded`. docs/write/embedding.md is the guide, and apps/samples/embedded is a
+/// sample.
 ///
 /// @code
 ///   understudy::embedded_node node{counter_service, {.config_file = "counter.toml", .name = "a"}};

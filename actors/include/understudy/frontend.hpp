@@ -20,24 +20,24 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/client/partitioned_client.hpp"  // IWYU pragma: export
-#include "actors/client/replica_loading.hpp"     // IWYU pragma: export
-#include "actors/client/service_client.hpp"      // IWYU pragma: export
-#include "actors/node/frontend.hpp"              // IWYU pragma: export
-#include "messages/memory.hpp"                   // IWYU pragma: export
-#include "runtime/caf/counted_broker.hpp"        // IWYU pragma: export
-#include "runtime/cluster/node_status.hpp"       // IWYU pragma: export
-#include "runtime/cluster/user_directory.hpp"    // IWYU pragma: export
-#include "runtime/net/connection_limits.hpp"     // IWYU pragma: export
-#include "runtime/net/descriptor_budget.hpp"     // IWYU pragma: export
-#include "runtime/net/log_limiter.hpp"           // IWYU pragma: export
-#include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
-#include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
-#include "runtime/node/audit.hpp"                // IWYU pragma: export
-#include "runtime/node/memory_account.hpp"       // IWYU pragma: export
-#include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
-#include "runtime/node/node_watcher.hpp"         // IWYU pragma: export
-#include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
-#include "runtime/posix/socket.hpp"              // IWYU pragma: export
-#include "runtime/telemetry/telemetry.hpp"       // IWYU pragma: export
-#include "runtime/users/user_table.hpp"          // IWYU pragma: export
+#include "actors/client/partitioned_client.hpp"            // IWYU pragma: export
+#include "actors/client/service_client.hpp"                // IWYU pragma: export
+#include "actors/node/frontend.hpp"                        // IWYU pragma: export
+#include "actors/replication/replica/replica_loading.hpp"  // IWYU pragma: export
+#include "messages/memory.hpp"                             // IWYU pragma: export
+#include "runtime/caf/counted_broker.hpp"                  // IWYU pragma: export
+#include "runtime/core/net/socket.hpp"                     // IWYU pragma: export
+#include "runtime/core/net/tls_channel.hpp"                // IWYU pragma: export
+#include "runtime/core/users/user_table.hpp"               // IWYU pragma: export
+#include "runtime/live/net/connection_limits.hpp"          // IWYU pragma: export
+#include "runtime/live/net/descriptor_budget.hpp"          // IWYU pragma: export
+#include "runtime/live/net/log_limiter.hpp"                // IWYU pragma: export
+#include "runtime/live/net/tls/tls_acceptor.hpp"           // IWYU pragma: export
+#include "runtime/node/cluster/node_status.hpp"            // IWYU pragma: export
+#include "runtime/node/limits/memory_account.hpp"          // IWYU pragma: export
+#include "runtime/node/limits/memory_limit.hpp"            // IWYU pragma: export
+#include "runtime/node/node_watcher.hpp"                   // IWYU pragma: export
+#include "runtime/node/settings/user_directory.hpp"        // IWYU pragma: export
+#include "runtime/node/telemetry/audit.hpp"                // IWYU pragma: export
+#include "runtime/node/telemetry/telemetry.hpp"            // IWYU pragma: export
+#include "runtime/ports/memory_probe.hpp"                  // IWYU pragma: export

@@ -4,7 +4,7 @@
 
 #include <understudy/error.hpp>
 
-#include "apps/cli/host/run_options.hpp"
+#include "actors/node/host/run_options.hpp"
 #include "apps/cli/output.hpp"
 
 #include <chrono>

@@ -1,11 +1,11 @@
 #include "apps/cli/commands/discovery.hpp"
 
-#include "actors/http/nodes_api.hpp"
+#include "actors/admin/http/nodes_api.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/cluster/received_config.hpp"
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/received_config.hpp"
 
 #include <capnp/serialize.h>
 
@@ -14,7 +14,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "actors/http/api.capnp.h"
+#include "actors/admin/http/api.capnp.h"
 
 namespace understudy {
 

@@ -5,7 +5,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/cluster/cluster_view.hpp"
+#include "runtime/node/cluster/cluster_view.hpp"
 
 namespace understudy {
 

@@ -1,8 +1,8 @@
 #include "apps/cli/commands/run_command.hpp"
 
+#include "actors/node/host/descriptors.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "apps/cli/host/descriptors.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/output/line_output.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// The subcommand `run`, in which the nodes own the process, with its signals and its exit code.
 
-#include "apps/cli/host/node_runner.hpp"
+#include "actors/node/host/node_runner.hpp"
 
 namespace understudy {
 

@@ -7,7 +7,7 @@
 /// child receives SIGTERM if the launcher dies. This class waits for and signals only the child's
 /// own pid.
 
-#include "apps/cli/host/descriptors.hpp"
+#include "actors/node/host/descriptors.hpp"
 
 #include <optional>
 #include <string>

@@ -2,9 +2,9 @@
 
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/cluster/former_member_mark.hpp"
-#include "runtime/config/node_endpoints.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 
 #include <fmt/format.h>
 

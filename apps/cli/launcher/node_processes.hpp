@@ -8,8 +8,8 @@
 
 #include <understudy/config.hpp>
 
+#include "actors/node/host/join_procedure.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "apps/cli/host/join_procedure.hpp"
 
 #include <string>
 #include <vector>

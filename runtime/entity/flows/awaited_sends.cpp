@@ -1,7 +1,7 @@
 #include "runtime/entity/flows/awaited_sends.hpp"
 
-#include "runtime/entity/stored_work.hpp"
-#include "runtime/storage/state/key_hash.hpp"
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/entity/work/stored_work.hpp"
 
 #include <fmt/format.h>
 

@@ -7,7 +7,7 @@
 /// The send, its answer and its cancellation carry the same ticket. A cancellation uses the channel
 /// of its request, and so cannot overtake it.
 
-#include "runtime/entity/outbox.hpp"
+#include "runtime/entity/work/outbox.hpp"
 
 namespace understudy::entities {
 

@@ -11,7 +11,7 @@
 /// and a queue that has run empty or was parked reports no further progress. Each call therefore
 /// looks at the queue, and is admitted once nothing has waited there for a moment.
 
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>

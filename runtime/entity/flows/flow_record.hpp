@@ -1,7 +1,7 @@
 #pragma once
 /// Pure functions that interpret a stored message::Flow for one version of the program.
 
-#include "runtime/service/receiver_info.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 /// Lists and counts the unfinished flows of one partition. Entity summaries are stored by hash, so
 /// without this list a search for one waiting flow would have to read all finished flows too.
 
-#include "runtime/service/receiver_info.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
 
 #include <cstdint>
 #include <map>

@@ -2,10 +2,10 @@
 
 #include <understudy/steps.hpp>
 
-#include "runtime/entity/stored_work.hpp"
-#include "runtime/entity/work_spans.hpp"
-#include "runtime/mutants.hpp"
-#include "runtime/storage/state/key_hash.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/entity/work/stored_work.hpp"
+#include "runtime/entity/work/work_spans.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -12,7 +12,7 @@
 /// could refuse the cancellation and ship, and the shop would lose the money.
 
 #include "runtime/entity/flows/flow_record.hpp"
-#include "runtime/entity/outbox.hpp"
+#include "runtime/entity/work/outbox.hpp"
 
 #include <string>
 #include <vector>

@@ -12,17 +12,17 @@
 #include "messages/handlers.hpp"  // IWYU pragma: export
 #include "messages/ids.hpp"       // IWYU pragma: export
 #include "runtime/caf/loop_actor.hpp"
-#include "runtime/caf/post.hpp"             // IWYU pragma: export
-#include "runtime/caf/task.hpp"             // IWYU pragma: export
-#include "runtime/metrics.hpp"              // IWYU pragma: export
-#include "runtime/node/actor_registry.hpp"  // IWYU pragma: export
-#include "runtime/node/context.hpp"         // IWYU pragma: export
-#include "runtime/ports/clock.hpp"          // IWYU pragma: export
-#include "runtime/ports/executor.hpp"       // IWYU pragma: export
-#include "runtime/ports/log_sink.hpp"       // IWYU pragma: export
-#include "runtime/ports/ports.hpp"          // IWYU pragma: export
-#include "runtime/ports/random.hpp"         // IWYU pragma: export
-#include "runtime/ports/time.hpp"           // IWYU pragma: export
+#include "runtime/caf/post.hpp"                // IWYU pragma: export
+#include "runtime/caf/task.hpp"                // IWYU pragma: export
+#include "runtime/core/time.hpp"               // IWYU pragma: export
+#include "runtime/node/actor_registry.hpp"     // IWYU pragma: export
+#include "runtime/node/context.hpp"            // IWYU pragma: export
+#include "runtime/node/telemetry/metrics.hpp"  // IWYU pragma: export
+#include "runtime/ports/clock.hpp"             // IWYU pragma: export
+#include "runtime/ports/executor.hpp"          // IWYU pragma: export
+#include "runtime/ports/log_sink.hpp"          // IWYU pragma: export
+#include "runtime/ports/ports.hpp"             // IWYU pragma: export
+#include "runtime/ports/random.hpp"            // IWYU pragma: export
 
 #include <functional>
 #include <map>

@@ -11,9 +11,9 @@
 #include <understudy/options.hpp>
 #include <understudy/ref.hpp>
 
-#include "runtime/entity/call_transport.hpp"
-#include "runtime/entity/handler_table.hpp"
-#include "runtime/service/outcome.hpp"  // IWYU pragma: export
+#include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/handler_table.hpp"
+#include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
 
 #include <coroutine>
 #include <memory>

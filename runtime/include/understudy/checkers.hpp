@@ -7,11 +7,11 @@
 ///
 /// docs/write/testing.md has examples. Link with `understudy::checkers`.
 
-#include "runtime/checkers/history/history.hpp"        // IWYU pragma: export
-#include "runtime/checkers/history/history_file.hpp"   // IWYU pragma: export
-#include "runtime/checkers/history/history_value.hpp"  // IWYU pragma: export
-#include "runtime/checkers/linearizability.hpp"        // IWYU pragma: export
-#include "runtime/checkers/models/object_model.hpp"    // IWYU pragma: export
-#include "runtime/checkers/reconciliation.hpp"         // IWYU pragma: export
-#include "runtime/checkers/search/search_result.hpp"   // IWYU pragma: export
-#include "runtime/checkers/sessions.hpp"               // IWYU pragma: export
+#include "runtime/simulation/checkers/history/history.hpp"        // IWYU pragma: export
+#include "runtime/simulation/checkers/history/history_file.hpp"   // IWYU pragma: export
+#include "runtime/simulation/checkers/history/history_value.hpp"  // IWYU pragma: export
+#include "runtime/simulation/checkers/linearizability.hpp"        // IWYU pragma: export
+#include "runtime/simulation/checkers/models/object_model.hpp"    // IWYU pragma: export
+#include "runtime/simulation/checkers/reconciliation.hpp"         // IWYU pragma: export
+#include "runtime/simulation/checkers/search/search_result.hpp"   // IWYU pragma: export
+#include "runtime/simulation/checkers/sessions.hpp"               // IWYU pragma: export

@@ -12,9 +12,9 @@
 /// change. With leader-leader and leaderless replication, a replica applies a change before the
 /// change is durable. If a crash then loses the change, the restarted replica reports a reset.
 
-#include "runtime/service/partition.hpp"
-#include "runtime/storage/state/record_bytes.hpp"
-#include "runtime/storage/state/scan_budget.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/core/records/record_bytes.hpp"
+#include "runtime/core/records/scan_budget.hpp"
 
 #include <cstdint>
 #include <functional>

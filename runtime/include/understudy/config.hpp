@@ -7,13 +7,13 @@
 
 #include <understudy/error.hpp>
 
-#include "runtime/config/address_config.hpp"
-#include "runtime/config/patterns.hpp"  // IWYU pragma: export
-#include "runtime/config/singleton_config.hpp"
-#include "runtime/config/timing.hpp"            // IWYU pragma: export
-#include "runtime/service/conflict_policy.hpp"  // IWYU pragma: export
-#include "runtime/service/partition.hpp"
-#include "runtime/service/read_policy.hpp"
+#include "runtime/core/calls/read_policy.hpp"
+#include "runtime/core/config/address_config.hpp"
+#include "runtime/core/config/patterns.hpp"  // IWYU pragma: export
+#include "runtime/core/config/singleton_config.hpp"
+#include "runtime/core/config/timing.hpp"            // IWYU pragma: export
+#include "runtime/core/records/conflict_policy.hpp"  // IWYU pragma: export
+#include "runtime/core/records/partition.hpp"
 
 #include <chrono>
 #include <cstdint>

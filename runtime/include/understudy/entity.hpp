@@ -25,7 +25,7 @@
 #include <understudy/service.hpp>
 #include <understudy/table.hpp>  // IWYU pragma: export
 
-#include "runtime/entity/handler_table.hpp"
+#include "runtime/core/calls/handler_table.hpp"
 #include "runtime/entity/responder.hpp"  // IWYU pragma: export
 
 #include <algorithm>

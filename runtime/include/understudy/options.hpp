@@ -1,9 +1,9 @@
 #pragma once
 /// The options that a client can set for one batch of requests.
 
-#include "runtime/service/acknowledgement.hpp"  // IWYU pragma: export
-#include "runtime/service/principal.hpp"        // IWYU pragma: export
-#include "runtime/service/read_policy.hpp"      // IWYU pragma: export
+#include "runtime/core/calls/acknowledgement.hpp"  // IWYU pragma: export
+#include "runtime/core/calls/principal.hpp"        // IWYU pragma: export
+#include "runtime/core/calls/read_policy.hpp"      // IWYU pragma: export
 
 #include <chrono>
 #include <cstdint>

@@ -14,11 +14,11 @@
 /// of a Builder throw `rejected`. The request then fails, even if the handler catches the
 /// exception.
 
-#include "runtime/service/partition.hpp"        // IWYU pragma: export
-#include "runtime/storage/state/key_hash.hpp"   // IWYU pragma: export
-#include "runtime/storage/state/key_range.hpp"  // IWYU pragma: export
-#include "runtime/storage/state/record_bytes.hpp"
-#include "runtime/storage/state/scan_budget.hpp"  // IWYU pragma: export
+#include "runtime/core/records/key_hash.hpp"   // IWYU pragma: export
+#include "runtime/core/records/key_range.hpp"  // IWYU pragma: export
+#include "runtime/core/records/partition.hpp"  // IWYU pragma: export
+#include "runtime/core/records/record_bytes.hpp"
+#include "runtime/core/records/scan_budget.hpp"  // IWYU pragma: export
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -34,11 +34,11 @@
 
 #include <understudy/record.hpp>
 
-#include "runtime/service/handler_traits.hpp"
-#include "runtime/service/key.hpp"      // IWYU pragma: export
-#include "runtime/service/key_set.hpp"  // IWYU pragma: export
-#include "runtime/service/receiver_info.hpp"
-#include "runtime/service/record_kinds.hpp"
+#include "runtime/core/calls/handler_traits.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/core/records/key.hpp"      // IWYU pragma: export
+#include "runtime/core/records/key_set.hpp"  // IWYU pragma: export
+#include "runtime/core/records/record_kinds.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>

@@ -15,7 +15,7 @@
 
 #include <understudy/error.hpp>
 
-#include "runtime/ports/ip_prefix.hpp"
+#include "runtime/core/config/ip_prefix.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
 #include <functional>

@@ -4,8 +4,8 @@
 
 #include <understudy/error.hpp>
 
+#include "runtime/core/net/socket.hpp"
 #include "runtime/live/addresses/neighbour_packets.hpp"
-#include "runtime/posix/socket.hpp"
 
 #include <optional>
 

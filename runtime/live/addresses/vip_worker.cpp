@@ -1,7 +1,7 @@
 #include "runtime/live/addresses/vip_worker.hpp"
 
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/posix_error.hpp"
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,9 +1,9 @@
 #include "runtime/live/output/live_log_sink.hpp"
 
-#include "runtime/json/json.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/printable.hpp"
 #include "runtime/live/output/line_output.hpp"
-#include "runtime/posix/posix_error.hpp"
-#include "runtime/printable.hpp"
 
 #include <fmt/chrono.h>
 

@@ -8,7 +8,7 @@
 /// colon of `audit_prefix`, so that a key or an error message cannot imitate an audit line. An
 /// audit line that cannot be written is counted, and becomes a warning.
 
-#include "runtime/metrics.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/ports/log_sink.hpp"
 
 #include <functional>

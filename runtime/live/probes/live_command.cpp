@@ -1,7 +1,7 @@
 #include "runtime/live/probes/live_command.hpp"
 
+#include "runtime/core/net/posix_error.hpp"
 #include "runtime/live/output/line_output.hpp"
-#include "runtime/posix/posix_error.hpp"
 
 #include <spawn.h>
 

@@ -6,8 +6,8 @@
 /// together with its process group and then reaped. No results are delivered after the prober is
 /// destroyed.
 
+#include "runtime/core/net/socket.hpp"
 #include "runtime/ports/prober.hpp"
-#include "runtime/posix/socket.hpp"
 
 #include <memory>
 #include <thread>

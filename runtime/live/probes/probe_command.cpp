@@ -1,7 +1,7 @@
 // Implements health check probes that run an external command.
+#include "runtime/core/net/posix_error.hpp"
 #include "runtime/live/probes/live_command.hpp"
 #include "runtime/live/probes/probe_job.hpp"
-#include "runtime/posix/posix_error.hpp"
 
 #include <csignal>
 #include <poll.h>

@@ -2,8 +2,8 @@
 /// One running health check probe, backed by a socket or a child process. The live prober polls the
 /// job's descriptor and calls on_ready(). No function blocks.
 
+#include "runtime/core/net/socket.hpp"
 #include "runtime/ports/prober.hpp"
-#include "runtime/posix/socket.hpp"
 
 #include <memory>
 #include <optional>

@@ -97,7 +97,7 @@ undo_action damage_stored_file(world& sim, node& target) {
 }
 
 /// Restarts the node at a new address. Of two nodes, the node with the smaller name dials
-/// (runtime/net/links/link_hello.hpp), so only the links to nodes with smaller names are cut.
+/// (runtime/live/net/links/link_hello.hpp), so only the links to nodes with smaller names are cut.
 undo_action change_address(world& sim, node& target, duration length) {
   if (!target.running()) return {};
   target.kill();

@@ -1,6 +1,6 @@
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 
-#include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/simulation/world.hpp"
 

@@ -6,7 +6,7 @@
 /// The foreign nodes have the same names as the tested cluster's nodes, but have separate disks.
 /// The foreign nodes connect to the target. If the target accepts a foreign node, the foreign node
 /// takes over the link of the real node with the same name, because the newest connection wins, as
-/// in production. The rules in runtime/cluster/cluster_identity.hpp decide whether the target
+/// in production. The rules in runtime/node/cluster/cluster_identity.hpp decide whether the target
 /// accepts.
 
 #include "messages/ids.hpp"

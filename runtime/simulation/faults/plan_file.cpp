@@ -1,6 +1,6 @@
 #include "runtime/simulation/faults/plan_file.hpp"
 
-#include "runtime/config/toml_file.hpp"
+#include "runtime/core/config/toml_file.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
 
 #include <fmt/format.h>

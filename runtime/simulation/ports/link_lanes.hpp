@@ -1,6 +1,6 @@
 #pragma once
 /// Models which frames may overtake other frames on a simulated link. Mirrors the real link's
-/// scheduling in runtime/net/links/frame_stager.hpp.
+/// scheduling in runtime/live/net/links/frame_stager.hpp.
 
 #include "messages/frame.hpp"
 #include "runtime/ports/clock.hpp"

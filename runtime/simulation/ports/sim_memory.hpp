@@ -2,9 +2,9 @@
 /// The memory of a simulated node. Only records take memory, and the memory is plentiful unless a
 /// test or a fault sets a capacity.
 
-#include "runtime/cluster/cluster_view.hpp"
+#include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/inspection.hpp"
-#include "runtime/node/memory_limit.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 
 #include <memory>
 #include <optional>

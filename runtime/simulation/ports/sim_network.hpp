@@ -5,8 +5,8 @@
 /// damaged and fed to wire_reader, which tests that the checksum detects the damage.
 ///
 /// Frames arrive in FIFO order, with two exceptions: injected reordering, and small frames that
-/// overtake a large frame (runtime/net/links/frame_stager.hpp). A frame in flight is delivered to
-/// the receiver's current process, even if the sender has crashed. A cut link silently drops
+/// overtake a large frame (runtime/live/net/links/frame_stager.hpp). A frame in flight is delivered
+/// to the receiver's current process, even if the sender has crashed. A cut link silently drops
 /// frames, including frames in flight. send() returns errc::unreachable if the receiver is down,
 /// and errc::overloaded if more than 64 MiB would be in flight on the link.
 ///

@@ -1,7 +1,7 @@
 #include "runtime/simulation/ports/sim_observer.hpp"
 
-#include "runtime/entity/call_transport.hpp"
-#include "runtime/service/receiver_info.hpp"
+#include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <capnp/dynamic.h>

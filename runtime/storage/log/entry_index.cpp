@@ -1,6 +1,6 @@
 #include "runtime/storage/log/entry_index.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -1,7 +1,7 @@
 #include "runtime/storage/log/log_jobs.hpp"
 
-#include "runtime/ensure.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>

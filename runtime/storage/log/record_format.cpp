@@ -1,6 +1,6 @@
 #include "runtime/storage/log/record_format.hpp"
 
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 
 #include <xxhash.h>
 

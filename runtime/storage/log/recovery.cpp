@@ -1,7 +1,7 @@
 #include "runtime/storage/log/recovery.hpp"
 
-#include "runtime/coverage.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>

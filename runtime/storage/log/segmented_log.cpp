@@ -1,8 +1,8 @@
 #include "runtime/storage/log/segmented_log.hpp"
 
-#include "runtime/coverage.hpp"
-#include "runtime/ensure.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>

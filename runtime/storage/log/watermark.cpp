@@ -1,6 +1,6 @@
 #include "runtime/storage/log/watermark.hpp"
 
-#include "runtime/bytes.hpp"
+#include "runtime/core/bytes.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/record_format.hpp"
 

@@ -1,8 +1,8 @@
 #include "runtime/storage/redo/redo_file.hpp"
 
-#include "runtime/bytes.hpp"
-#include "runtime/ensure.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/bytes.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/record_format.hpp"
 

@@ -1,7 +1,7 @@
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/redo/redo_replay.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "runtime/storage/redo/redo_replay.hpp"
 
-#include "runtime/mutants.hpp"
+#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/redo/redo_file.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/storage/rocks/rocks_state.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/ports/disk_wait.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"

@@ -29,7 +29,7 @@
 #include <understudy/error.hpp>
 
 #include "messages/ids.hpp"
-#include "runtime/bytes.hpp"
+#include "runtime/core/bytes.hpp"
 #include "runtime/storage/state/persistent_state.hpp"
 
 #include <cstddef>

@@ -1,6 +1,6 @@
 #include "runtime/storage/state/memory_state.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 #include "runtime/storage/state/slot_tree.hpp"

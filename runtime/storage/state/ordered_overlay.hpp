@@ -2,7 +2,7 @@
 /// Reads a range of ordered keys (key_range.hpp) through a layer of changes that the keys below do
 /// not reflect yet: a leader's uncommitted writes, a request's write set, or a handler's rows.
 
-#include "runtime/storage/state/key_range.hpp"
+#include "runtime/core/records/key_range.hpp"
 
 #include <algorithm>
 #include <iterator>

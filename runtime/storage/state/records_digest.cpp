@@ -1,6 +1,6 @@
 #include "runtime/storage/state/records_digest.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <openssl/evp.h>
 

@@ -6,7 +6,7 @@
 /// The digest is a truncated SHA-256. With a fast hash, a client could write another value with the
 /// same digest, and a conditional write would then overwrite that value unnoticed.
 
-#include "runtime/storage/state/record_bytes.hpp"
+#include "runtime/core/records/record_bytes.hpp"
 
 #include <array>
 #include <cstdint>

@@ -13,7 +13,7 @@
 /// Cache misses dominate the cost of a lookup, so callers that know several keys in advance should
 /// use the prefetch functions.
 
-#include "runtime/storage/state/key_hash.hpp"
+#include "runtime/core/records/key_hash.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/record_block.hpp"
 

@@ -6,8 +6,8 @@
 /// in the tree takes logarithmic time whatever the keys are, an insertion never rehashes, and a
 /// scan can stop and resume at any key.
 
+#include "runtime/core/records/scan_budget.hpp"
 #include "runtime/storage/state/record_block.hpp"
-#include "runtime/storage/state/scan_budget.hpp"
 
 #include <map>
 

@@ -16,10 +16,10 @@
 #include <understudy/error.hpp>
 
 #include "messages/ids.hpp"
-#include "runtime/storage/state/key_hash.hpp"
-#include "runtime/storage/state/key_range.hpp"
-#include "runtime/storage/state/record_bytes.hpp"
-#include "runtime/storage/state/scan_budget.hpp"
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/records/key_range.hpp"
+#include "runtime/core/records/record_bytes.hpp"
+#include "runtime/core/records/scan_budget.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -5,7 +5,7 @@
 #include <understudy/record.hpp>
 
 #include "actors/client/partitioned_client.hpp"
-#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>

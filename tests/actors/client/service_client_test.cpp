@@ -3,7 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/client/service_client.hpp"
-#include "runtime/crdt/version_vector.hpp"
+#include "runtime/service/crdt/version_vector.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>

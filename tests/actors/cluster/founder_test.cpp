@@ -1,7 +1,7 @@
 // Tests `init` and the nodes that wait for it, in simulation.
 #include <understudy/simulated_cluster.hpp>
 
-#include "actors/cluster/founder.hpp"
+#include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/program.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/soak.hpp"

@@ -1,16 +1,16 @@
 // Tests the pure parts of a join: the controller's rules, the directory of peers, and the
 // configuration that a node receives.
-#include "actors/cluster/configured_view.hpp"
-#include "actors/cluster/join_rules.hpp"
-#include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/cluster/metadata/join_rules.hpp"
+#include "actors/cluster/metadata/node_rules.hpp"
 #include "messages/text.hpp"
-#include "runtime/cluster/node_settings.hpp"
-#include "runtime/cluster/received_config.hpp"
-#include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
-#include "runtime/net/links/peer_directory.hpp"
-#include "runtime/net/tls/certificate_authority.hpp"
-#include "runtime/users/user_table.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/net/links/peer_directory.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/received_config.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -5,13 +5,13 @@
 // any node can be outdated. The tests `ElasticLeases` run whole nodes with the metadata group.
 #include <understudy/simulated_cluster.hpp>
 
-#include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/active_passive/roles.hpp"
-#include "actors/cluster/move_steps.hpp"
+#include "actors/application/singleton/lease.hpp"
+#include "actors/application/singleton/singleton.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
+#include "actors/failover/active_passive/roles.hpp"
 #include "actors/node/program.hpp"
-#include "actors/replica/replica_interface.hpp"
-#include "actors/singleton/lease.hpp"
-#include "actors/singleton/singleton.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 #include "runtime/supervision/supervisor.hpp"

@@ -2,11 +2,11 @@
 #include <understudy/simulated_cluster.hpp>
 #include <understudy/testing.hpp>
 
-#include "actors/cluster/controller_rules.hpp"
-#include "actors/cluster/metadata_group.hpp"
-#include "actors/cluster/move_steps.hpp"
+#include "actors/cluster/metadata/controller_rules.hpp"
+#include "actors/cluster/metadata/metadata_group.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/node/program.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>

@@ -3,11 +3,11 @@
 #include <understudy/simulated_cluster.hpp>
 #include <understudy/testing.hpp>
 
-#include "actors/cluster/move_steps.hpp"
-#include "actors/multi_writer/moves/move_rules.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/node/program.hpp"
-#include "actors/partitions/partition_manager.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
+#include "actors/replication/multi_writer/moves/move_rules.hpp"
+#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 

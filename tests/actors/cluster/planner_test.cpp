@@ -1,10 +1,10 @@
 // Tests the planner and the node commands without actors. A model completes the moves.
-#include "actors/cluster/move_steps.hpp"
-#include "actors/cluster/node_rules.hpp"
-#include "actors/cluster/recovery_rules.hpp"
-#include "actors/cluster/settings_rules.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/cluster/metadata/recovery_rules.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/config/failure_domains.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

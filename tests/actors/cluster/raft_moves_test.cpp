@@ -1,12 +1,12 @@
 // Tests the moves of leader-follower replicas: the pure rules, and simulated clusters under load.
 #include <understudy/testing.hpp>
 
-#include "actors/cluster/move_steps.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
-#include "actors/leader_follower/membership/move_rules.hpp"
-#include "actors/partitions/partition_manager.hpp"
-#include "actors/replica/snapshots/transfer_budget.hpp"
-#include "runtime/checkers/linearizability.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/leader_follower/membership/move_rules.hpp"
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "runtime/simulation/checkers/linearizability.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "tests/support/manual_controller.hpp"

@@ -2,13 +2,13 @@
 // among 30 nodes.
 #include <understudy/testing.hpp>
 
-#include "actors/backup/backup_agent.hpp"
-#include "actors/backup/restore_backup.hpp"
-#include "actors/backup/take_backup.hpp"
-#include "actors/cluster/planner.hpp"
+#include "actors/cluster/backup/backup_agent.hpp"
+#include "actors/cluster/backup/restore_backup.hpp"
+#include "actors/cluster/backup/take_backup.hpp"
+#include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/simulated_console.hpp"
 

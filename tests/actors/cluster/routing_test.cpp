@@ -3,12 +3,12 @@
 
 #include <understudy/testing.hpp>
 
-#include "actors/partitions/partition_manager.hpp"
-#include "actors/partitions/replica_directory.hpp"
-#include "actors/status/admin_actor.hpp"
+#include "actors/admin/status/admin_actor.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
+#include "actors/cluster/partitions/replica_directory.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/storage/quarantine.hpp"
-#include "tests/actors/entity/courier_cluster.hpp"
+#include "tests/actors/application/entity/courier_cluster.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 

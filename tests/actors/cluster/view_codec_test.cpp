@@ -1,5 +1,5 @@
 // Tests the encoding of cluster views.
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 
 #include <gtest/gtest.h>
 

@@ -2,8 +2,8 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "runtime/cluster/cluster_view.hpp"
-#include "runtime/cluster/schema_rules.hpp"
+#include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/settings/schema_rules.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 
 #include <gmock/gmock.h>

@@ -2,8 +2,8 @@
 #include <understudy/plain_actor.hpp>
 #include <understudy/testing.hpp>
 
+#include "runtime/core/json/json.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/json/json.hpp"
 #include "runtime/service/unknown_fields.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 

@@ -2,7 +2,7 @@
 // clients see one service.
 #include <understudy/testing.hpp>
 
-#include "runtime/service/partition.hpp"
+#include "runtime/core/records/partition.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <map>

@@ -1,11 +1,11 @@
 // Tests the output of the commands that need no running node: `call --help` and `losses`.
 #include <understudy/app.hpp>
 
+#include "actors/node/host/name_waiter.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "apps/cli/host/name_waiter.hpp"
-#include "runtime/loss_journal/conflict_list.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/loss_journal/conflict_list.hpp"
+#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

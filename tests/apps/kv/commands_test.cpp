@@ -1,6 +1,6 @@
 // Tests kv commands in process with a manual clock: expiry, scans and size limits.
 // redis_differential_test compares the replies that do not depend on time with a real Redis server.
-#include "runtime/service/request_budget.hpp"
+#include "runtime/core/calls/request_budget.hpp"
 #include "tests/apps/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>

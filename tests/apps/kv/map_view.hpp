@@ -3,7 +3,7 @@
 
 #include <understudy/record.hpp>
 
-#include "actors/leader_follower/requests/record_revisions.hpp"
+#include "actors/replication/leader_follower/requests/record_revisions.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 namespace kv::test {

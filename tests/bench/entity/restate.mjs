@@ -1,4 +1,4 @@
-// The counter of apps/counter and the order of apps/orders, for Restate. Usage: node restate.mjs NPM_DIRECTORY PORT
+// The counter of apps/samples/counter and the order of apps/samples/orders, for Restate. Usage: node restate.mjs NPM_DIRECTORY PORT
 import { createRequire } from "node:module";
 
 // The SDK needs this function of Node.js 22.

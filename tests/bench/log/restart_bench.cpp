@@ -1,8 +1,8 @@
 // Measures a replica's startup time, disk usage and memory usage, starting from the log alone and
 // from a snapshot, with either state engine.
 // usage: restart_bench [DIRECTORY] [KEYS=1000000] [memory|rocksdb]
-#include "actors/leader_follower/open_store.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "actors/replication/leader_follower/open_store.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 

@@ -1,8 +1,8 @@
 // Unit tests for the settings that containers need: environment variables, `listen`, wildcard hosts
 // and `http_hosts`.
 #include "runtime/config/command_line.hpp"
-#include "runtime/config/node_endpoints.hpp"
-#include "runtime/config/variables.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>

@@ -1,7 +1,7 @@
 // Unit tests for the users file, for logins, and for the configuration of anonymous access.
 #include <understudy/config.hpp>
 
-#include "runtime/users/user_table.hpp"
+#include "runtime/core/users/user_table.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

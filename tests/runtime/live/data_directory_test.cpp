@@ -1,6 +1,6 @@
 // Tests the ownership rules of a node's data directory on real files: the manifest, the lock,
 // and the detection of deleted directories.
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>

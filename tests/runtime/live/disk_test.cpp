@@ -1,6 +1,6 @@
 // Tests behavior that is specific to the POSIX disk. tests/runtime/ports has the contract tests for
 // all disks.
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gtest/gtest.h>

@@ -1,11 +1,11 @@
 // Tests the limits of a live process: the cgroup's limits, the cores, the measurement of memory,
 // the budget of file descriptors, and TCP keepalive.
+#include "runtime/core/net/socket.hpp"
 #include "runtime/live/cores.hpp"
 #include "runtime/live/memory/cgroup.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
-#include "runtime/net/descriptor_budget.hpp"
-#include "runtime/node/memory_limit.hpp"
-#include "runtime/posix/socket.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/record_heap.hpp"
 #include "tests/support/temporary_directory.hpp"

@@ -1,8 +1,8 @@
 // Unit tests for the stall detector, with a manual clock. The tests check which handler the
 // detector reports when the event loop stalls.
 #include "runtime/live/output/live_log_sink.hpp"
-#include "runtime/posix/stall_detector.hpp"
-#include "tests/actors/health/monitored_node.hpp"
+#include "runtime/live/posix/stall_detector.hpp"
+#include "tests/actors/heartbeat/monitored_node.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,8 +1,8 @@
 // Unit tests for `ensure()`, `result` and the timing profiles.
 #include <understudy/error.hpp>
 
-#include "runtime/config/timing.hpp"
-#include "runtime/ensure.hpp"
+#include "runtime/core/config/timing.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

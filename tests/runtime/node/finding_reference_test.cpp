@@ -1,5 +1,5 @@
 // Compares docs/reference/findings.md with the table of findings.
-#include "runtime/node/finding.hpp"
+#include "runtime/node/findings/finding.hpp"
 
 #include <gtest/gtest.h>
 

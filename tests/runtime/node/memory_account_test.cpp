@@ -1,6 +1,6 @@
 // Tests that the buffers of a node fit into its memory together.
-#include "runtime/node/memory_account.hpp"
-#include "runtime/node/memory_limit.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 
 #include <gtest/gtest.h>
 

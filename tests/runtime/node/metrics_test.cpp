@@ -1,7 +1,7 @@
 // Unit tests for the metrics registry, the Prometheus text format and a node's telemetry.
-#include "runtime/metrics.hpp"
-#include "runtime/telemetry/handler_timer.hpp"
-#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/node/telemetry/handler_timer.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 #include "tests/support/fake_clock.hpp"
 
 #include <gmock/gmock.h>

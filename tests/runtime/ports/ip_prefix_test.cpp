@@ -1,5 +1,5 @@
 // Unit tests for parsing and printing virtual IP addresses with a prefix length.
-#include "runtime/ports/ip_prefix.hpp"
+#include "runtime/core/config/ip_prefix.hpp"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 // mapping, so the expected partition numbers must never change.
 #include <understudy/service.hpp>
 
-#include "runtime/service/partition.hpp"
+#include "runtime/core/records/partition.hpp"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>

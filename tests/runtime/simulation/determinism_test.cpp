@@ -1,7 +1,7 @@
 /// Tests that the seed alone determines a simulation run, and that the simulator detects failed
 /// checks, broken invariants and livelocks.
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/runtime/simulation/toy.hpp"
 

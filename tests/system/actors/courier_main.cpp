@@ -3,7 +3,7 @@
 #include <understudy/app.hpp>
 #include <understudy/frontend.hpp>
 
-#include "tests/actors/entity/courier.hpp"
+#include "tests/actors/application/entity/courier.hpp"
 
 #include <caf/actor_system.hpp>
 

@@ -2,7 +2,7 @@
 // singleton, unless DESK_ON_EACH_NODE is set.
 #include <understudy/app.hpp>
 
-#include "tests/actors/singleton/desk_service.hpp"
+#include "tests/actors/application/singleton/desk_service.hpp"
 
 #include <cstdlib>
 

@@ -1,7 +1,7 @@
 // Runs the echo service as a separate program, so that router tests can pause, stop and kill nodes.
 #include <understudy/app.hpp>
 
-#include "tests/actors/router/echo_service.hpp"
+#include "tests/actors/failover/active_active/router/echo_service.hpp"
 
 #include <unistd.h>
 

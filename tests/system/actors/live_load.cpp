@@ -2,10 +2,10 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/health/heartbeat_monitor.hpp"
-#include "actors/router/router.hpp"
-#include "runtime/net/free_ports.hpp"
-#include "tests/actors/router/echo_service.hpp"
+#include "actors/failover/active_active/router/router.hpp"
+#include "actors/heartbeat/heartbeat_monitor.hpp"
+#include "runtime/live/net/free_ports.hpp"
+#include "tests/actors/failover/active_active/router/echo_service.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>

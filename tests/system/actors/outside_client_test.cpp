@@ -2,9 +2,9 @@
 // for the responses that a real node does not give on demand.
 #include <understudy/client.hpp>
 
-#include "runtime/net/client/responses.hpp"
-#include "runtime/net/http/http_client.hpp"
-#include "runtime/net/http/http_server.hpp"
+#include "runtime/client/responses.hpp"
+#include "runtime/live/net/http/http_client.hpp"
+#include "runtime/live/net/http/http_server.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 #include "tests/system/actors/tally.hpp"

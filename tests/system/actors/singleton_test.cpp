@@ -2,9 +2,9 @@
 // request. Also tests the calls from outside the cluster to a plain actor of either placement.
 #include <understudy/client.hpp>
 
-#include "runtime/net/free_ports.hpp"
-#include "runtime/net/http/http_client.hpp"
-#include "tests/actors/singleton/desk_service.hpp"
+#include "runtime/live/net/free_ports.hpp"
+#include "runtime/live/net/http/http_client.hpp"
+#include "tests/actors/application/singleton/desk_service.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes the screenshot of apps/auction/README.md.
+"""Takes the screenshot of apps/samples/auction/README.md.
 
 Usage: screenshot.py AUCTION_PROGRAM OUTPUT.png [WIDTH HEIGHT light|dark]
 """

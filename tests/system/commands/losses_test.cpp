@@ -2,12 +2,12 @@
 // acknowledged but never replicated must be listed, exported and replayed from the loss journal.
 #include <understudy/record.hpp>
 
-#include "actors/replica/partition_files.hpp"
+#include "actors/replication/replica/partition_files.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
-#include "runtime/net/free_ports.hpp"
-#include "runtime/net/http/http_client.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/net/free_ports.hpp"
+#include "runtime/live/net/http/http_client.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/program.hpp"
 #include "tests/support/waiting.hpp"
 
@@ -20,7 +20,7 @@
 #include <memory>
 #include <regex>
 
-#include "apps/counter/counter.capnp.h"
+#include "apps/samples/counter/counter.capnp.h"
 #include "messages/entity.capnp.h"
 
 namespace {

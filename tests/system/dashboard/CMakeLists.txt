@@ -1,4 +1,4 @@
-# The browser tests of the dashboard. The unit tests are in tests/actors/status.
+# The browser tests of the dashboard. The unit tests are in tests/actors/admin/status.
 function(dashboard_test name script)
   understudy_test_run(dashboard_${name} LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
   set_tests_properties(dashboard_${name} PROPERTIES TIMEOUT 600)

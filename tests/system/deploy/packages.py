@@ -38,10 +38,10 @@ class Packages:
                    "env", "-i", "PATH=/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", script)
 
     def build_starter(self):
-        """Builds apps/starter against the development package, and returns the path of the program."""
+        """Builds apps/samples/starter against the development package, and returns the path of the program."""
         step("building the starter project against libunderstudy-dev")
         root = self._new_system("development")
-        shutil.copytree(SOURCE / "apps/starter", root / "starter", ignore=shutil.ignore_patterns("build", "data"))
+        shutil.copytree(SOURCE / "apps/samples/starter", root / "starter", ignore=shutil.ignore_patterns("build", "data"))
         self._run_in(root, f"{APT_INSTALL} /packages/libunderstudy-dev_*.deb cmake g++ libgtest-dev make ninja-build")
         self._run_in(root, "lab --help; UNDERSTUDY_SEEDS=3 make -C /starter BUILD_TYPE=None shop test")
         program = self.work / "shop/shop"

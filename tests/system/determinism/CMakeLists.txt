@@ -1,4 +1,4 @@
-file(GLOB raft_harness CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/actors/leader_follower/simulated/*.cpp)
+file(GLOB raft_harness CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/actors/replication/leader_follower/simulated/*.cpp)
 list(FILTER raft_harness EXCLUDE REGEX "_test\\.cpp$")
 understudy_library(cluster_hashes SOURCES cluster_hashes.cpp ${raft_harness} LINK understudy::testkit raft_test_schemas)
 understudy_test(determinism_test LIBC_ALLOCATOR LABEL sim SOURCES determinism_test.cpp syscall_counter.cpp

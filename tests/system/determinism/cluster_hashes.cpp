@@ -1,6 +1,6 @@
 #include "tests/system/determinism/cluster_hashes.hpp"
 
-#include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
+#include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
 
 namespace understudy::test {
 

@@ -5,15 +5,15 @@
 #include <understudy/embedded.hpp>
 #include <understudy/steps.hpp>
 
-#include "apps/counter/counter.hpp"
-#include "apps/orders/orders.hpp"
+#include "apps/samples/counter/counter.hpp"
+#include "apps/samples/orders/orders.hpp"
 
 #include <algorithm>
 #include <cstdio>
 #include <iostream>
 
-#include "tests/actors/router/echo.capnp.h"
-#include "tests/system/docs/bank.capnp.h"
+#include "tests/actors/failover/active_active/router/echo.capnp.h"
+#include "tests/apps/docs/bank.capnp.h"
 
 // docs/write/flows.md and docs/write/tables.md
 namespace flow_examples {

@@ -34,8 +34,8 @@ awk '
 
 # One translation unit includes all quoted files, because parsing the headers takes most of the time.
 # The compiler sees only copies of these files, so an include of an internal header fails. The
-# package test builds apps/starter.
-sort -u "$work/quoted" | grep -v '^apps/starter/' | while read -r file; do
+# package test builds apps/samples/starter.
+sort -u "$work/quoted" | grep -v '^apps/samples/starter/' | while read -r file; do
   cp --parents "$file" "$work"
   # Several files have a main function.
   sed -i "s/^int main(/int main_of_$(printf %s "$file" | tr -c 'a-z0-9' _)(/" "$work/$file"

@@ -1,8 +1,8 @@
 // Tests `run --join`, changed addresses and join tokens with real kv processes.
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/config/toml_file.hpp"
-#include "runtime/net/tls/certificate_authority.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/skewed_clock.hpp"

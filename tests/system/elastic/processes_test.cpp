@@ -1,6 +1,6 @@
 // Tests `run --processes` with real kv processes.
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/program.hpp"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs three servers of apps/embedded, sends signed webhooks and API requests, kills one server, and stops another one with SIGTERM.
+"""Runs three servers of apps/samples/embedded, sends signed webhooks and API requests, kills one server, and stops another one with SIGTERM.
 
 Usage: sample_test.py EMBEDDED_PROGRAM
 """

@@ -11,8 +11,8 @@
 
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
-#include "runtime/cluster/node_status.hpp"
-#include "runtime/service/partition.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/node/cluster/node_status.hpp"
 
 #include <caf/actor_system.hpp>
 

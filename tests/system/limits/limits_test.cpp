@@ -1,7 +1,7 @@
 // Tests real kv processes at their limits of memory and of open files. For the peak memory under
 // sustained load, see tests/bench/kv/memory_limit.py.
-#include "runtime/net/descriptor_budget.hpp"
-#include "runtime/posix/socket.hpp"
+#include "runtime/core/net/socket.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 

@@ -1,7 +1,7 @@
 // Tests the live VIP manager's worker (`vip_worker`), which adds, announces and removes virtual
 // addresses, on real interfaces. The hosts a, b and c are network namespaces on one switch.
 #include "runtime/live/addresses/live_vip_manager.hpp"
-#include "runtime/posix/live_clock.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 #include "tests/support/network_namespaces.hpp"
 
 #include <gtest/gtest.h>

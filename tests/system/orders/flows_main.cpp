@@ -1,8 +1,8 @@
 // A program with two services: the entities of flows.hpp, for orders_test.py and the benchmarks,
-// and the next version of apps/orders, which has one more step. UNDERSTUDY_TEST_SERVICE selects
-// one.
-#include "apps/orders/orders.hpp"
-#include "tests/actors/entity/flows.hpp"
+// and the next version of apps/samples/orders, which has one more step. UNDERSTUDY_TEST_SERVICE
+// selects one.
+#include "apps/samples/orders/orders.hpp"
+#include "tests/actors/application/entity/flows.hpp"
 
 #include <condition_variable>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-# Builds apps/starter with find_package(understudy) against an installation.
+# Builds apps/samples/starter with find_package(understudy) against an installation.
 if(TARGET us_app AND TARGET counter)
   understudy_test_run(package_test LABEL package COST 90 PROCESSORS 2
                       COMMAND ${CMAKE_COMMAND} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}

@@ -11,7 +11,7 @@ if(NOT top_level STREQUAL "understudy")
   message(FATAL_ERROR "the installation adds more than understudy/ to the include path: ${top_level}")
 endif()
 
-foreach(internal actors/leader_follower/leader.hpp actors/node/program.hpp runtime/storage/state/state.hpp)
+foreach(internal actors/replication/leader_follower/leader.hpp actors/node/program.hpp runtime/storage/state/state.hpp)
   if(NOT EXISTS ${UNDERSTUDY_ROOT}/${internal})
     message(FATAL_ERROR "${internal} no longer exists; name another internal header in this test")
   elseif(EXISTS ${installed}/detail/${internal} OR EXISTS ${installed}/${internal})

@@ -1,4 +1,4 @@
-# Installs the build, then builds a copy of apps/starter outside the source tree, as a user would. Runs the
+# Installs the build, then builds a copy of apps/samples/starter outside the source tree, as a user would. Runs the
 # project's service, tests and `lab compare` program, and checks the compiler's errors for mistakes.cpp.
 set(prefix ${BUILD}/package/installed)
 set(shop ${BUILD}/package/shop)
@@ -13,7 +13,7 @@ function(run)
 endfunction()
 
 file(REMOVE_RECURSE ${prefix} ${shop})
-file(COPY ${SOURCE}/apps/starter/ DESTINATION ${shop} PATTERN build EXCLUDE PATTERN data EXCLUDE)
+file(COPY ${SOURCE}/apps/samples/starter/ DESTINATION ${shop} PATTERN build EXCLUDE PATTERN data EXCLUDE)
 
 run(${CMAKE_COMMAND} --install ${BUILD} --prefix ${prefix})
 run(${CMAKE_COMMAND} -DCOMPILER=${COMPILER} -DPREFIX=${prefix} -DWORK=${BUILD}/package/headers

@@ -86,7 +86,7 @@ class Embedded(Row):
     """The first nodes run inside the sample's web server, which has no option to join."""
 
     def __init__(self, program):
-        super().__init__(program, tables_of("apps/embedded/embedded.toml"))
+        super().__init__(program, tables_of("apps/samples/embedded/embedded.toml"))
 
     def start(self, nodes):
         for node in nodes:
@@ -112,7 +112,7 @@ class Embedded(Row):
         return {"cents": 10 * n, "count": n}
 
 
-class Starter(service("apps/starter/shop.toml", None, lambda call: len(call("shop/customer/ann").get("tickets", [])), lambda n: n)):
+class Starter(service("apps/samples/starter/shop.toml", None, lambda call: len(call("shop/customer/ann").get("tickets", [])), lambda n: n)):
     def write(self, node, n):
         return all(self.call(node, f"shop/ticket/t{n}/{step}", {"customer": "ann"}, f"{step}-{n}") is not None for step in ("Hold", "Buy"))
 
@@ -130,7 +130,7 @@ class Workers(Row):
 
 class Kv(Row):
     def __init__(self, program):
-        super().__init__(program, tables_of("demo.toml"), redis=True)
+        super().__init__(program, tables_of("apps/demo/demo.toml"), redis=True)
 
     def send(self, node, command):
         with socket.create_connection(("127.0.0.1", self.redis_ports[node]), PATIENCE_S) as connection:
@@ -210,23 +210,23 @@ class Guard(Row):
 
 
 ROWS = {
-    "auction": service("apps/auction/auction.toml", lambda n: ("house/account/ann/Deposit", {"amount": 10}),
+    "auction": service("apps/samples/auction/auction.toml", lambda n: ("house/account/ann/Deposit", {"amount": 10}),
                        lambda call: call("house/account/ann"), lambda n: {"balance": 10 * n}),
     "balance": Balance,
-    "chat": service("apps/chat/chat.toml", lambda n: ("chat/room/hall/Say", {"text": str(n)}),
+    "chat": service("apps/samples/chat/chat.toml", lambda n: ("chat/room/hall/Say", {"text": str(n)}),
                     lambda call: [post["text"] for post in call("chat/room/hall/Since", {}).get("posts", [])],
                     lambda n: [str(i + 1) for i in range(n)]),
-    "counter": service("apps/counter/counter.toml", lambda n: ("counter/counter/visits/Add", {"amount": 1}),
+    "counter": service("apps/samples/counter/counter.toml", lambda n: ("counter/counter/visits/Add", {"amount": 1}),
                        lambda call: call("counter/counter/visits"), lambda n: {"value": n}),
     "embedded": Embedded,
     "guard": Guard,
     "kv": Kv,
-    "orders": service("apps/orders/orders.toml", lambda n: ("orders/product/tea/Restock", {"count": 5}),
+    "orders": service("apps/samples/orders/orders.toml", lambda n: ("orders/product/tea/Restock", {"count": 5}),
                       lambda call: call("orders/product/tea"), lambda n: {"stock": 5 * n}),
     "starter": Starter,
-    "tags": service("apps/tags/tags.toml", lambda n: ("tags/item/hat/Tag", {"add": [f"{n:02}"]}),
+    "tags": service("apps/samples/tags/tags.toml", lambda n: ("tags/item/hat/Tag", {"add": [f"{n:02}"]}),
                     lambda call: sorted(call("tags/item/hat").get("tags", [])), lambda n: [f"{i + 1:02}" for i in range(n)]),
-    "throttle": service("apps/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
+    "throttle": service("apps/samples/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
     "workers": Workers,
 }
 WITHOUT_NODES = {"cli", "demo", "lab"}

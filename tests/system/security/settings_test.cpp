@@ -1,9 +1,9 @@
 // Tests the settings, users and identities that live in the cluster, with real processes.
 
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/config/toml_file.hpp"
-#include "runtime/net/tls/certificate_store.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/secure_cluster.hpp"
 

@@ -1,6 +1,6 @@
 // Tests logins and rights with real processes: over the Redis port, over HTTP, and from the command
 // line.
-#include "runtime/config/toml_file.hpp"
+#include "runtime/core/config/toml_file.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 
@@ -13,7 +13,7 @@
 #include <filesystem>
 #include <thread>
 
-#include "actors/backup/backup.capnp.h"
+#include "actors/cluster/backup/backup.capnp.h"
 
 namespace understudy::test {
 namespace {

@@ -2,7 +2,7 @@
 // the parcel, or adds a record with an annotation that cannot take effect.
 #include <understudy/app.hpp>
 
-#include "tests/runtime/crdt/polls.hpp"
+#include "tests/runtime/service/crdt/polls.hpp"
 
 #include <capnp/dynamic.h>
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests apps/workers with three real nodes: all nodes share the jobs, a request survives the death of a worker's node,
+"""Tests apps/samples/workers with three real nodes: all nodes share the jobs, a request survives the death of a worker's node,
 and a node with running jobs shuts down cleanly.
 
 Usage: workers_test.py WORKERS_PROGRAM

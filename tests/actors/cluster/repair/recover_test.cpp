@@ -1,6 +1,6 @@
 // Tests the command `recover` in simulation. Partition i starts on the nodes i to i + 2, and the
 // metadata group on a, b and c.
-#include "runtime/cluster/view_codec.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 #include "tests/support/soak.hpp"
 

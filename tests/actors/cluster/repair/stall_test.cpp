@@ -1,5 +1,5 @@
 // Tests the replacement of stalled replicas in simulation.
-#include "actors/replica/scheduling/progress_watch.hpp"
+#include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 
 namespace understudy::repair {

@@ -1,9 +1,9 @@
 #include "tests/apps/kv/frontend/frontend_node.hpp"
 
-#include "actors/client/replica_loading.hpp"
 #include "actors/client/service_client.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/live_random.hpp"
+#include "actors/replication/replica/replica_loading.hpp"
+#include "runtime/live/posix/live_clock.hpp"
+#include "runtime/live/posix/live_random.hpp"
 
 #include <caf/io/middleman.hpp>
 #include <caf/scoped_actor.hpp>

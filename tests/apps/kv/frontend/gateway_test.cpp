@@ -2,8 +2,8 @@
 // command over all keys into many bounded requests.
 #include "actors/client/gateway.hpp"
 #include "apps/kv/commands/command_context.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/live_random.hpp"
+#include "runtime/live/posix/live_clock.hpp"
+#include "runtime/live/posix/live_random.hpp"
 #include "tests/apps/kv/frontend/fake_replica.hpp"
 #include "tests/support/caf_config.hpp"
 

@@ -1,6 +1,6 @@
 // The part of the change log contract tests that covers compaction and resetting the log after a
 // snapshot.
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "tests/runtime/storage/log/change_log_contract.hpp"
 
 #include <gmock/gmock.h>

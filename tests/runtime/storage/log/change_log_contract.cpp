@@ -2,7 +2,7 @@
 // actor. change_log_compaction.cpp has the tests for compaction.
 #include "tests/runtime/storage/log/change_log_contract.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <gmock/gmock.h>
 

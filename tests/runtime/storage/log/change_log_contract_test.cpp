@@ -1,6 +1,6 @@
 // Runs the change log contract tests for the segmented log, on the simulated disk and on real
 // files.
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/runtime/storage/log/change_log_contract.hpp"
 

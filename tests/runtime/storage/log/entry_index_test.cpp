@@ -1,6 +1,6 @@
 // Unit tests for the change log's in-memory indexes, which map a log index to the entry's epoch and
 // disk location.
-#include "runtime/ensure.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/storage/log/entry_index.hpp"
 
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // Tests the segmented log with real threads and files, using an owner actor and the live executor.
 #include "runtime/live/live_executor.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_clock.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "tests/support/caf_config.hpp"
 

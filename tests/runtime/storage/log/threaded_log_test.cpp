@@ -1,7 +1,7 @@
 // Tests the segmented log and its jobs on real threads, for ThreadSanitizer. These tests avoid
 // CAF's mailboxes, which cause false race reports because the CAF library is not instrumented. The
 // test's thread acts as the log's owner.
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 
 #include <gtest/gtest.h>

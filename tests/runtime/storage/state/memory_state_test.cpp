@@ -1,5 +1,5 @@
 // Runs the state contract tests for the in-memory state, and tests the state's hash table.
-#include "runtime/posix/live_random.hpp"
+#include "runtime/live/posix/live_random.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 #include "runtime/storage/state/slot_table.hpp"

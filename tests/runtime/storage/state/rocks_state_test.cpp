@@ -1,7 +1,7 @@
 // Tests the RocksDB state on real files: the state contract, crash recovery, corruption and full
 // disks. Destroying a state does not flush it, so the destruction leaves the same files as a killed
 // process.
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/runtime/storage/state/state_contract.hpp"

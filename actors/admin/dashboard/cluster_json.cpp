@@ -1,0 +1,407 @@
+#include "actors/admin/dashboard/cluster_json.hpp"
+
+#include "actors/admin/dashboard/dashboard_actor.hpp"
+#include "actors/admin/status/verdict.hpp"
+#include "actors/replication/replica/reporting.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <capnp/dynamic.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy {
+
+namespace {
+
+using document = message::ClusterStatus;
+using report_reader = message::NodeReport::Reader;
+/// The last report of each node. Copied, because a frame limits how often a field may be read.
+using report_copies = std::map<std::string, capnp::MallocMessageBuilder>;
+
+/// The document has the history of this many request types, the most frequent types first.
+constexpr std::size_t charted_types_max = 16;
+constexpr std::size_t reported_text_bytes_max = 512;
+constexpr std::size_t listed_status_bytes_max = 4u << 20;
+
+std::string reported_text(capnp::Text::Reader text) {
+  return {text.begin(), std::min(text.size(), reported_text_bytes_max)};
+}
+
+unsigned count_of(const auto& items) {
+  return static_cast<unsigned>(items.size());
+}
+
+// -- Requests
+
+double quantile_us(const request_stats& stats, double fraction) {
+  const auto latency = stats.latency.quantile(fraction);
+  return latency ? static_cast<double>(*latency / std::chrono::microseconds{1}) : std::nan("");
+}
+
+void write_share(document::Share::Builder out, const request_stats& stats) {
+  out.setRequests(stats.total());
+  out.setAnswered(stats.answered());
+  out.setOpen(stats.still_open());
+  if (stats.total() > 0)
+    out.setPercent(100 * static_cast<double>(stats.answered()) /
+                   static_cast<double>(stats.total()));
+  out.setP50Micros(quantile_us(stats, 0.5));
+  out.setP99Micros(quantile_us(stats, 0.99));
+}
+
+/// The complete seconds for which the document shows requests.
+struct request_window {
+  explicit request_window(const cluster_snapshot& snapshot)
+      : history(snapshot.record.requests()),
+        end(snapshot.time_ms / 1000),
+        first(
+            std::clamp(snapshot.record.started_ms() / 1000, end - dashboard_window_seconds, end)) {}
+
+  /// Returns the requests of the seconds `from` to `to`, exclusive, with the label `only`, or with
+  /// any label if `only` is null.
+  request_stats sum(std::int64_t from, std::int64_t to, const request_label* only = nullptr) const {
+    request_stats total;
+    for (auto it = history.lower_bound(from); it != history.end() && it->first < to; ++it)
+      for (const auto& [label, stats] : *it->second)
+        if (only == nullptr || label == *only) total += stats;
+    return total;
+  }
+
+  const cluster_record::history& history;
+  const std::int64_t end;
+  const std::int64_t first;
+};
+
+void write_series(document::Series::Builder out, const request_window& window,
+                  const request_label* only) {
+  out.setService(only ? only->service : "");
+  out.setType(only ? only->type : "");
+  const auto seconds = static_cast<unsigned>(window.end - window.first);
+  std::array counts{out.initDone(seconds), out.initRejected(seconds), out.initUnavailable(seconds),
+                    out.initUnknown(seconds), out.initError(seconds)};
+  static_assert(counts.size() == request_result_names.size());
+  auto p50 = out.initP50Micros(seconds);
+  auto p99 = out.initP99Micros(seconds);
+  request_stats total;
+  for (unsigned i = 0; i < seconds; ++i) {
+    const auto sum = window.sum(window.first + i, window.first + i + 1, only);
+    for (std::size_t kind = 0; kind < counts.size(); ++kind) counts[kind].set(i, sum.results[kind]);
+    p50.set(i, quantile_us(sum, 0.5));
+    p99.set(i, quantile_us(sum, 0.99));
+    total += sum;
+  }
+  write_share(out.initWindow(), total);
+}
+
+void write_availability(document::Availability::Builder out, const cluster_snapshot& snapshot) {
+  const request_window window{snapshot};
+  write_share(out.initLastMinute(),
+              window.sum(std::max(window.first, window.end - 60), window.end));
+  write_share(out.initLastFiveMinutes(), window.sum(window.first, window.end));
+  write_share(out.initSinceStart(), snapshot.record.totals());
+  out.setStartMillis(snapshot.record.started_ms());
+}
+
+void write_request_history(document::Requests::Builder out, const request_window& window) {
+  std::map<request_label, std::uint64_t> frequencies;
+  for (const auto& [second, table] : window.history)
+    if (second >= window.first && second < window.end)
+      for (const auto& [label, stats] : *table) frequencies[label] += stats.total();
+  std::vector<std::pair<request_label, std::uint64_t>> types{frequencies.begin(),
+                                                             frequencies.end()};
+  std::ranges::stable_sort(types, std::greater{}, [](const auto& each) { return each.second; });
+  types.resize(std::min(types.size(), charted_types_max));
+  out.setFirstSecond(window.first);
+  write_series(out.initAll(), window, nullptr);
+  for (unsigned i = 0; auto each : out.initTypes(count_of(types)))
+    write_series(each, window, &types[i++].first);
+}
+
+// -- History
+
+/// Returns true if the framework alone has worded the events of this kind.
+bool is_public_event(std::string_view kind) {
+  return kind == "leader" || kind.starts_with("node_") || kind == "singleton" ||
+         kind == "takeover" || kind == "lost_writes";
+}
+
+void write_outage_history(document::Builder out, const cluster_snapshot& snapshot) {
+  const auto outages = snapshot.record.outages(snapshot.current);
+  for (unsigned i = 0; auto each : out.initOutages(count_of(outages))) {
+    const auto& [period, seen_by] = outages[i++];
+    each.setService(period.service);
+    each.setStartMillis(period.start_ms);
+    each.setLengthMillis((period.end_ms == 0 ? snapshot.time_ms : period.end_ms) - period.start_ms);
+    each.setOngoing(period.end_ms == 0);
+    each.setPartitions(period.partitions);
+    each.setCause(period.cause);
+    write_names(seen_by, each.initSeenBy(count_of(seen_by)));
+  }
+}
+
+void write_event_history(document::Builder out, std::vector<cluster_event> events) {
+  if (!out.getCanOperate())
+    std::erase_if(events, [](const auto& each) { return !is_public_event(each.kind); });
+  for (unsigned i = 0; auto each : out.initEvents(count_of(events))) {
+    const auto& event = events[i++];
+    each.setTimeMillis(event.time_ms);
+    each.setNode(event.node);
+    each.setKind(event.kind);
+    each.setText(event.text);
+  }
+}
+
+void write_timeline(document::Builder out, const std::deque<timeline_phase>& phases) {
+  for (unsigned i = 0; auto each : out.initTimeline(count_of(phases))) {
+    const auto& phase = phases[i++];
+    each.setStartMillis(phase.start_ms);
+    for (unsigned position = 0; auto node : each.initNodes(count_of(phase.lanes))) {
+      const auto& lane = phase.lanes[position++];
+      node.setName(lane.node);
+      node.setReachable(lane.is_reachable);
+      node.setLeads(lane.leads);
+      node.setHolds(lane.holds);
+    }
+  }
+}
+
+// -- Nodes and services
+
+void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader status) {
+  out.setVersion(reported_text(status.getVersion()));
+  out.setApplicationVersion(reported_text(status.getApplicationVersion()));
+  out.setUptimeMillis(static_cast<double>(status.getUptimeMillis()));
+  if (status.getMemory().getLimit() > 0) out.setMemory(status.getMemory());
+  if (status.getDescriptors().getLimit() > 0) out.setDescriptors(status.getDescriptors());
+  if (status.getDisk().getLimit() > 0) out.setDisk(status.getDisk());
+  for (auto each : status.getNodes())
+    if (each.getName() == status.getNode()) {
+      out.setClockOffsetMillis(static_cast<double>(each.getClockOffsetMillis()));
+      if (each.hasTimes()) out.setTimes(each.getTimes());
+    }
+}
+
+void write_actor_tree(document::Node::Builder out, report_reader report, bool for_operator) {
+  const auto count = std::min<std::size_t>(report.getActors().size(), report_actors_max);
+  for (unsigned i = 0; auto each : out.initActors(static_cast<unsigned>(count))) {
+    const auto actor = report.getActors()[i++];
+    each.setName(reported_text(actor.getName()));
+    each.setDepth(actor.getDepth());
+    each.setRunning(actor.getRunning());
+    each.setRestarts(actor.getRestarts());
+    each.setLastFailure(for_operator ? reported_text(actor.getLastFailure()) : "");
+    each.setOmittedChildren(actor.getOmittedChildren());
+  }
+}
+
+/// Renders one snapshot.
+class cluster_renderer {
+ public:
+  cluster_renderer(const cluster_snapshot& snapshot, report_copies& reports, document_form form)
+      : snapshot_(snapshot), form_(form), layout_(snapshot.settings->layout) {
+    layout_.adopt(snapshot.view);
+    for (auto& [name, copy] : reports) reports_[name] = copy.getRoot<message::NodeReport>();
+    const auto& current = form == document_form::with_status ? snapshot.replied : snapshot.current;
+    std::vector<node_observation> observations;
+    for (const auto& name : snapshot.nodes) {
+      observations.push_back({name});
+      if (reports_.contains(name) && std::ranges::count(current, name) > 0)
+        observations.back().status = reports_[name].getStatus();
+    }
+    health_ = assess_cluster(layout_, observations);
+  }
+
+  std::string render() const {
+    return make_json<document>([this](document::Builder out) {
+      out.setCluster(snapshot_.cluster);
+      out.setNode(snapshot_.node);
+      out.setTimeMillis(snapshot_.time_ms);
+      out.setCanOperate(form_ == document_form::for_operator);
+      write_findings(out, health_);
+      for (unsigned i = 0; auto each : out.initNodes(count_of(health_.nodes)))
+        write_node(each, health_.nodes[i++]);
+      for (unsigned i = 0; auto each : out.initServices(count_of(health_.services)))
+        write_service(each, health_.services[i++]);
+      if (is_elastic(*layout_.view)) write_membership(out.initMembership());
+      write_availability(out.initAvailability(), snapshot_);
+      if (form_ == document_form::with_status) return write_statuses(out);
+      write_request_history(out.initRequests(), request_window{snapshot_});
+      write_outage_history(out, snapshot_);
+      write_event_history(out, snapshot_.record.events());
+      write_timeline(out, snapshot_.timeline);
+    });
+  }
+
+  std::string render_node_list() const {
+    return make_json<message::NodeList>([this](auto out) { write_membership(out); });
+  }
+
+  std::vector<finding> findings() const { return findings_of(health_); }
+
+ private:
+  void write_membership(message::NodeList::Builder out) const {
+    out.setCluster(snapshot_.cluster);
+    out.setNode(snapshot_.node);
+    write_node_list(out, *layout_.view, health_, snapshot_.controller.get());
+  }
+
+  void write_node(document::Node::Builder out, const node_health& node) const {
+    out.setName(node.name);
+    out.setState(name_of(node.presence));
+    out.setMember(node.is_member);
+    out.setReachable(node.status.has_value());
+    out.setStale(!node.status);
+    if (const auto* known = layout_.view->find(node_id_of(node.name));
+        known && !known->admin.empty())
+      out.setUrl(dashboard_url(contact_of(*known), snapshot_.settings->uses_tls));
+    if (const auto report = reports_.find(node.name); report != reports_.end()) {
+      out.setReportAgeMillis(
+          static_cast<double>(snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms));
+      write_node_facts(out, report->second.getStatus());
+      if (form_ != document_form::with_status)
+        write_actor_tree(out, report->second, form_ == document_form::for_operator);
+    }
+    if (const auto own = reports_.find(snapshot_.node); own != reports_.end())
+      for (auto each : own->second.getStatus().getNodes()) {
+        if (each.getName() != node.name) continue;
+        out.setLastContactMillis(static_cast<double>(each.getLastContactMillis()));
+        if (each.hasDialError()) out.setDialError(reported_text(each.getDialError()));
+      }
+  }
+
+  void write_statuses(document::Builder out) const {
+    std::size_t bytes = 0;
+    for (unsigned i = 0; auto each : out.getNodes()) {
+      const auto& node = health_.nodes[i++];
+      each.setNode(node.name);
+      if (!node.status) continue;
+      bytes += node.status->totalSize().wordCount * sizeof(capnp::word);
+      if (bytes <= listed_status_bytes_max) each.setStatus(*node.status);
+    }
+  }
+
+  void write_service(document::Service::Builder out, const service_health& service) const {
+    constexpr const char* kinds[] = {"leader-follower", "leader-leader", "leaderless",
+                                     "stateless",       "singleton",     "address"};
+    out.setName(service.layout->name);
+    out.setKind(kinds[static_cast<std::size_t>(service.layout->type)]);
+    auto levels = out.initLevels(count_of(service.partitions));
+    auto leaders = out.initLeaders(levels.size());
+    for (unsigned i = 0; i < levels.size(); ++i) {
+      const auto& partition = service.partitions[i];
+      levels.set(i, name_of(partition.level));
+      leaders.set(i, partition.leader ? health_.nodes[*partition.leader].name : "");
+    }
+    for (unsigned i = 0; auto each : out.initReplicas(count_of(health_.nodes)))
+      write_replicas(each, service, i++);
+    write_counts(out, service.layout->name);
+  }
+
+  void write_replicas(document::Replicas::Builder out, const service_health& service,
+                      std::size_t position) const {
+    const auto& node = health_.nodes[position];
+    out.setNode(node.name);
+    auto roles = out.initRoles(count_of(service.partitions));
+    auto lag = out.initLagEntries(roles.size());
+    std::vector<std::uint32_t> behind;
+    std::vector<std::uint32_t> moving;
+    for (unsigned i = 0; i < roles.size(); ++i) {
+      const auto& replica = service.partitions[i].replicas[position];
+      if (replica.is_behind) behind.push_back(i);
+      if (replica.is_moving) moving.push_back(i);
+      roles.set(
+          i, std::string{!replica.is_member && !replica.is_moving      ? "none"
+                         : node.presence == node_presence::unreachable ? "unreachable"
+                                                                       : role_name(replica.role)});
+      lag.set(i, replica.lag_entries);
+    }
+    out.setBehind(kj::arrayPtr(behind.data(), behind.size()));
+    out.setMoving(kj::arrayPtr(moving.data(), moving.size()));
+  }
+
+  /// Adds the facts that the nodes report for the service as a whole. The lost writes and the
+  /// conflicts of a stale report still count.
+  void write_counts(document::Service::Builder out, const std::string& service) const {
+    std::set<std::string> addresses;
+    for (const auto& [name, report] : reports_) {
+      for (auto each : report.getConflicts())
+        if (each.getService() == service)
+          out.setConflicts(std::max(out.getConflicts(), each.getCount()));
+      for (auto each : report.getStatus().getServices()) {
+        if (each.getName() != service) continue;
+        out.setLostWrites(out.getLostWrites() + each.getLostWrites());
+        for (auto address : each.getAddresses())
+          if (addresses.size() < report_actors_max) addresses.insert(reported_text(address));
+      }
+    }
+    write_names({addresses.begin(), addresses.end()}, out.initAddresses(count_of(addresses)));
+    std::vector<message::NodeStatus::Reader> statuses;
+    for (const auto& node : health_.nodes)
+      if (node.status) statuses.push_back(*node.status);
+    if (!sum_outboxes(statuses, service, out.initOutbox())) out.disownOutbox();
+  }
+
+  const cluster_snapshot& snapshot_;
+  document_form form_;
+  cluster_layout layout_;
+  std::map<std::string, report_reader> reports_;
+  cluster_health health_;
+};
+
+/// Reads every field of `value`. Throws kj::Exception if a pointer does not match the schema.
+void read_all_fields(const capnp::DynamicValue::Reader& value) {
+  if (value.getType() == capnp::DynamicValue::LIST)
+    for (auto each : value.as<capnp::DynamicList>()) read_all_fields(each);
+  if (value.getType() != capnp::DynamicValue::STRUCT) return;
+  const auto fields = value.as<capnp::DynamicStruct>();
+  const auto declared = fields.getSchema().getNonUnionFields();
+  for (auto field : declared)
+    if (fields.has(field)) read_all_fields(fields.get(field));
+}
+
+/// Copies the reports of `snapshot`. With `validates`, omits the malformed reports.
+report_copies copy_reports(const cluster_snapshot& snapshot, bool validates) {
+  report_copies copies;
+  for (const auto& name : snapshot.nodes) {
+    const auto* known = snapshot.record.find(name);
+    if (known == nullptr) continue;
+    try {
+      copies[name].setRoot(opened_frame{known->report}.body<message::NodeReport>());
+      if (validates) read_all_fields(copies[name].getRoot<message::NodeReport>().asReader());
+    } catch (const kj::Exception&) {
+      copies.erase(name);
+    }
+  }
+  return copies;
+}
+
+template <class Result>
+Result render_snapshot(const cluster_snapshot& snapshot, document_form form,
+                       Result (cluster_renderer::*render)() const) {
+  try {
+    auto reports = copy_reports(snapshot, false);
+    return (cluster_renderer{snapshot, reports, form}.*render)();
+  } catch (const kj::Exception&) {  // Validation costs more than rendering, and is rarely needed.
+    auto reports = copy_reports(snapshot, true);
+    return (cluster_renderer{snapshot, reports, form}.*render)();
+  }
+}
+
+}  // namespace
+
+std::string cluster_json(const cluster_snapshot& snapshot, document_form form) {
+  return render_snapshot(snapshot, form, &cluster_renderer::render);
+}
+
+std::string node_list_json(const cluster_snapshot& snapshot) {
+  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::render_node_list);
+}
+
+std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
+  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::findings);
+}
+
+}  // namespace understudy

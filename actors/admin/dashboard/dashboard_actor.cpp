@@ -1,0 +1,273 @@
+#include "actors/admin/dashboard/dashboard_actor.hpp"
+
+#include "actors/admin/dashboard/outage_monitor.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::milliseconds collection_timeout{800};
+constexpr std::chrono::milliseconds snapshot_lifetime{400};
+constexpr std::chrono::milliseconds report_interval_min{200};
+/// The time after which the last report of a live node is stale. The time also bounds the wait for
+/// the admin actor.
+constexpr std::chrono::seconds report_lifetime{3};
+
+/// A report that misses its collection is still used by the following collections.
+constexpr std::chrono::seconds report_timeout{10};
+/// Stands for the controller among the sources of a collection.
+constexpr node_id controller_source{};
+
+/// Answers the ReportRequest messages of all nodes, including the local node.
+class report_provider {
+ public:
+  report_provider(node_actor& self, std::shared_ptr<const dashboard_settings> settings,
+                  const outage_log& log)
+      : self_(self), settings_(std::move(settings)), log_(log) {}
+
+  void handle_request(message::ReportRequest::Reader request, const sender& from) {
+    const pending_request pending{from.actor, report_cursor::read(request.getCursor())};
+    if (requests_.size() < assessed_nodes_max) requests_[from.node] = pending;
+    start_round();
+  }
+
+ private:
+  struct pending_request {
+    actor_key reply_key;
+    report_cursor cursor = {};
+  };
+
+  void start_round() {
+    if (requests_.empty() || is_writing_ || self_.now() < view_awaited_until_) return;
+    const auto delay = std::max(duration{0}, last_view_at_ + report_interval_min - self_.now());
+    view_awaited_until_ = self_.now() + delay + report_lifetime;
+    self_.after(delay, [this] { query_view(); });
+  }
+
+  void query_view() {
+    const auto admin = self_.node().registry->find(admin_key());
+    if (!admin) view_awaited_until_ = {};  // The node is starting or stopping.
+    post(admin, node_snapshot_query{[this, actor = self_.handle()](const auto& view) {
+           post(actor, task{[this, view] { write_reports(view); }});
+         }});
+  }
+
+  /// Writes the reports outside the event loop, because the node's status queries the file system.
+  void write_reports(const std::shared_ptr<const node_snapshot>& view) {
+    view_awaited_until_ = {};
+    last_view_at_ = self_.now();
+    if (std::exchange(is_writing_, true)) return;
+    const auto reports = std::make_shared<std::map<node_id, frame>>();
+    const auto job = [reports, view, node = self_.shared_node(), settings = settings_,
+                      requests = std::exchange(requests_, {}),
+                      outages = log_.outages(self_.node().ports.clock->wall_ms())] {
+      for (const auto& each : requests) {
+        const auto fill = [&](message::NodeReport::Builder report) {
+          write_report_status(report, *node, *view, settings->layout);
+          if (const auto& version = settings->application_version; !version.empty())
+            report.getStatus().setApplicationVersion(version);
+          // A bug in the program's hook must not end this thread, and with it every node.
+          if (settings->add_status)
+            (void)kj::runCatchingExceptions(
+                [&] { settings->add_status(*node, report.getStatus()); });
+          write_report_details(report, *node, each.second.cursor, outages,
+                               *settings->root_supervisor);
+        };
+        (*reports)[each.first] = make_frame<message::NodeReport>(
+            {0, {node->id, dashboard_key()}, each.second.reply_key, {}}, fill, 2048);
+      }
+    };
+    self_.node().ports.executor->run_blocking(job, self_.handle(), task{[this, reports] {
+                                                for (const auto& [to, report] : *reports)
+                                                  send(to, report);
+                                                is_writing_ = false;
+                                                start_round();
+                                              }});
+  }
+
+  /// Sends `report`, or only the status if the report is too large for the network.
+  void send(node_id to, const frame& report) {
+    if (self_.node().send(to, report) != errc::overloaded) return;
+    opened_frame opened{report};
+    const auto whole = opened.body<message::NodeReport>();
+    (void)self_.send_frame<message::NodeReport>(
+        {to, report.head().to}, {},
+        [&](message::NodeReport::Builder out) { out.setStatus(whole.getStatus()); }, 256);
+  }
+
+  node_actor& self_;
+  std::shared_ptr<const dashboard_settings> settings_;
+  const outage_log& log_;
+  std::map<node_id, pending_request> requests_;  ///< The newest request of each node.
+  time_point last_view_at_{};
+  time_point view_awaited_until_{};  ///< In the future while the admin actor collects the status.
+  bool is_writing_ = false;
+};
+
+class dashboard_actor final : public node_actor {
+ public:
+  dashboard_actor(caf::actor_config& config, node_ptr context, dashboard_settings settings)
+      : node_actor(config, std::move(context)),
+        settings_(std::make_shared<const dashboard_settings>(std::move(settings))) {}
+
+  const char* name() const override { return "dashboard"; }
+
+  caf::behavior make_behavior() override {
+    register_as(dashboard_key());
+    post(node().registry->find(monitor_key()), watch_nodes{handle()});
+    post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    monitor_.start();
+    return serve(dispatch_table{{on<message::ReportRequest>(
+                     std::bind_front(&report_provider::handle_request, &provider_))}},
+                 {[this](const cluster_query& query) { handle_query(query); },
+                  [this](const node_status_changed& change) { on_node_changed(change.node); },
+                  [this](const view_changed&) { monitor_.update_nodes(); },
+                  [this](const partition_leader& next) { monitor_.on_leader_changed(next); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    queries_.clear();
+    next_queries_.clear();
+  }
+
+ private:
+  /// Returns the state of all nodes, including the local node.
+  std::vector<node_status> known_nodes() const {
+    auto nodes = settings_->node_table->snapshot();
+    const auto view = node().view();
+    std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
+    for (const auto& each : view->nodes)
+      if (std::ranges::count(nodes, each.id, &node_status::node) == 0)
+        nodes.push_back({each.id, each.name,
+                         each.id == node().id ? node_state::alive : node_state::unknown, 0, "",
+                         std::nullopt});
+    std::ranges::sort(nodes, {}, &node_status::name);
+    return nodes;
+  }
+
+  void handle_query(const cluster_query& query) {
+    if (query.needs_new_collection && !queries_.empty()) return next_queries_.push_back(query);
+    if (!query.needs_new_collection && snapshot_ && now() < snapshot_expires_at_)
+      return query.callback(snapshot_);
+    queries_.push_back(query);
+    if (queries_.size() == 1) collect();
+  }
+
+  void collect() {
+    ++round_;
+    for (const auto& each : known_nodes())
+      if (each.state == node_state::alive) request_report(each);
+    request_controller_report();
+    after(collection_timeout, [this, round = round_] {
+      if (round == round_) publish();
+    });
+  }
+
+  /// Asks the controller about the moves. Without a controller, the command lasts until the request
+  /// timeout, and only the first collection in that time waits for the command.
+  void request_controller_report() {
+    if (!is_elastic(*node().view()) || std::exchange(is_asking_controller_, true)) return;
+    awaited_.insert(controller_source);
+    send_cluster_command(
+        node(), [](auto command) { command.setDescribe(); },
+        [this, actor = handle()](const auto& reply) {
+          const auto report =
+              reply ? std::make_shared<const controller_report>(controller_report::read(*reply))
+                    : nullptr;
+          post(actor, task{[this, report] { on_controller_report(report); }});
+        });
+  }
+
+  void on_controller_report(std::shared_ptr<const controller_report> report) {
+    is_asking_controller_ = false;
+    controller_ = std::move(report);
+    stale_at_[controller_source] = now() + report_lifetime;
+    stop_awaiting(controller_source);
+  }
+
+  void request_report(const node_status& target) {
+    awaited_.insert(target.node);
+    const auto fill = [known = record_.find(target.name)](message::ReportRequest::Builder request) {
+      if (known != nullptr) known->cursor.write(request.initCursor());
+    };
+    ask<message::ReportRequest, message::NodeReport>(
+        {target.node, dashboard_key()}, report_timeout, fill,
+        [this, target, round = round_](const auto& reply) {
+          if (reply &&
+              record_.add(target.name, (*reply).message, round, node().ports.clock->wall_ms()))
+            stale_at_[target.node] = now() + report_lifetime;
+          if (round == round_) stop_awaiting(target.node);
+        });
+  }
+
+  /// The last report of a node that has failed or restarted is stale immediately.
+  void on_node_changed(node_id changed) {
+    monitor_.update_nodes();
+    stale_at_.erase(changed);
+    snapshot_expires_at_ = {};
+    stop_awaiting(changed);
+  }
+
+  void stop_awaiting(node_id source) {
+    if (awaited_.erase(source) > 0 && awaited_.empty()) publish();
+  }
+
+  void publish() {
+    if (queries_.empty()) return;
+    awaited_.clear();
+    cluster_snapshot next{.settings = settings_,
+                          .cluster = node().cluster,
+                          .node = node().name,
+                          .time_ms = node().ports.clock->wall_ms(),
+                          .record = record_,
+                          .timeline = monitor_.log().timeline(),
+                          .view = node().view()};
+    if (now() < stale_at_[controller_source]) next.controller = controller_;
+    record_.forget_removed_nodes(*next.view);
+    for (const auto& each : known_nodes()) {
+      next.nodes.push_back(each.name);
+      if (each.state == node_state::alive && now() < stale_at_[each.node])
+        next.current.push_back(each.name);
+      if (const auto* known = record_.find(each.name); known != nullptr && known->round == round_)
+        next.replied.push_back(each.name);
+    }
+    snapshot_ = std::make_shared<const cluster_snapshot>(std::move(next));
+    snapshot_expires_at_ = now() + snapshot_lifetime;
+    for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot_);
+    queries_.swap(next_queries_);
+    if (!queries_.empty()) collect();
+  }
+
+  std::shared_ptr<const dashboard_settings> settings_;
+  outage_monitor monitor_{*this, settings_->layout, *settings_->node_table};
+  report_provider provider_{*this, settings_, monitor_.log()};
+
+  cluster_record record_;
+  std::map<node_id, time_point> stale_at_;  ///< When the last report of each node becomes stale.
+  std::uint64_t round_ = 0;                 ///< The number of the last collection.
+  std::set<node_id> awaited_;
+  std::shared_ptr<const controller_report> controller_;
+  bool is_asking_controller_ = false;
+  std::vector<cluster_query> queries_;       ///< Not empty while a collection runs.
+  std::vector<cluster_query> next_queries_;  ///< The queries that wait for the next collection.
+  std::shared_ptr<const cluster_snapshot> snapshot_;
+  time_point snapshot_expires_at_{};
+};
+
+}  // namespace
+
+actor_key dashboard_key() {
+  return actor_key_of("dashboard");
+}
+
+caf::actor spawn_dashboard(caf::actor_system& system, node_ptr node, dashboard_settings settings) {
+  return system.spawn<dashboard_actor>(std::move(node), std::move(settings));
+}
+
+}  // namespace understudy

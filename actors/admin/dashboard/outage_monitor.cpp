@@ -1,0 +1,80 @@
+#include "actors/admin/dashboard/outage_monitor.hpp"
+
+#include "runtime/core/records/partition.hpp"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::milliseconds holder_poll_interval{250};
+
+}  // namespace
+
+outage_monitor::outage_monitor(node_actor& self, const cluster_layout& layout,
+                               const node_status_table& node_table)
+    : self_(self), node_table_(node_table), log_(layout, self.node().timing) {
+  for (std::size_t position = 0; position < layout.services.size(); ++position) {
+    const auto& service = layout.services[position];
+    if (service.type == service_layout::kind::stateless) continue;  // The local worker serves.
+    for (std::uint32_t i = 0; i < service.partitions; ++i)
+      (service.has_holder() ? held_ : replicated_)
+          .emplace(replica_key(service.name, {i, service.partitions}),
+                   watched_partition{position, i});
+  }
+}
+
+void outage_monitor::start() {
+  update_nodes();
+  for (const auto& each : replicated_) self_.node().leaders->subscribe(each.first, self_.handle());
+  if (!held_.empty()) poll_holders();
+}
+
+void outage_monitor::update_nodes() {
+  const auto now_ms = self_.node().ports.clock->wall_ms();
+  const auto view = self_.node().view();
+  // The view comes first, so that a removed node is no longer a replica when the node disappears.
+  const bool is_new_view = view != log_.layout().view;
+  if (is_new_view) log_.update_view(view, self_.node().id, now_ms);
+  auto peers = node_table_.snapshot();
+  std::erase_if(peers, [&](const auto& each) { return !view->find(each.node); });
+  std::vector<node_liveness> nodes;
+  for (const auto& name : log_.layout().nodes)
+    if (name != self_.node().name && std::ranges::count(peers, name, &node_status::name) == 0)
+      nodes.push_back({name});
+  nodes.push_back({self_.node().name, true, now_ms});
+  for (const auto& each : peers)
+    nodes.push_back({each.name, each.state == node_state::alive,
+                     each.last_contact ? now_ms - (self_.now() - *each.last_contact) /
+                                                      std::chrono::milliseconds{1}
+                                       : 0});
+  log_.update_nodes(nodes, now_ms);
+  // The log has ignored the leaders of the partitions that the previous view did not assign here.
+  if (is_new_view)
+    for (const auto& [key, partition] : replicated_)
+      log_.update_leader(partition.service, partition.index, self_.node().leaders->find(key).leader,
+                         now_ms);
+}
+
+void outage_monitor::on_leader_changed(const partition_leader& current) {
+  update_leader(replicated_.at(current.replica), current.leader);
+}
+
+void outage_monitor::poll_holders() {
+  for (const auto& [key, group] : held_)
+    self_.ask<message::StatusRequest, message::ServiceStatus>(
+        {self_.node().id, key}, holder_poll_interval, [](auto) {},
+        [this, group = group](const auto& reply) {
+          if (!reply) return;
+          const std::string holder = (*reply).body.getLeader();
+          update_leader(group, holder.empty() ? node_id{} : node_id_of(holder));
+        });
+  self_.after(holder_poll_interval, [this] { poll_holders(); });
+}
+
+void outage_monitor::update_leader(const watched_partition& partition, node_id leader) {
+  update_nodes();
+  log_.update_leader(partition.service, partition.index, leader,
+                     self_.node().ports.clock->wall_ms());
+}
+
+}  // namespace understudy

@@ -1,0 +1,56 @@
+#include "actors/admin/http/admin_responses.hpp"
+
+#include "runtime/core/calls/outcome.hpp"
+
+#include <capnp/schema.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace understudy {
+
+namespace {
+
+std::string name_of(message::Reason reason) {
+  auto enumerants = capnp::Schema::from<message::Reason>().getEnumerants();
+  auto index = static_cast<unsigned>(reason);
+  return index < enumerants.size() ? enumerants[index].getProto().getName().cStr()
+                                   : std::to_string(index);
+}
+
+}  // namespace
+
+std::string format_etag(std::uint64_t digest) {
+  return '"' + std::to_string(digest) + '"';
+}
+
+std::optional<std::uint64_t> parse_etag(std::string_view text) {
+  if (text.size() < 3 || text.front() != '"' || text.back() != '"') return std::nullopt;
+  std::uint64_t digest = 0;
+  const auto [end, error] = std::from_chars(text.data() + 1, &text.back(), digest);
+  if (error != std::errc{} || end != &text.back()) return std::nullopt;
+  return digest;
+}
+
+http_response conflict_response(std::string_view text) {
+  return http_failure(409, "rejected", "rejected", text);
+}
+
+http_response conflict_response(const failure& error) {
+  return http_failure(409, "rejected", "rejected", error.text, to_string(error.code));
+}
+
+http_response rejected_response(message::Reason reason, std::string_view text,
+                                const std::string& code) {
+  return http_failure(http_status_of(outcome_kind::rejected, reason), "rejected", name_of(reason),
+                      text, code);
+}
+
+http_response unknown_response(std::string_view text, message::Reason reason) {
+  const bool is_final =
+      reason == message::Reason::INTERNAL_ERROR || reason == message::Reason::FORGOTTEN;
+  return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
+                      is_final ? name_of(reason) : "timedOut", text);
+}
+
+}  // namespace understudy

@@ -1,0 +1,405 @@
+#include "actors/admin/http/call_batcher.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/client/gateway.hpp"
+#include "actors/client/late_reply.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+
+#include <capnp/dynamic.h>
+
+#include <deque>
+#include <map>
+
+#include "messages/entity.capnp.h"
+#include "messages/http.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// The size of the largest request or reply that the socket thread converts.
+constexpr std::size_t small_message_bytes_max = 4u << 10;
+
+/// Returns the response headers for the read-your-writes token, the staleness of the reply and the
+/// ETag.
+http_headers headers_of(const call_outcome& outcome) {
+  http_headers headers;
+  if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
+    headers.emplace("Understudy-Index", std::move(token));
+  if (outcome.age)
+    headers.emplace(
+        "Understudy-Age-Ms",
+        std::to_string(std::chrono::ceil<std::chrono::milliseconds>(*outcome.age).count()));
+  if (outcome.etag != 0) headers.emplace(etag_header, format_etag(outcome.etag));
+  return headers;
+}
+
+/// Returns the response to a request whose reply the node has no memory to convert.
+http_response unconverted_response(bool is_read_only, const std::string& cause) {
+  const auto text = cause + ": ask for less data at a time";
+  return is_read_only ? rejected_response(message::Reason::OVERLOADED, text)
+                      : unknown_response("the request was executed, but " + text);
+}
+
+/// Returns the size of the largest JSON reply. Replies are converted one at a time, and the server
+/// holds two copies of a response.
+std::size_t json_reply_bytes_max(const node_context& node) {
+  if (!node.memory) return SIZE_MAX;
+  return std::min(std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20),
+                  node.memory->account()->left_for(memory_use::http_responses) / 2);
+}
+
+http_response cancelled_response(int status, const call_outcome& outcome) {
+  return http_failure(status, "cancelled", "cancelled", outcome.text, outcome.code);
+}
+
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
+                          std::size_t bytes_max) {
+  switch (outcome.kind) {
+    case outcome_kind::rejected:
+      return rejected_response(outcome.reason, outcome.text, outcome.code);
+    case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
+    case outcome_kind::cancelled: return cancelled_response(410, outcome);
+    case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
+    case outcome_kind::done: break;
+  }
+  capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
+  if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
+    return {404, make_json<message::MissingEntity>([](auto out) {
+              out.setError("the entity does not exist");
+            }),
+            "application/json", headers_of(outcome)};
+  auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
+  if (!json)
+    return unconverted_response(is_read_only, "the JSON reply would exceed its limit of " +
+                                                  mebibytes_text(bytes_max) +
+                                                  ", which follows memory_max");
+  return {.body = std::move(*json), .headers = headers_of(outcome)};
+}
+
+struct parsed_call {
+  std::uint64_t type;
+  std::shared_ptr<capnp::MessageBuilder> body;
+  capnp::StructSchema reply;
+};
+
+result<parsed_call> parse_call(const service::request_type* type, std::string_view json,
+                               const http_access&) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  if (const auto parsed = request_from_json(json, *type, *body); !parsed) return parsed.error();
+  return parsed_call{type->id, std::move(body), type->reply};
+}
+
+result<parsed_call> parse_call(const entity_target& target, std::string_view json,
+                               const http_access& access) {
+  auto invoke = parse_invoke(target, json, access);
+  if (!invoke) return invoke.error();
+  return parsed_call{capnp::typeId<message::Invoke>(), std::move(*invoke),
+                     target.handler != nullptr ? target.handler->reply : target.entity->state};
+}
+
+/// Returns the type under which the metrics count a call.
+std::uint64_t counted_type_of(const call_target& target) {
+  const auto* entity = std::get_if<entity_target>(&target);
+  if (entity == nullptr) return std::get<0>(target)->id;
+  return entity_call_type(entity->entity->name, entity->handler ? entity->handler->type() : 0);
+}
+
+/// Returns true if the keys of a call are known only once its body has been parsed.
+bool has_keys_in_body(const call_target& target) {
+  return target.index() == 0 && std::get<0>(target)->keys_of;
+}
+
+/// Returns the records that a call accesses, or an empty set if the request type does not say.
+/// `body` may be null unless has_keys_in_body().
+key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
+  if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
+  const auto& keys_of = std::get<0>(target)->keys_of;
+  return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+}
+
+/// Calls http_access::authorize() for the keys of a call. See declared_keys().
+std::optional<http_response> authorize_keys(const call_target& target, capnp::MessageBuilder* body,
+                                            const submit_options& options,
+                                            const http_access& access, const http_reply& reply) {
+  const auto needed = options.read_only ? user_role::read : user_role::write;
+  const bool skips_body = has_keys_in_body(target) && access.allows(needed);
+  return access.authorize(needed, skips_body ? key_set{} : declared_keys(target, body), reply);
+}
+
+/// Returns a flow for each request type, with a lane for each key.
+request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
+                     const http_access& access, std::uint64_t caller) {
+  std::uint64_t lane = 0;
+  if (const auto* entity = std::get_if<entity_target>(&target)) {
+    lane = actor_key_of(entity->key).value;
+  } else {
+    try {
+      const auto declared = declared_keys(target, &body);
+      if (!declared.keys.empty()) lane = actor_key_of(declared.keys.front()).value;
+    } catch (...) {  // The handler reports the invalid request.
+    }
+  }
+  return {.user = request_flow::user_of(access.user_name()),
+          .flow = static_cast<std::uint32_t>(counted_type_of(target)),
+          .lane = static_cast<std::uint16_t>(lane),
+          .caller = caller,
+          .end_user = request_flow::end_user_of(access.user_name(), access.caller().name)};
+}
+
+/// Returns the response for a request whose outcome never arrives.
+const http_response& fallback_response(const submit_options& options) {
+  static const auto& for_reads = *new auto(
+      rejected_response(message::Reason::TIMED_OUT,
+                        "the node stopped or did not respond in time; retry the request"));
+  static const auto& for_writes =
+      *new auto(unknown_response("the node stopped or did not respond in time; the request may or "
+                                 "may not have been executed"));
+  return options.read_only ? for_reads : for_writes;
+}
+
+}  // namespace
+
+/// The requests to one service that travel to the gateway together. An HTTP thread calls add() and
+/// submit(). Afterwards, only the gateway accesses the batch.
+class call_batcher::batch : public std::enable_shared_from_this<batch> {
+ public:
+  batch(node_ptr node, std::string service)
+      : node_(std::move(node)), service_(std::move(service)) {}
+
+  /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
+  void add(const call_target& target, std::string_view json, const submit_options& options,
+           const http_access& access, const http_reply& reply, std::uint64_t caller,
+           const std::string& actor_node) {
+    auto parsed =
+        std::visit([&](const auto& each) { return parse_call(each, json, access); }, target);
+    const auto counted_as = counted_type_of(target);
+    const auto reject = [&](const http_response& response) {
+      count_request(*node_, service_, counted_as, request_result::rejected);
+      reply.send(response);
+    };
+    if (!parsed) return reject(http_error(400, parsed.error().text));
+    // A large request has waited for the worker since execute() checked its key.
+    if (has_keys_in_body(target) || json.size() > small_message_bytes_max)
+      if (const auto refusal = authorize_keys(target, parsed->body.get(), options, access, reply))
+        return reject(*refusal);
+    if (const auto* type = std::get_if<0>(&target);
+        type != nullptr && (*type)->audited_action && !options.read_only)
+      if (const auto action =
+              (*type)->audited_action(parsed->body->getRoot<capnp::AnyPointer>().asReader());
+          !action.empty())
+        access.audit(service_ + " " + escape_key(action.substr(0, 256)), reply);
+    const auto* entity = std::get_if<entity_target>(&target);
+    const bool has_late_reply =
+        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
+    const auto timeout = detail::timeout_or(options.timeout, node_->timing.request_timeout);
+    reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
+    const auto flow = flow_of(target, *parsed->body, access, caller);
+    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
+                         false, actor_node});
+    calls_.push_back({reply, parsed->reply, {}});
+    calls_.back().is_read_only = options.read_only;
+    if (access.rights()->role < user_role::write) calls_.back().reader = access;
+    // The long poll for a late reply starts after the commit.
+    if (timeout > node_->timing.request_timeout && !has_late_reply) {
+      calls_.back().further_wait = timeout - node_->timing.request_timeout + event_loop_grace;
+      has_long_calls_ = true;
+    }
+    if (has_late_reply)
+      calls_.back().open = std::make_shared<open_call>(
+          open_call{{*node_, service_, requests_.back(), entity->resumed, entity->cancels},
+                    *entity,
+                    node_->ports.clock->now()});
+  }
+
+  /// Rejects a request whose client has given up before the body was parsed.
+  void refuse_abandoned(const call_target& target, const http_reply& reply) const {
+    count_request(*node_, service_, counted_type_of(target), request_result::unavailable);
+    reply.send(rejected_response(message::Reason::OVERLOADED,
+                                 "the node is overloaded, and the client closed its connection "
+                                 "while the request was waiting"));
+  }
+
+  void submit() {
+    if (requests_.empty()) return;
+    gateway_ = node_->registry->find(gateway_key(service_));
+    if (!gateway_) {
+      for (const auto& each : requests_)
+        count_request(*node_, service_, each.counted_as, request_result::unavailable);
+      for (const auto& each : calls_)
+        each.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
+      return;
+    }
+    for (std::size_t i = 0; i < requests_.size(); ++i)
+      requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
+        self->on_outcome(i, std::move(outcome));
+      };
+    if (has_long_calls_)
+      node_->ports.clock->after(node_->timing.request_timeout, gateway_,
+                                task{[weak = weak_from_this()] {
+                                  if (const auto self = weak.lock()) self->start_long_polls();
+                                }});
+    understudy::post(gateway_, execute_batch{std::exchange(requests_, {}), service_});
+  }
+
+ private:
+  /// The call of a handler with a responder.
+  struct open_call {
+    late_reply late;
+    entity_target target;
+    time_point started_at;
+  };
+  struct call {
+    http_reply reply;
+    capnp::StructSchema schema;
+    call_outcome outcome;
+    std::optional<http_access> reader = {};  ///< Set if the client may not write.
+    bool is_read_only = false;
+    std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
+    std::shared_ptr<open_call> open = {};
+    /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
+    std::chrono::milliseconds further_wait{0};
+
+    void respond(std::size_t bytes_max) const {
+      if (open && open->target.cancels && outcome.kind == outcome_kind::cancelled)
+        return reply.send(cancelled_response(200, outcome));
+      const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
+      reply.send(is_refused ? reader->refuse("the role write")
+                            : response_of(outcome, schema, is_read_only, bytes_max));
+    }
+  };
+
+  /// Lets the calls that have outlasted the request timeout make room for other requests.
+  void start_long_polls() const {
+    const std::string text =
+        "the node stopped, did not respond in time, or has no room for another long wait";
+    for (const auto& each : calls_)
+      if (each.further_wait.count() > 0)
+        each.reply.start_long_poll(each.further_wait,
+                                   each.is_read_only
+                                       ? rejected_response(message::Reason::TIMED_OUT, text)
+                                       : unknown_response(text));
+  }
+
+  /// Collects an outcome. The gateway runs the posted task after its current message, and so after
+  /// the other outcomes that have arrived in that message.
+  void on_outcome(std::size_t index, call_outcome outcome) {
+    calls_[index].further_wait = {};
+    auto done = std::move(calls_[index]);
+    const bool is_executed = outcome.kind == outcome_kind::done;
+    done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
+    if (done.outcome.kind == outcome_kind::accepted) return wait_for_reply(done);
+    if (is_executed && done.open && !done.open->target.resumed.empty() &&
+        done.outcome.kind == outcome_kind::unknown)
+      return done.reply.send(http_error(404, done.outcome.text));
+    complete(std::move(done));
+  }
+
+  /// Lets the watch hub complete the call. If that takes too long, the client gets status 202.
+  void wait_for_reply(const call& waiting) {
+    const auto& open = *waiting.open;
+    const auto accepted = accepted_response(service_, open.target, waiting.outcome.id);
+    const auto deadline =
+        open.started_at +
+        (open.target.wait ? duration{*open.target.wait} : duration{node_->timing.request_timeout});
+    const auto rest =
+        std::chrono::ceil<std::chrono::milliseconds>(deadline - node_->ports.clock->now());
+    if (rest.count() <= 0) return waiting.reply.send(accepted);
+    waiting.reply.start_long_poll(rest, accepted);
+    const auto on_end = [self = shared_from_this(), waiting](call_outcome last) {
+      auto done = waiting;
+      done.outcome = std::move(last);
+      understudy::post(self->gateway_, task{[self, done] { self->complete(done); }});
+    };
+    understudy::post(node_->registry->find(watch_hub_key()),
+                     open.late.wait(waiting.outcome.id, on_end,
+                                    [reply = waiting.reply] { return reply.is_abandoned(); }));
+  }
+
+  void complete(call done) {
+    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max) {
+      done.reservation = std::make_shared<memory_claim>(node_.get(), memory_use::json_replies);
+      if (bytes > done.reservation->limit())
+        return done.reply.send(unconverted_response(
+            done.is_read_only,
+            "the JSON replies at this node would exceed their limit, which follows memory_max"));
+      done.reservation->set(bytes);
+      return http_reply{done.reply}.convert_on_worker(
+          bytes,
+          [large = std::move(done), node = node_] { large.respond(json_reply_bytes_max(*node)); });
+    }
+    if (completed_.empty())
+      understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
+    completed_.push_back(std::move(done));
+  }
+
+  void send_completed() {
+    const auto any_reply = completed_.front().reply;
+    any_reply.run_on_socket_thread(
+        [completed = std::exchange(completed_, {}), bytes_max = json_reply_bytes_max(*node_)] {
+          for (const auto& each : completed) each.reply.run([&] { each.respond(bytes_max); });
+        });
+  }
+
+  node_ptr node_;
+  std::string service_;
+  caf::actor gateway_;
+  std::vector<execute_request> requests_;
+  bool has_long_calls_ = false;
+  std::deque<call> calls_;      ///< One element per request, in the same order.
+  std::deque<call> completed_;  ///< The calls whose outcome waits for send_completed().
+};
+
+std::weak_ptr<call_batcher::batch>& call_batcher::open_batch(
+    const std::string& service_name) const {
+  thread_local std::map<const call_batcher*, std::map<std::string, std::weak_ptr<batch>>> batches;
+  return batches[this][service_name];
+}
+
+void call_batcher::refuse(const std::string& service_name, const http_response& response,
+                          const http_reply& reply) const {
+  count_request(*node_, service_name, 0, request_result::rejected);
+  reply.send(response);
+}
+
+void call_batcher::execute(const std::string& service_name, const call_target& target,
+                           std::string json, const submit_options& options,
+                           const http_access& access, const http_reply& reply,
+                           const std::string& actor_node) {
+  if (!has_keys_in_body(target))
+    if (const auto refusal = authorize_keys(target, nullptr, options, access, reply)) {
+      count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
+      return reply.send(*refusal);
+    }
+  // The program's requests have a batcher of their own, whose numbers must differ from the port's.
+  const auto caller = ++last_caller_ | (access.is_program() ? std::uint64_t{1} << 62 : 0);
+  reply.on_disconnect([node = node_.get(), service_name, caller] {
+    understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
+  });
+  if (const auto bytes = json.size(); bytes > small_message_bytes_max) {
+    // Unknown, because the worker may submit the request just as this time ends.
+    reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
+    return reply.convert_on_worker(
+        bytes, [alone = std::make_shared<batch>(node_, service_name), target,
+                json = std::move(json), options, access, reply, caller, actor_node] {
+          if (reply.is_abandoned()) return alone->refuse_abandoned(target, reply);
+          alone->add(target, json, options, access, reply, caller, actor_node);
+          alone->submit();
+        });
+  }
+  auto& open = open_batch(service_name);
+  if (const auto joined = open.lock())
+    return joined->add(target, json, options, access, reply, caller, actor_node);
+  const auto started = std::make_shared<batch>(node_, service_name);
+  open = started;
+  reply.run_on_socket_thread([&open, started] {
+    open.reset();
+    started->submit();
+  });
+  started->add(target, json, options, access, reply, caller, actor_node);
+}
+
+}  // namespace understudy

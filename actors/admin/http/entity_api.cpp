@@ -1,0 +1,491 @@
+#include "actors/admin/http/entity_api.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/admin/status/entities/entity_reports.hpp"
+#include "actors/client/gateway.hpp"
+#include "actors/client/subscription.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/patterns.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/work/outbox.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <capnp/dynamic.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <charconv>
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// Returns the position of the last '/' in `rest` that separates two segments, or npos. `rest` must
+/// be a suffix of the request's path.
+std::size_t last_separator(std::string_view rest, const http_request& request) {
+  const auto offset = request.path.size() - rest.size();
+  for (auto at = rest.size(); at-- > 0;)
+    if (rest[at] == '/' && !std::ranges::binary_search(request.encoded_slashes, offset + at))
+      return at;
+  return std::string_view::npos;
+}
+
+/// Returns "; choose one of: " and the names of the elements of `all` for which `name_of` returns a
+/// name.
+template <class Range, class NameOf>
+std::string list_choices(const Range& all, NameOf name_of) {
+  std::string text;
+  for (const auto& each : all)
+    if (const std::string name = name_of(each); !name.empty())
+      text += (text.empty() ? "; choose one of: " : ", ") + name;
+  return text;
+}
+
+/// Sends the states of an entity, or the replies to a query, to one HTTP client.
+class event_stream final : public subscription {
+ public:
+  event_stream(const node_context& node, const entity_target& target, http_access access,
+               http_reply reply)
+      : registry_(node.registry),
+        schema_(target.handler != nullptr ? target.handler->reply : target.entity->state),
+        key_(target.key),
+        access_(std::move(access)),
+        reply_(std::move(reply)) {}
+  ~event_stream() override {
+    if (has_started_) reply_.finish();
+  }
+
+  /// Sends the head of the response. A query does so only with its first event, so that a
+  /// rejection has an error status, after which a browser does not reconnect.
+  void start() {
+    if (std::exchange(has_started_, true)) return;
+    const auto on_state = [has_ended = has_ended_, registry = registry_,
+                           resume = resume_watch{weak_from_this()}](http_stream_state state) {
+      if (state == http_stream_state::closed) *has_ended = true;
+      if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
+    };
+    // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
+    // keeps nginx from holding events back.
+    const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+    if (!reply_.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
+      *has_ended_ = true;
+  }
+
+  bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (is_closed()) return false;
+    // The next page would leave a gap in the stream. A browser that reconnects gets an error
+    // status for the same page, and so stops.
+    if (value->cursor && needs_smaller_page(*value)) {
+      end({outcome_kind::rejected, message::Reason::FAILED, value->encoding_error});
+      *has_ended_ = true;
+      return false;
+    }
+    start();
+    return reply_.write(event_of(*value)) == http_stream_state::open;
+  }
+  bool needs_smaller_page(const watched_value& page) const override {
+    (void)event_of(page);
+    return !page.encoding_error.empty();
+  }
+  void end(const call_outcome& rejection) override {
+    const auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
+    if (!has_started_) return reply_.send(response);
+    (void)reply_.write("event: rejected\ndata: " + response.body + "\n\n");
+  }
+  bool is_closed() const override {
+    return *has_ended_ || (!has_started_ && reply_.is_abandoned()) ||
+           !access_.allows(user_role::read, key_);
+  }
+  void keep_alive() override {
+    if (has_started_) (void)reply_.write(":\n\n");
+  }
+
+ private:
+  const std::string& event_of(const watched_value& value) const {
+    if (!value.encoded) value.encoded = encode(value);
+    return *value.encoded;
+  }
+
+  std::string encode(const watched_value& value) const try {
+    if (value.is_stale) return "event: stale\ndata: {}\n\n";
+    KJ_REQUIRE(
+        value.cursor.value_or("").find_first_of(std::string_view{"\r\n\0", 3}) == std::string::npos,
+        "the cursor has a line break");
+    return (value.cursor ? "id: " + *value.cursor + "\n" : "") +
+           "data: " + (value.bytes.empty() ? "null" : bounded_json(value.bytes)) + "\n\n";
+  } catch (const kj::Exception& e) {
+    value.encoding_error = std::string{"the value has no JSON form: "} + e.getDescription().cStr();
+    return "event: failure\ndata: " + to_json(value.encoding_error) + "\n\n";
+  }
+
+  /// Runs on the event loop, so the size is bounded.
+  std::string bounded_json(std::string_view bytes) const {
+    capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+    auto json =
+        to_bounded_json(reader.getRoot<capnp::DynamicStruct>(schema_), event_json_bytes_max);
+    KJ_REQUIRE(json.has_value(),
+               "an event is limited to 8 MiB of JSON; watch a query with a smaller reply");
+    return std::move(*json);
+  }
+
+  decltype(node_context::registry) registry_;
+  capnp::StructSchema schema_;
+  std::string key_;
+  http_access access_;
+  http_reply reply_;
+  bool has_started_ = false;
+  std::shared_ptr<std::atomic<bool>> has_ended_ = std::make_shared<std::atomic<bool>>(false);
+};
+
+/// Reads the parameters and headers that only a query or a handler with a responder has. Throws
+/// `rejected` for invalid input.
+void read_request_options(entity_target& target, const http_request& request) {
+  if (target.handler == nullptr) {
+    for (const std::string each : {"id", "request", "cursor"})
+      if (request.query.contains(each))
+        throw rejected{each + ": the path names no public request of " + target.entity->name};
+    return;
+  }
+  if (request.query.contains("id")) {
+    if (!target.handler->has_responder)
+      throw rejected{"id: " + target.handler->name() + " has no late reply"};
+    target.resumed = request.query.find("id")->second;
+    detail::check_request_id(target.resumed);
+    target.cancels = request.method == "DELETE";
+  } else if (request.method == "DELETE") {
+    throw rejected{"id: DELETE cancels an open request; send it to the Location of the 202"};
+  } else if (request.method == "GET" && !target.handler->is_read_only) {
+    throw rejected{
+        "send the request " + target.handler->name() +
+        " with POST; to read an entity whose key ends like this, write the slash as %2F"};
+  } else if (request.method == "GET") {
+    if (const auto given = request.query.find("cursor"); given != request.query.end())
+      target.cursor = given->second;
+    if (const auto last = request.headers.find("Last-Event-ID"); last != request.headers.end())
+      target.cursor = last->second;
+  }
+  if (!target.handler->has_responder) return;
+  const auto wait = parse_wait_preference(request);
+  if (!wait) throw rejected{wait.error().text};
+  target.wait = *wait;
+}
+
+void write_entity_type(message::ServiceList::Entity::Builder out,
+                       const detail::receiver_info& entity) {
+  std::vector<std::string> requests;
+  std::vector<std::string> reads;
+  for (const auto& each : entity.handlers) {
+    if (each.is_public) requests.push_back(each.name());
+    if (each.is_public && each.is_read_only) reads.push_back(each.name());
+  }
+  out.setName(entity.name);
+  out.setClassId(entity.class_id);
+  out.setPublicState(entity.public_state);
+  write_names(requests, out.initRequests(static_cast<unsigned>(requests.size())));
+  write_names(reads, out.initReadOnly(static_cast<unsigned>(reads.size())));
+}
+
+void write_service_requests(message::ServiceList::Service::Builder out, const service& described) {
+  std::vector<std::string> requests;
+  for (const auto& each : described.requests())
+    if (!each.is_internal) requests.emplace_back(each.request.getShortDisplayName().cStr());
+  write_names(requests, out.initRequests(static_cast<unsigned>(requests.size())));
+  const auto& receivers = described.receivers();
+  const auto is_entity = [](const auto& each) {
+    return each.kind == detail::receiver_kind::entity;
+  };
+  auto types = out.initEntities(static_cast<unsigned>(std::ranges::count_if(receivers, is_entity)));
+  for (unsigned i = 0; const auto& each : receivers)
+    if (is_entity(each)) write_entity_type(types[i++], each);
+}
+
+/// Returns true unless a node answers requests from its own replica, which may lack what a client
+/// has just written or read through another node. With `async`, a deposed leader does so.
+bool is_independent_of_node(const service_config& config) {
+  return config.replication == replication_pattern::none ||
+         (config.replication == replication_pattern::leader_follower &&
+          config.acknowledge != acknowledgement::async);
+}
+
+void write_admin_addresses(message::ServiceList::Builder out, const node_context& node) {
+  auto nodes = node.nodes();
+  std::erase_if(nodes, [](const peer& each) { return each.admin.empty(); });
+  for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
+    const auto& each = nodes[i++];
+    listed.setIdentity(node.cluster + "/" + each.name);
+    listed.setAdmin(to_string(admin_endpoint(contact_of(each))));
+    listed.setCertificateName(each.certificate_name.empty()
+                                  ? node_certificate_name(node.cluster, each.name)
+                                  : each.certificate_name);
+  }
+}
+
+std::optional<http_response> failure_of(const call_outcome& result) {
+  if (result.kind == outcome_kind::done) return std::nullopt;
+  return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
+                                               : unknown_response(result.text);
+}
+
+/// Returns the part of a dead letter's id after the partition. All partitions list their dead
+/// letters in this order, so one such value is the cursor of the whole service.
+std::string_view position_of(capnp::Text::Reader id) {
+  const std::string_view text = id.cStr();
+  return text.substr(text.find('-') + 1);
+}
+
+http_response dead_letter_list(const entities::entity_host& host,
+                               const std::vector<call_outcome>& partitions) {
+  // The page ends at the lowest position at which a partition has stopped.
+  std::optional<std::string> cursor;
+  for (const auto& each : partitions) {
+    if (auto failed = failure_of(each)) return *failed;
+    const entities::outbox_reply listed{each.reply};
+    if (!listed->hasResumeAfter()) continue;
+    if (const auto end = position_of(listed->getResumeAfter()); !cursor || end < *cursor)
+      cursor = end;
+  }
+  std::uint64_t total = 0;
+  std::vector<std::pair<std::string, std::string>> letters;  // The ids and the records.
+  for (const auto& each : partitions) {
+    const entities::outbox_reply listed{each.reply};
+    total += listed->getTotal();
+    const auto ids = listed->getIds();
+    for (unsigned i = 0; i < ids.size() && (!cursor || position_of(ids[i]) <= *cursor); ++i)
+      letters.emplace_back(ids[i].cStr(), text_of(listed->getRecords()[i]));
+  }
+  return {200, make_json<message::DeadLetterList>([&](message::DeadLetterList::Builder out) {
+            out.setTotal(total);
+            if (cursor) out.setCursor(*cursor);
+            auto list = out.initDeadLetters(static_cast<unsigned>(letters.size()));
+            for (unsigned i = 0; i < list.size(); ++i) {
+              write_work_item(list[i], host, *entities::stored_message{letters[i].second});
+              list[i].setId(letters[i].first);
+            }
+          })};
+}
+
+template <class Fill>
+execute_request outbox_request(std::uint32_t partition, Fill fill,
+                               std::function<void(call_outcome)> callback) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  auto request = body->initRoot<message::OutboxRequest>();
+  request.setPartition(partition);
+  fill(request);
+  return {capnp::typeId<message::OutboxRequest>(),
+          std::move(body),
+          std::move(callback),
+          {.read_only = request.isListDeadLetters()}};
+}
+
+execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
+                            const std::string& cursor, const http_reply& reply) {
+  execute_batch batch;
+  const auto outcomes = std::make_shared<std::vector<call_outcome>>();
+  for (std::uint32_t i = 0; i < owner.partitions; ++i)
+    batch.requests.push_back(outbox_request(
+        i, [&](auto request) { request.setListDeadLetters(fmt::format("{}-{}", i, cursor)); },
+        [node, reply, outcomes, count = owner.partitions](call_outcome result) {
+          outcomes->push_back(std::move(result));
+          if (outcomes->size() == count)
+            reply.run_on_worker([node, reply, outcomes] {
+              reply.send(dead_letter_list(*node->entity_host, *outcomes));
+            });
+        }));
+  return batch;
+}
+
+/// Calls `f` with the service that the path names and with its gateway, or responds with an error.
+template <class F>
+void with_entity_service(const routed_request& call, F f) {
+  const auto& node = *call.node;
+  const auto& name = call.names[0];
+  const auto* owner = node.entity_host ? node.entity_host->find_service(name) : nullptr;
+  if (owner == nullptr || !owner->has_entities())
+    return call.reply.send(http_error(404, "there is no service " + name + " with entities"));
+  const auto gateway = node.registry->find(gateway_key(name));
+  if (!gateway)
+    return call.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
+  call.reply.set_fallback(node.timing.request_timeout + event_loop_grace,
+                          unknown_response("the node stopped or did not respond in time"));
+  f(*owner, gateway);
+}
+
+void change_dead_letter(const routed_request& call,
+                        const std::function<void(message::OutboxRequest::Builder)>& fill) {
+  with_entity_service(call, [&](const entities::hosted_service& owner, const caf::actor& gateway) {
+    const auto& id = call.names[1];
+    const auto partition = entities::partition_of_dead_letter(id);
+    if (!partition || *partition >= owner.partitions)
+      return call.reply.send(
+          http_error(404, "service " + owner.name() + " has no dead letter " + quote_key(id)));
+    const auto respond = [reply = call.reply](const call_outcome& result) {
+      reply.send(failure_of(result).value_or(http_response{200, "{}"}));
+    };
+    post(gateway, execute_batch{{outbox_request(*partition, fill, respond)}});
+  });
+}
+
+}  // namespace
+
+result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request) {
+  std::optional<std::chrono::seconds> wait;
+  const auto prefer = request.headers.find("Prefer");
+  if (prefer == request.headers.end() || prefer->second.find("wait=") == std::string::npos)
+    return wait;
+  const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
+  std::uint32_t seconds = 0;
+  const auto error = std::from_chars(number.data(), number.data() + number.size(), seconds).ec;
+  if (error == std::errc::invalid_argument) return wait;  // RFC 7240 ignores what is invalid.
+  wait.emplace(seconds);
+  if (error == std::errc{} && *wait <= detail::call_timeout_max) return wait;
+  return failure{errc::invalid_input, "Prefer: wait must be at most " +
+                                          std::to_string(detail::call_timeout_max.count()) +
+                                          " seconds, which is the longest timeout of a call"};
+}
+
+result<entity_target> resolve_entity(const service& owner, const std::string& name,
+                                     std::string_view rest, const http_request& request) {
+  const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
+  if (entity == owner.receivers().end() || entity->kind != detail::receiver_kind::entity)
+    return failure{errc::not_found,
+                   "service " + owner.name() + " has no entity type " + name +
+                       list_choices(owner.receivers(), [](const auto& each) {
+                         return each.kind == detail::receiver_kind::entity ? each.name : "";
+                       })};
+  entity_target target{&*entity, std::string{rest}};
+  const auto slash = last_separator(rest, request);
+  if (request.method != "GET" ||
+      (slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr)) {
+    if (slash == std::string_view::npos)
+      return failure{errc::not_found,
+                     "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
+    target.key = rest.substr(0, slash);
+    target.handler = entity->find_public(rest.substr(slash + 1));
+    if (target.handler == nullptr)
+      return failure{errc::not_found, name + " has no public request " +
+                                          std::string{rest.substr(slash + 1)} +
+                                          list_choices(entity->handlers, [](const auto& each) {
+                                            return each.is_public ? each.name() : "";
+                                          })};
+  } else if (!entity->public_state) {
+    return failure{errc::not_found, "the state of " + name +
+                                        " is private; to publish it, declare `static constexpr "
+                                        "bool public_state = true;` in its class"};
+  }
+  try {
+    if (const auto key = request.query.find("key"); key != request.query.end())
+      // A proxy that authorizes by path would otherwise be bypassed (as in CVE-2024-10005).
+      if (std::exchange(target.key, key->second) != "-")
+        throw rejected{
+            "key: the path already has a key; write - in its place, or omit the parameter"};
+    detail::check_entity_key(target.key);
+    read_request_options(target, request);
+  } catch (const rejected& e) {
+    return failure{errc::invalid_input, e.what()};
+  }
+  return target;
+}
+
+result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
+                                                            std::string_view json,
+                                                            const http_access& access) {
+  const auto* handler = target.handler;
+  auto invoke = entities::make_invoke({.entity = target.entity->name,
+                                       .key = target.key,
+                                       .type = handler != nullptr ? handler->type() : 0,
+                                       .user = access.user_name(),
+                                       .caller = &access.caller()});
+  if (handler == nullptr) return invoke;
+  auto request =
+      invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
+  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
+    return parsed.error();
+  if (!target.cursor) return invoke;
+  KJ_IF_MAYBE (field, handler->request.findFieldByName("cursor"))
+    if (field->getType().isText()) {
+      request.set(*field, capnp::Text::Reader{*target.cursor});
+      return invoke;
+    }
+  return failure{errc::invalid_input,
+                 "cursor: " + handler->name() + " has no Text field named cursor"};
+}
+
+http_response accepted_response(const std::string& service, const entity_target& target,
+                                const std::string& id) {
+  auto location =
+      make_entity_request(service, target.entity->name, target.key, target.handler->name());
+  location.query.emplace("id", id);
+  return {202,
+          make_json<message::AcceptedRequest>([&](auto out) {
+            out.setOutcome("accepted");
+            out.setId(id);
+          }),
+          "application/json",
+          {{"Location", encode_target(location)}}};
+}
+
+void stream_entity(const node_context& node, const std::string& service,
+                   const entity_target& target, std::string_view json, const http_access& access,
+                   const http_reply& reply) {
+  const auto hub = node.registry->find(watch_hub_key());
+  if (!hub) return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
+  const auto invoke = parse_invoke(target, json, access);
+  if (!invoke) return reply.send(http_error(400, invoke.error().text));
+  const auto stream = std::make_shared<event_stream>(node, target, access, reply);
+  if (target.handler == nullptr)
+    stream->start();
+  else
+    reply.set_fallback(
+        2 * node.timing.request_timeout,
+        rejected_response(message::Reason::TIMED_OUT, "the query has not run in time; retry it"));
+  post(hub, start_watch{service, *invoke, stream});
+}
+
+std::string describe_services(const node_context& node, const std::vector<service>& services,
+                              const std::vector<service_config>& configs) {
+  return make_json<message::ServiceList>([&](message::ServiceList::Builder out) {
+    for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
+      const auto& each = services[i++];
+      listed.setName(each.name());
+      if (const auto* actor =
+              node.entity_host ? node.entity_host->find_actor(each.name()) : nullptr) {
+        listed.setClassId(actor->class_id);
+        listed.setOnEachNode(!actor->is_singleton);
+      }
+      const auto config = std::ranges::find(configs, each.name(), &service_config::name);
+      listed.setReplication(std::string{
+          traits_of(config == configs.end() ? replication_pattern::none : config->replication)
+              .name});
+      listed.setAnyNode(config == configs.end() || is_independent_of_node(*config));
+      write_service_requests(listed, each);
+    }
+    write_admin_addresses(out, node);
+  });
+}
+
+void list_dead_letters(const routed_request& call) {
+  if (call.text("cursor").find_first_not_of("0123456789abcdef-") != std::string::npos)
+    return call.reply.send(http_error(400, "cursor: must be the cursor of the previous page"));
+  with_entity_service(call, [&](const entities::hosted_service& owner, const caf::actor& gateway) {
+    post(gateway, list_requests(call.node, owner, call.text("cursor"), call.reply));
+  });
+}
+
+void replay_dead_letter(const routed_request& call) {
+  change_dead_letter(call, [&](auto step) { step.setReplayDeadLetter(call.names[1]); });
+}
+
+void discard_dead_letter(const routed_request& call) {
+  change_dead_letter(call, [&](auto step) { step.setDiscardDeadLetter(call.names[1]); });
+}
+
+}  // namespace understudy

@@ -1,0 +1,63 @@
+#pragma once
+/// The parts of the HTTP API that concern entities: addresses, watches as server-sent events, the
+/// description of the program, and dead letters. docs/write/entities.md lists the paths.
+
+#include <understudy/config.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/admin/http/route.hpp"
+
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// The entity that an HTTP request addresses.
+struct entity_target {
+  const detail::receiver_info* entity = nullptr;
+  std::string key;
+  const detail::handler_info* handler = nullptr;  ///< Null for a read or a watch of the state.
+  std::optional<std::string> cursor = {};         ///< Replaces the field `cursor` of a query.
+  // For a handler with a responder.
+  std::string resumed = {};  ///< The id of the open request that a GET or a DELETE names.
+  bool cancels = false;      ///< True for a DELETE.
+  std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
+};
+
+/// Returns the time of the header `Prefer: wait=N`, or nullopt without one. Fails if the time
+/// exceeds the longest timeout of a call.
+result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request);
+
+/// Resolves the entity type `name`, and `rest`, the end of the path. `rest` is KEY/REQUEST, or KEY
+/// for the GET of a state. Fails with not_found for an unknown or private name, and with
+/// invalid_input for a bad key or for a parameter that the target does not take.
+result<entity_target> resolve_entity(const service& owner, const std::string& name,
+                                     std::string_view rest, const http_request& request);
+
+/// Returns the Invoke of `target` with the request `json`. An empty text stands for a request whose
+/// fields have their default values.
+result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
+                                                            std::string_view json,
+                                                            const http_access& access);
+
+/// Returns the response with status 202 for the open request `id`.
+http_response accepted_response(const std::string& service, const entity_target& target,
+                                const std::string& id);
+
+/// Responds with the states of an entity, or the replies to the query `json`, as server-sent
+/// events, until the client disconnects or loses the right to read the entity.
+void stream_entity(const node_context& node, const std::string& service,
+                   const entity_target& target, std::string_view json, const http_access& access,
+                   const http_reply& reply);
+
+/// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public
+/// requests and its entity types.
+std::string describe_services(const node_context& node, const std::vector<service>& services,
+                              const std::vector<service_config>& configs);
+
+/// Responds with a page of a service's dead letters, a message::DeadLetterList.
+void list_dead_letters(const routed_request& call);
+void replay_dead_letter(const routed_request& call);
+void discard_dead_letter(const routed_request& call);
+
+}  // namespace understudy

@@ -1,0 +1,122 @@
+#include "actors/admin/http/http_access.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/net/entity_path.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/audit.hpp"
+
+namespace understudy {
+
+namespace {
+
+bool may_impersonate(const user_table& table, const user& client) {
+  return client.may_impersonate || (table.users().empty() && !table.is_pending()) ||
+         mutant(bug::anybody_impersonates);
+}
+
+/// Splits the value of a header at commas, and removes the spaces around each element.
+std::vector<std::string> split_header_list(std::string_view list) {
+  std::vector<std::string> elements;
+  for (std::size_t start = 0, end = 0; end < list.size(); start = end + 1) {
+    end = std::min(list.find(',', start), list.size());
+    auto element = list.substr(start, end - start);
+    element.remove_prefix(std::min(element.find_first_not_of(" \t"), element.size()));
+    elements.emplace_back(element.substr(0, element.find_last_not_of(" \t") + 1));
+  }
+  return elements;
+}
+
+}  // namespace
+
+std::optional<http_response> http_access::identify_caller(const http_request& request) {
+  const auto name = request.headers.find(caller_header);
+  const auto groups = request.headers.find(groups_header);
+  const auto absent = request.headers.end();
+  if (name == absent && groups == absent) {
+    if (!client_.user.empty()) caller_ = {client_.user, rights()->groups};
+    return std::nullopt;
+  }
+  if (const auto table = node_->current_users(); table && !may_impersonate(*table, *rights()))
+    return refuse("the permission to impersonate, because the request names another caller");
+  if (name == absent)
+    return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
+  principal named{name->second};
+  if (groups != absent) named.groups = split_header_list(groups->second);
+  if (const auto problem = validate_principal(named); !problem.empty())
+    return http_error(400, problem);
+  caller_ = std::move(named);
+  is_impersonating_ = true;
+  return std::nullopt;
+}
+
+std::shared_ptr<const user> http_access::rights() const {
+  static const auto& unrestricted =
+      *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
+  static const auto& program = *new auto(
+      std::make_shared<const user>(user{.role = user_role::write, .may_impersonate = true}));
+  if (is_program_) return program;
+  const auto table = node_->current_users();
+  if (!table) return unrestricted;
+  const auto* found = table->find(client_);
+  const bool vouches =
+      found != nullptr &&
+      (is_impersonating_ ? may_impersonate(*table, *found)
+                         : caller_.name.empty() || caller_.groups == found->groups);
+  return vouches ? std::shared_ptr<const user>{table, found} : std::make_shared<user>();
+}
+
+bool http_access::restrict_to_role(submit_options& options, bool is_replicated) const {
+  if (rights()->role >= user_role::write) return true;
+  options.read_only = true;
+  options.idempotency_key = 0;  // A read needs no entry in the reply cache.
+  return is_replicated;
+}
+
+http_response http_access::refuse(std::string_view needed) const {
+  const bool is_anonymous = client_.user.empty();
+  if (node_->users)
+    node_->users->report(is_anonymous ? denial::login_required : denial::not_permitted, "http",
+                         peer_, client_.user);
+  auto response = http_failure(
+      is_anonymous ? 401 : 403, "rejected", "notPermitted",
+      "the request needs " + std::string{needed} +
+          (is_anonymous ? "; log in"
+                        : "; check the rights of " + client_.user + " with `users list`"));
+  if (is_anonymous) response.headers = login_challenge();
+  return response;
+}
+
+std::optional<http_response> http_access::check(user_role needed, const key_set& keys) const {
+  if (rights()->allows(needed, keys)) return std::nullopt;
+  return refuse(std::string{"the role "} + name_of(needed) +
+                (needed == user_role::operate ? "" : " for all keys that it may access"));
+}
+
+std::optional<http_response> http_access::authorize(user_role needed, key_set keys,
+                                                    const http_reply& reply) const {
+  if (auto refusal = check(needed, keys)) return refusal;
+  reply.set_filter([access = *this, needed, keys = std::move(keys)](http_response& response) {
+    // These responses reveal no data, and their outcome is more precise than `unknown`.
+    if (response.status == 202 || response.status == 503 || response.status == 504) return;
+    if (auto refusal = access.check(needed, keys))
+      response = needed == user_role::read
+                     ? std::move(*refusal)
+                     : http_failure(403, "unknown", "notPermitted",
+                                    "the client has lost its rights while the request was "
+                                    "running; the request may or may not have been executed");
+  });
+  return std::nullopt;
+}
+
+void http_access::audit(std::string action, const http_reply& reply) const {
+  using outcome = audit_record::outcome;
+  reply.on_send([record = std::make_shared<audit_record>(*node_, client_.user, peer_,
+                                                         std::move(action))](int status) {
+    record->finish(status < 300                     ? outcome::ok
+                   : status == 500 || status == 504 ? outcome::unknown
+                                                    : outcome::failed);
+  });
+}
+
+}  // namespace understudy

@@ -1,0 +1,82 @@
+#pragma once
+/// Authorizes the requests of the HTTP API. The HTTP server has already authenticated the client.
+///
+/// Impersonation changes only the caller that an entity's handler sees. The role and the prefixes
+/// are always those of the authenticated user.
+
+#include <understudy/options.hpp>
+
+#include "runtime/core/records/key_set.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/net/http/http_server.hpp"
+#include "runtime/node/context.hpp"
+
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace understudy {
+
+/// The rights of the client that has sent one request. Each call consults the node's current users,
+/// so a copy that accompanies a streamed response notices when the user loses a right. Thread-safe.
+class http_access {
+ public:
+  /// `node` must outlive this object.
+  http_access(const node_context& node, const http_request& request)
+      : node_(&node),
+        client_(request.client),
+        peer_(request.peer),
+        is_program_(request.is_from_program) {}
+
+  /// Determines caller() from the user and the headers of `request`.
+  /// @returns the refusal if the headers are invalid or the user may not impersonate.
+  [[nodiscard]] std::optional<http_response> identify_caller(const http_request& request);
+  /// Returns the end user that the request names, or else the user with the user's groups.
+  const principal& caller() const { return caller_; }
+  /// Returns true if the request names an end user.
+  bool is_impersonating() const { return is_impersonating_; }
+
+  /// Returns true if the embedding program has passed the request on. The program needs no login,
+  /// has the role `write`, and may name any end user.
+  bool is_program() const { return is_program_; }
+
+  /// Returns true if the client has the role `needed` for all keys.
+  bool allows(user_role needed) const { return rights()->allows(needed); }
+  /// Returns true if the client has the role `needed` for `key`.
+  bool allows(user_role needed, std::string_view key) const {
+    return rights()->allows(needed, key);
+  }
+  /// Returns the name of the user, or an empty string for an anonymous client.
+  const std::string& user_name() const { return client_.user; }
+  /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and
+  /// neither has a user who can no longer vouch for caller(), for example after leaving a group.
+  std::shared_ptr<const user> rights() const;
+
+  /// Makes `options` read-only if the client may not write, so that the replica rejects a request
+  /// that may change records. Returns false if the request must be refused now, because only a
+  /// replicated service enforces that option.
+  [[nodiscard]] bool restrict_to_role(submit_options& options, bool is_replicated) const;
+
+  /// Counts a refusal and returns the response: 401 if the client has not logged in, otherwise 403.
+  /// `needed` completes the sentence "the request needs ...", for example "the role write".
+  http_response refuse(std::string_view needed) const;
+
+  /// Returns the refusal unless the client has the role `needed` for `keys`. An empty set stands
+  /// for all keys.
+  [[nodiscard]] std::optional<http_response> check(user_role needed, const key_set& keys) const;
+  /// Like check(), and repeats the check when `reply` is sent, which may be minutes later.
+  [[nodiscard]] std::optional<http_response> authorize(user_role needed, key_set keys,
+                                                       const http_reply& reply) const;
+  /// Writes an audit line for `action` when `reply` is sent. `action` must be one line.
+  void audit(std::string action, const http_reply& reply) const;
+
+ private:
+  const node_context* node_;
+  login client_;
+  std::string peer_;
+  bool is_program_;
+  principal caller_;
+  bool is_impersonating_ = false;
+};
+
+}  // namespace understudy

@@ -1,0 +1,196 @@
+#include "actors/admin/http/nodes_api.hpp"
+
+#include "actors/admin/dashboard/dashboard_actor.hpp"
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/admin/status/cluster_health.hpp"
+#include "actors/cluster/metadata/founder.hpp"
+#include "actors/cluster/metadata/recovery_plan.hpp"
+#include "messages/text.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <capnp/serialize.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+void send_command_reply(const http_reply& reply, std::uint64_t view_version,
+                        const std::vector<std::string>& behind = {}, const std::string& text = {}) {
+  reply.send({200, make_json<message::NodeCommandReply>([&](auto out) {
+                out.setOutcome("done");
+                out.setText(text);
+                out.setViewVersion(view_version);
+                write_names(behind, out.initBehind(static_cast<unsigned>(behind.size())));
+              })});
+}
+
+constexpr const char* fixed_nodes_text =
+    "the nodes of this program are fixed; change the configuration file instead";
+
+result<metadata::recovery_plan> plan_from_reports(const cluster_snapshot& snapshot,
+                                                  const std::vector<std::string>& lost) {
+  std::map<std::string, capnp::MallocMessageBuilder> copies;  // A copy has no read limit.
+  metadata::node_statuses statuses;
+  for (const auto& name : snapshot.current)
+    if (const auto* known = snapshot.record.find(name)) {
+      copies[name].setRoot(opened_frame{known->report}.body<message::NodeReport>().getStatus());
+      statuses[name] = copies[name].getRoot<message::NodeStatus>();
+    }
+  return metadata::plan_recovery(*snapshot.view, lost, statuses);
+}
+
+/// Returns one word such as "lost:b+c,recover:kv:30,empty:kv:2", with the numbers of partitions.
+std::string summarize_recovery(const metadata::recovery_order& order) {
+  std::map<std::string, unsigned> counts;
+  for (const auto& each : order.groups)
+    ++counts[(each.starts_empty ? "empty:" : "recover:") + each.name];
+  auto text = fmt::format("lost:{}", fmt::join(order.lost, "+"));
+  for (const auto& [what, count] : counts) text += fmt::format(",{}:{}", what, count);
+  return text;
+}
+
+void recover_from_reports(const routed_request& call, const cluster_snapshot& snapshot) {
+  const auto body = call.body<message::RecoveryRequest>();
+  auto plan = plan_from_reports(snapshot, read_names(body.getLost()));
+  call.access.audit(
+      "POST " + call.request.path + (plan ? " " + summarize_recovery(plan->order) : ""),
+      call.reply);
+  if (!plan) return call.reply.send(conflict_response(plan.error().text));
+  if (plan->order.groups.empty())
+    return call.reply.send(conflict_response(metadata::no_recovery_text));
+  if (body.getPlan() != plan->id())
+    return call.reply.send(conflict_response(
+        "nothing was changed: the cluster has changed since the plan; repeat `recover`"));
+  respond_with_command(
+      call, [&](auto command) { metadata::write_order(plan->order, command.initRecover()); }, true);
+}
+
+}  // namespace
+
+void respond_with_command(const routed_request& call,
+                          const std::function<void(message::ClusterCommand::Builder)>& fill,
+                          bool awaits_nodes) {
+  const auto& node = *call.node;
+  const auto& reply = call.reply;
+  if (!is_elastic(*node.view())) return reply.send(conflict_response(fixed_nodes_text));
+  reply.set_fallback(node.timing.request_timeout + 3 * event_loop_grace,
+                     unknown_response("the node does not respond; repeat the command"));
+  const auto on_committed = [registry = node.registry, awaits_nodes,
+                             reply](const std::string& view) {
+    const auto committed = decode_view(view);
+    const auto version = committed ? (*committed).version : 0;
+    if (!awaits_nodes) return send_command_reply(reply, version);
+    post(registry->find(view_agent_key()),
+         await_view{version, [reply, version](const auto& behind) {
+                      send_command_reply(reply, version, behind);
+                    }});
+  };
+  send_cluster_command(
+      node, fill,
+      [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
+        if (!answer && is_command_rejection(answer.error()))
+          return reply.send(conflict_response(answer.error()));
+        if (!answer) return reply.send(unknown_response(answer.error().text));
+        reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {
+          on_committed(view);
+        });
+      });
+}
+
+void send_node_keys(const routed_request& call) {
+  const auto view = call.node->view();
+  if (view->generation() == 0)
+    return call.reply.send(http_error(503, "the node has no cluster view yet"));
+  const auto& revoked = view->revoked_keys;
+  std::vector<std::string> pinned;
+  for (const auto& each : view->nodes)
+    if (!each.key_hash.empty()) pinned.push_back(each.key_hash);
+  call.reply.send({200, make_json<message::NodeKeys>([&](auto out) {
+                     write_names(revoked, out.initRevoked(static_cast<unsigned>(revoked.size())));
+                     write_names(pinned, out.initPinned(static_cast<unsigned>(pinned.size())));
+                   })});
+}
+
+void send_view(const routed_request& call) {
+  const auto& node = *call.node;
+  auto view = *node.view();
+  view.tokens.clear();
+  view.users = {};
+  const auto encoded = encode_view(view);
+  capnp::MallocMessageBuilder arena;
+  auto out = arena.initRoot<message::ViewDescription>();
+  out.setCluster(node.cluster);
+  out.setClusterId(node.identity->id().value);
+  out.setNode(node.name);
+  out.setView(kj::arrayPtr(encoded.data(), encoded.size()).asBytes());
+  const auto words = capnp::messageToFlatArray(arena);
+  call.reply.send({200, {words.asChars().begin(), words.asChars().size()}, capnp_content_type});
+}
+
+void create_cluster(const routed_request& call) {
+  if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
+  call.reply.set_fallback(2 * call.node->timing.request_timeout + event_loop_grace,
+                          unknown_response("the node does not respond; repeat the command"));
+  metadata::init_cluster(*call.node, [reply = call.reply, views = call.node->views](auto& outcome) {
+    if (!outcome) return reply.send(conflict_response(outcome.error().text));
+    send_command_reply(reply, views->current()->version, {}, *outcome);
+  });
+}
+
+void drain_node(const routed_request& call) {
+  respond_with_command(
+      call, [&](auto command) { command.setDrain(call.names[0]); }, false);
+}
+
+void undrain_node(const routed_request& call) {
+  respond_with_command(
+      call, [&](auto command) { command.setUndrain(call.names[0]); }, false);
+}
+
+void remove_node(const routed_request& call) {
+  const bool revokes_keys = call.node->certificates != nullptr;
+  respond_with_command(
+      call, [&](auto command) { command.setRemove(call.names[0]); }, revokes_keys);
+}
+
+void revoke_node_keys(const routed_request& call) {
+  if (!call.node->certificates)
+    return call.reply.send(
+        conflict_response("without TLS, nodes have no keys; use `nodes remove`"));
+  respond_with_command(
+      call, [&](auto command) { command.setRevokeNode(call.names[0]); }, true);
+}
+
+void pause_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setPauseMoves(); }, true);
+}
+
+void resume_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setResumeMoves(); }, true);
+}
+
+void cancel_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setCancelMoves(); }, true);
+}
+
+void recover_cluster(const routed_request& call) {
+  if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
+  call.reply.set_fallback(call.node->timing.request_timeout + event_loop_grace,
+                          unknown_response("the node does not respond; repeat the command"));
+  const auto on_reports = [call](const auto& snapshot) {
+    call.reply.run_on_worker([call, snapshot] { recover_from_reports(call, *snapshot); });
+  };
+  post(call.node->registry->find(dashboard_key()),
+       cluster_query{on_reports, /*needs_new_collection=*/true});
+}
+
+}  // namespace understudy

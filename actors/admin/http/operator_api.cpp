@@ -1,0 +1,580 @@
+#include "actors/admin/http/operator_api.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/admin/status/entities/entity_reports.hpp"
+#include "actors/client/gateway.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/entity/work/outbox.hpp"
+
+#include <capnp/dynamic.h>
+#include <fmt/format.h>
+#include <kj/encoding.h>
+
+#include <charconv>
+#include <numeric>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+using entities::hosted_service;
+using message::OperatorRequest;
+using operator_filler = std::function<void(OperatorRequest::Builder)>;
+
+constexpr auto overload_backoff_min = 25ms;
+constexpr auto overload_backoff_max = 1s;
+
+/// Makes the response 404. Any other `rejected` makes it 400.
+struct unknown_name : rejected {
+  using rejected::rejected;
+};
+
+/// The requests to the partitions that answer one HTTP request. Only the event loop accesses the
+/// object once it has started.
+class partition_round : public std::enable_shared_from_this<partition_round> {
+ public:
+  /// Builds the body of the response from the replies, and from the cursor of the next page.
+  /// Returns an empty string if it responds in another way.
+  using writer =
+      std::function<std::string(const std::vector<partition_reply>&, const std::string&)>;
+
+  /// A null `only` selects the partitions of all services with entities.
+  partition_round(node_ptr node, const hosted_service* only, http_reply reply, operator_filler fill,
+                  writer write)
+      : node_(std::move(node)),
+        reply_(std::move(reply)),
+        fill_(std::move(fill)),
+        write_(std::move(write)) {
+    for (const auto& service : node_->entity_host->services())
+      for (std::uint32_t i = 0; i < service.partitions; ++i)
+        if (only != nullptr ? &service == only : service.has_entities())
+          places_.emplace_back(&service, i);
+    reply_.set_fallback(2 * node_->timing.request_timeout,
+                        unknown_response("the node stopped or did not respond in time"));
+  }
+
+  /// Asks all partitions at once. A read may go on without the partitions that fail, which
+  /// `write` then receives in place of a cursor.
+  void ask_all(bool tolerates_failures) {
+    tolerates_failures_ = tolerates_failures;
+    deadline_ = node_->ports.clock->now() + node_->timing.request_timeout;
+    std::vector<std::size_t> all(places_.size());
+    std::iota(all.begin(), all.end(), 0);
+    ask_each(all);
+  }
+
+  /// Asks only one partition of the selected service.
+  void ask_one(std::uint32_t partition) {
+    places_ = {places_.at(partition)};
+    ask_all(false);
+  }
+
+  /// Like ask_one(), but for a request that is not safe to repeat, so the response tells a
+  /// rejection from an unknown outcome.
+  void ask_once(std::uint32_t partition) {
+    submit(partition, {}, 0, [this](const call_outcome& result) {
+      if (result.kind == outcome_kind::done) return respond("");
+      if (result.kind != outcome_kind::rejected)
+        return reply_.send(unknown_response(result.text, result.reason));
+      reply_.send(is_handler_rejection(result.reason)
+                      ? conflict_response(result.text)
+                      : rejected_response(result.reason, result.text));
+    });
+  }
+
+  /// Asks one partition after another from `cursor` on, until the page has `limit` results or has
+  /// taken its time. Throws `rejected` for an invalid cursor.
+  void ask_for_page(std::string_view cursor, std::uint32_t limit) {
+    const auto dash = std::min(cursor.find('-'), cursor.size());
+    const auto digits = cursor.substr(std::min(dash + 1, cursor.size()));
+    const auto inner = kj::decodeHex({digits.data(), digits.size()});
+    std::size_t place = 0;
+    if (!cursor.empty() &&
+        (std::from_chars(cursor.data(), cursor.data() + dash, place).ptr != cursor.data() + dash ||
+         dash == 0 || dash == cursor.size() || place >= places_.size() || inner.hadErrors))
+      throw rejected{"cursor: must be the cursor of the previous page"};
+    deadline_ = node_->ports.clock->now() + 60ms;
+    continue_page(place, {inner.begin(), inner.end()}, limit);
+  }
+
+ private:
+  /// A busy node may reject the tail of a burst to many partitions, and would do the same if the
+  /// operator repeated the request. The rejected partitions are therefore asked again.
+  void ask_each(const std::vector<std::size_t>& selected) {
+    waiting_ = selected.size();
+    failure_.clear();
+    for (const auto i : selected)
+      submit(i, {}, 0, [this, i, count = selected.size()](const call_outcome& result) {
+        if (result.kind != outcome_kind::done) record_failure(i, result);
+        if (--waiting_ == 0) on_burst_ended(count);
+      });
+  }
+
+  /// Backs off if all `count` partitions of the burst were overloaded, so that the queues can
+  /// drain.
+  void on_burst_ended(std::size_t count) {
+    const auto pause = overloaded_.size() < count ? 0ms : std::exchange(backoff_, backoff_ * 2);
+    auto& clock = *node_->ports.clock;
+    if (overloaded_.empty() || overloaded_.size() + replies_.size() < places_.size() ||
+        pause > overload_backoff_max || clock.now() + pause >= deadline_)
+      return conclude();
+    const auto* service = places_[overloaded_.front()].first;
+    clock.after(
+        pause, node_->registry->find(gateway_key(service->name())),
+        task{[this, self = shared_from_this()] { ask_each(std::exchange(overloaded_, {})); }});
+  }
+
+  void record_failure(std::size_t place, const call_outcome& result) {
+    if (result.kind == outcome_kind::rejected) {
+      if (is_handler_rejection(result.reason)) refusal_ = result.text;
+      if (result.reason == message::Reason::OVERLOADED) overloaded_.push_back(place);
+    }
+    const auto [service, partition] = places_[place];
+    if (failure_.empty())
+      failure_ = group_name(service->name(), {partition, service->partitions}) + ": " + result.text;
+  }
+
+  void conclude() {
+    if (failure_.empty() || (tolerates_failures_ && !replies_.empty())) return respond(failure_);
+    if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
+    if (tolerates_failures_)
+      return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
+    reply_.send(unknown_response(
+        fmt::format("{} of {} partitions have confirmed the request; repeat it to complete it ({})",
+                    replies_.size(), places_.size(), failure_)));
+  }
+
+  void continue_page(std::size_t place, const std::string& cursor, std::uint32_t room) {
+    submit(place, cursor, room, [this, place, room](const call_outcome& result) {
+      if (result.kind != outcome_kind::done && may_have_written_)
+        return reply_.send(
+            unknown_response(result.text + "; repeat the request to complete it", result.reason));
+      if (result.kind != outcome_kind::done)
+        return reply_.send(rejected_response(result.reason, result.text));
+      const auto page = replies_.back().open();
+      const auto rest = room - std::min(room, page->getKeys().size() + page->getWork().size());
+      const auto next = page->hasCursor() ? place : place + 1;
+      if (next == places_.size()) return respond("");
+      if (rest == 0 || node_->ports.clock->now() >= deadline_)
+        return respond(fmt::format("{}-{}", next, kj::encodeHex(page->getCursor()).cStr()));
+      continue_page(next, std::string{text_of(page->getCursor())}, rest);
+    });
+  }
+
+  void submit(std::size_t place, const std::string& cursor, std::uint32_t count_max,
+              std::function<void(const call_outcome&)> then) {
+    const auto* service = places_[place].first;
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+    auto request = body->initRoot<OperatorRequest>();
+    request.setPartition(places_[place].second);
+    request.setCursor(data_of(cursor));
+    request.setCountMax(count_max);
+    fill_(request);
+    submit_options options{.read_only = request.which() <= OperatorRequest::INSPECT};
+    if (!options.read_only && !service->is_multi_writer)
+      options.acknowledge = acknowledgement::quorum;
+    const auto callback = [self = shared_from_this(), service, is_write = !options.read_only,
+                           then = std::move(then)](call_outcome result) {
+      self->may_have_written_ |= is_write && result.kind != outcome_kind::rejected;
+      if (result.kind == outcome_kind::done)
+        self->replies_.push_back({service, std::move(result.reply)});
+      then(result);
+    };
+    post(node_->registry->find(gateway_key(service->name())),
+         execute_batch{{{capnp::typeId<OperatorRequest>(), std::move(body), callback, options}}});
+  }
+
+  void respond(std::string cursor) {
+    reply_.run_on_worker([self = shared_from_this(), cursor = std::move(cursor)] {
+      if (auto body = self->write_(self->replies_, cursor); !body.empty())
+        self->reply_.send({200, std::move(body)});
+    });
+  }
+
+  node_ptr node_;
+  http_reply reply_;
+  operator_filler fill_;
+  writer write_;
+  std::vector<std::pair<const hosted_service*, std::uint32_t>> places_;
+  std::vector<partition_reply> replies_;
+  bool tolerates_failures_ = false;
+  bool may_have_written_ = false;
+  std::size_t waiting_ = 0;              ///< The requests of the current burst without an outcome.
+  std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
+  std::string failure_;                  ///< Describes the first partition that has failed.
+  std::string refusal_;                  ///< Set if a partition has found the request invalid.
+  std::chrono::milliseconds backoff_ = overload_backoff_min;
+  time_point deadline_;
+};
+
+std::string key_list(const std::vector<partition_reply>& replies, const std::string& cursor) {
+  std::set<std::string> keys;
+  for (const auto& reply : replies)
+    for (const auto opened = reply.open(); const auto key : opened->getKeys())
+      keys.emplace(text_of(key));
+  return make_json<message::KeyList>([&](message::KeyList::Builder out) {
+    auto list = out.initKeys(static_cast<unsigned>(keys.size()));
+    for (unsigned i = 0; const auto& each : keys) list.set(i++, each);
+    if (!cursor.empty()) out.setCursor(cursor);
+  });
+}
+
+std::string report_removal(const std::vector<partition_reply>& replies, const std::string&) {
+  const bool has_existed =
+      std::ranges::any_of(replies, [](const auto& each) { return each.open()->getHasExisted(); });
+  return make_json<message::Removal>([&](auto out) { out.setExisted(has_existed); });
+}
+
+std::string report_nothing(const std::vector<partition_reply>&, const std::string&) {
+  return "{}";
+}
+
+bool mentions_receiver(const std::vector<partition_reply>& replies, const std::string& service,
+                       const std::string& receiver) {
+  const auto is_in = [&](auto list) {
+    for (const auto each : list)
+      if (each.getService() == service && each.getReceiver() == receiver) return true;
+    return false;
+  };
+  return std::ranges::any_of(replies, [&](const partition_reply& each) {
+    const auto summary = each.open();
+    return is_in(summary->getTotals()) || is_in(summary->getRules());
+  });
+}
+
+/// Handles one request for an operator's path. The functions throw `rejected` for invalid input.
+class operator_call {
+ public:
+  /// Runs one of the functions below, and responds if it throws.
+  static void run(const routed_request& call, void (operator_call::*handle)() const) try {
+    const auto& host = call.node->entity_host;
+    if (!host || std::ranges::none_of(host->services(), &hosted_service::has_entities))
+      throw unknown_name{"this program has no entities"};
+    (operator_call{call}.*handle)();
+  } catch (const unknown_name& e) {
+    call.reply.send(http_error(404, e.what()));
+  } catch (const rejected& e) {
+    call.reply.send(http_error(400, e.what()));
+  }
+
+  void list_keys() const {
+    const auto prefix = key_parameter("prefix");
+    if (const auto refusal =
+            call_.access.authorize(user_role::read, {.keys = {prefix}}, call_.reply))
+      return call_.reply.send(*refusal);
+    const auto fill = [entity = find_entity().name, prefix](OperatorRequest::Builder step) {
+      step.initListKeys().setEntity(entity);
+      step.getListKeys().setPrefix(data_of(prefix));
+    };
+    page(round(host_.find_service(call_.names[0]), fill, key_list));
+  }
+
+  void inspect() const {
+    const auto& entity = find_entity();
+    const auto key = key_parameter("key");
+    const auto write = [&host = host_, &entity, key](const auto& replies,
+                                                     const std::string& failure) {
+      return make_json<message::EntityReport>([&](message::EntityReport::Builder out) {
+        out.setEntity(entity.name + "[" + escape_key(key) + "]");
+        write_entity_report(out, host, entity, replies);
+        if (!failure.empty())
+          out.initIncomplete(1).set(0, "a partition has not replied: " + failure);
+      });
+    };
+    const auto fill = [service = call_.names[0], &entity, key](auto step) {
+      entities::set_address(step.initInspect(), {service, entity.name}, key);
+    };
+    round(nullptr, fill, write)->ask_all(true);
+  }
+
+  void search() const {
+    const auto& query = call_.request.query;
+    if (query.count("stuck_seconds") + query.count("step") + query.count("needs_step") +
+            (call_.is_true("unfinished") ? 1u : 0u) !=
+        1)
+      throw rejected{
+          "pass exactly one of the parameters key, stuck_seconds, unfinished=true, step and "
+          "needs_step"};
+    query.contains("stuck_seconds") ? list_stuck() : list_flows();
+  }
+
+  void fail() const {
+    const auto& entity = find_entity();
+    const auto key = key_parameter("key");
+    const auto reason = call_.text("reason");
+    if (key.empty() || reason.empty()) throw rejected{"pass the parameters key and reason"};
+    const auto fill = [&entity, key, reason,
+                       abandons = call_.is_true("abandon")](OperatorRequest::Builder step) {
+      auto order = step.initFail();
+      order.setEntity(entity.name);
+      order.setKey(data_of(key));
+      order.setReason(entities::shortened(reason));
+      order.setAbandons(abandons);
+    };
+    const auto* owner = host_.find_service(call_.names[0]);
+    round(owner, fill, report_nothing)->ask_once(owner->partition_of_entity(entity.name, key));
+  }
+
+  void send() const {
+    const auto& entity = find_entity();
+    const auto* owner = host_.find_service(call_.names[0]);
+    const auto* handler = entity.find(type_id(&entity, call_.names[2]));
+    if (handler == nullptr || handler->is_read_only)
+      throw rejected{entity.name + " has no handler for " + call_.names[2] + " that can write"};
+    if (owner->is_multi_writer && !entity.tolerates_repeats)
+      throw rejected{owner->name() + " has several writers, so " + entity.name +
+                     " could get the message twice, but does not declare tolerates_repeats"};
+    const auto id = call_.text("id");
+    if (id.empty() || id.size() > 64 ||
+        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") != id.npos)
+      throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
+    capnp::MallocMessageBuilder body;
+    if (const auto parsed = from_json(call_.request.body.empty() ? "{}" : call_.request.body,
+                                      body.initRoot<capnp::DynamicStruct>(handler->request));
+        !parsed)
+      throw rejected{parsed.error().text};
+    const auto key = key_parameter("key");
+    const auto rate = static_cast<double>(call_.number("rate", 1000)) / owner->partitions;
+    const auto fill = [id, &entity, rate, key, prefix = key_parameter("prefix"),
+                       type_id = handler->type(),
+                       bytes = to_bytes(body)](OperatorRequest::Builder step) {
+      auto sent = step.initSend();
+      sent.setId(id);
+      sent.setEntity(entity.name);
+      sent.setType(type_id);
+      sent.setBody(data_of(bytes));
+      sent.setRatePerSecond(rate);
+      key.empty() ? sent.setPrefix(data_of(prefix)) : sent.setKey(data_of(key));
+    };
+    const auto started = round(owner, fill, report_nothing);
+    key.empty() ? started->ask_all(false)
+                : started->ask_one(owner->partition_of_entity(entity.name, key));
+  }
+
+  void cancel() const {
+    const auto fill = [id = call_.names[0]](auto step) { step.setCancelBroadcast(id); };
+    round(nullptr, fill, report_removal)->ask_all(false);
+  }
+
+  void summarize() const {
+    const auto write = [&host = host_](const auto& replies, const std::string& failure) {
+      return make_json<message::PendingSummary>([&](message::PendingSummary::Builder out) {
+        write_pending_summary(out, host, replies);
+        if (!failure.empty()) out.setIncomplete("a partition has not replied: " + failure);
+      });
+    };
+    round(
+        nullptr, [](auto step) { step.setSummarize(); }, write)
+        ->ask_all(true);
+  }
+
+  void list_pending() const { if_receiver_exists(&operator_call::find_work); }
+  void park() const { if_receiver_exists(&operator_call::set_rule); }
+  void retry() const { if_receiver_exists(&operator_call::retry_effects); }
+
+  void unpark() const {
+    const auto fill = [write = rule()](auto step) { write(step.initUnpark()); };
+    round(nullptr, fill, report_removal)->ask_all(false);
+  }
+
+ private:
+  explicit operator_call(const routed_request& call)
+      : call_(call), host_(*call.node->entity_host) {}
+
+  std::shared_ptr<partition_round> round(const hosted_service* only, operator_filler fill,
+                                         partition_round::writer write) const {
+    return std::make_shared<partition_round>(call_.node, only, call_.reply, std::move(fill),
+                                             std::move(write));
+  }
+  void page(const std::shared_ptr<partition_round>& started) const {
+    started->ask_for_page(call_.text("cursor"),
+                          static_cast<std::uint32_t>(call_.number("limit", 100)));
+  }
+
+  /// Returns the receiver that the path names, or null if the program lacks it.
+  const detail::receiver_info* find_receiver() const {
+    const auto* owner = host_.find_service(call_.names[0]);
+    return owner == nullptr ? nullptr : owner->find(call_.names[1]);
+  }
+  const detail::receiver_info& find_entity() const {
+    const auto& service = call_.names[0];
+    if (host_.find_service(service) == nullptr)
+      throw unknown_name{"there is no service " + service};
+    const auto* found = find_receiver();
+    if (found == nullptr || found->kind != detail::receiver_kind::entity)
+      throw unknown_name{"service " + service + " has no entity type " + call_.names[1]};
+    return *found;
+  }
+
+  /// Calls `then` if the receiver of the path exists, so that a misspelled name is an error. A
+  /// receiver that a release has removed exists while it has pending work or a rule.
+  void if_receiver_exists(void (operator_call::*then)() const) const {
+    if (find_receiver() != nullptr) return (this->*then)();
+    const auto decide = [call = call_, then](const auto& replies, const std::string& failure) {
+      if (mentions_receiver(replies, call.names[0], call.names[1]))
+        run(call, then);
+      else if (!failure.empty())
+        call.reply.send(unknown_response("a partition has not replied: " + failure));
+      else
+        call.reply.send(http_error(
+            404, "service " + call.names[0] + " has no entity type or effect " + call.names[1]));
+      return std::string{};
+    };
+    round(
+        nullptr, [](auto step) { step.setSummarize(); }, decide)
+        ->ask_all(true);
+  }
+
+  /// Returns the parameter `name`, which is a key or a prefix, or an empty string if it is absent.
+  std::string key_parameter(const char* name) const {
+    auto key = call_.text(name);
+    if (!key.empty()) detail::check_entity_key(key);
+    return key;
+  }
+
+  /// Returns the id of the message type `name` of `receiver`, which may be null. The answer that
+  /// only a step awaits has no handler there, so any receiver's name of a type counts.
+  std::uint64_t type_id(const detail::receiver_info* receiver, const std::string& name) const {
+    std::uint64_t id = 0;
+    if (name.empty() || (name.starts_with("@0x") &&
+                         std::from_chars(name.data() + 3, name.data() + name.size(), id, 16).ptr ==
+                             name.data() + name.size() &&
+                         id != 0))
+      return id;
+    for (const auto& service : host_.services())
+      for (const auto& each : service.definition.receivers())
+        for (const auto& handler : each.handlers)
+          if (handler.name() == name &&
+              (&each == receiver || (id == 0 && receiver != nullptr && !receiver->steps.empty())))
+            id = handler.type();
+    if (id != 0) return id;
+    throw unknown_name{"the receiver has no message type " + name +
+                       "; `pending list` shows the types, or their ids as @0x..."};
+  }
+
+  std::function<void(message::ParkRule::Builder)> rule() const {
+    return [names = call_.names, type = type_id(find_receiver(), call_.text("type")),
+            key = key_parameter("key"), discards = call_.is_true("discard")](auto out) {
+      out.setService(names[0]);
+      out.setReceiver(names[1]);
+      out.setType(type);
+      out.setKey(data_of(key));
+      out.setDiscards(discards);
+    };
+  }
+
+  void list_stuck() const {
+    const auto& entity = find_entity();
+    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
+                       seconds = call_.number("stuck_seconds", 0)](OperatorRequest::Builder step) {
+      auto filter = step.initFindWork().initStuck();
+      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
+      filter.setAgeMillis(static_cast<std::int64_t>(seconds) * 1000);
+    };
+    page(round(nullptr, fill, key_list));
+  }
+
+  /// The plan may lack the step, because operators also look for the flows of a removed step.
+  void list_flows() const {
+    const auto& entity = find_entity();
+    const auto stored_name = [&](const std::string& name) {
+      const auto found = std::ranges::find(entity.steps, name, &detail::step_info::name);
+      return found == entity.steps.end() ? name : found->stored_name;
+    };
+    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
+                       current = stored_name(call_.text("step")),
+                       needed =
+                           stored_name(call_.text("needs_step"))](OperatorRequest::Builder step) {
+      auto filter = step.initFindWork().initFlows();
+      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
+      filter.setStep(current);
+      filter.setNeededStep(needed);
+    };
+    page(round(host_.find_service(call_.names[0]), fill, key_list));
+  }
+
+  /// Responds with the work that the partitions return for `fill`.
+  void page_of_work(operator_filler fill) const {
+    const auto write = [&host = host_](const std::vector<partition_reply>& replies,
+                                       const std::string& cursor) {
+      return make_json<message::PendingList>([&](message::PendingList::Builder out) {
+        write_work_items([&](unsigned size) { return out.initPending(size); }, host, replies,
+                         false);
+        out.setTimeMillis(replies.back().open()->getNowMillis());
+        if (!cursor.empty()) out.setCursor(cursor);
+      });
+    };
+    page(round(nullptr, std::move(fill), write));
+  }
+
+  void find_work() const {
+    page_of_work([fill = rule()](auto step) { fill(step.initFindWork().initRule()); });
+  }
+
+  void retry_effects() const {
+    if (const auto* found = find_receiver(); found && found->kind != detail::receiver_kind::effect)
+      throw rejected{found->name +
+                     " is an entity type, and only effects are retried; name an effect that "
+                     "`pending list` shows"};
+    page_of_work([fill = rule()](auto step) { fill(step.initRetry()); });
+  }
+
+  void set_rule() const {
+    const auto fill = [write = rule()](auto step) { write(step.initPark()); };
+    round(nullptr, fill, report_nothing)->ask_all(false);
+  }
+
+  const routed_request& call_;
+  const entities::entity_host& host_;
+};
+
+}  // namespace
+
+void list_entity_keys(const routed_request& call) {
+  operator_call::run(call, &operator_call::list_keys);
+}
+
+void inspect_entity(const routed_request& call) {
+  operator_call::run(call, &operator_call::inspect);
+}
+
+void search_entities(const routed_request& call) {
+  operator_call::run(call, &operator_call::search);
+}
+
+void fail_one_entity(const routed_request& call) {
+  operator_call::run(call, &operator_call::fail);
+}
+
+void send_to_entities(const routed_request& call) {
+  operator_call::run(call, &operator_call::send);
+}
+
+void cancel_broadcast(const routed_request& call) {
+  operator_call::run(call, &operator_call::cancel);
+}
+
+void summarize_pending_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::summarize);
+}
+
+void list_pending_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::list_pending);
+}
+
+void park_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::park);
+}
+
+void retry_effects(const routed_request& call) {
+  operator_call::run(call, &operator_call::retry);
+}
+
+void unpark_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::unpark);
+}
+
+}  // namespace understudy

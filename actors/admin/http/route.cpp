@@ -1,0 +1,210 @@
+#include "actors/admin/http/route.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/client/gateway.hpp"
+#include "runtime/core/json/json.hpp"
+
+#include <capnp/dynamic.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+
+namespace understudy {
+
+namespace {
+
+// -- Finding the row
+
+/// Returns true if the path of `request` matches `pattern`, and then sets `names`.
+bool matches_path(std::string_view pattern, const http_request& request,
+                  std::vector<std::string>& names) {
+  std::string_view rest = request.path;
+  names.clear();
+  while (!pattern.empty() && !pattern.starts_with("{key}")) {
+    if (pattern.front() == '{') {
+      if (names.emplace_back(rest.substr(0, rest.find('/'))).empty()) return false;
+      rest.remove_prefix(names.back().size());
+      pattern.remove_prefix(pattern.find('}') + 1);
+    } else {
+      const auto literal = pattern.substr(0, pattern.find('{'));
+      if (!rest.starts_with(literal)) return false;
+      rest.remove_prefix(literal.size());
+      pattern.remove_prefix(literal.size());
+    }
+  }
+  // Only a key may contain %2F, because a proxy that filters by path sees no separator there.
+  const auto& slashes = request.encoded_slashes;
+  if (!slashes.empty() && slashes.front() < request.path.size() - rest.size()) return false;
+  if (pattern.empty()) return rest.empty();
+  names.emplace_back(rest);
+  return true;
+}
+
+bool is_selected_by(const route& row, const http_request& request) {
+  if (row.has(route::by_first_parameter))
+    return request.query.contains(std::string{row.parameters.front().name});
+  return !row.has(route::event_stream) || accepts_event_stream(request);
+}
+
+http_response no_route_response(const std::vector<route>& routes, const http_request& request) {
+  constexpr std::string_view api = "/api/v1/";
+  const auto stem = request.path.substr(0, request.path.find('/', api.size())) + '/';
+  std::set<std::string> similar;
+  for (std::vector<std::string> names; const auto& row : routes) {
+    if (matches_path(row.path, request, names)) {
+      auto response = http_error(405, fmt::format("this path takes only {}", row.method));
+      response.headers.emplace("Allow", row.method);
+      return response;
+    }
+    if (stem.size() > api.size() && (row.path + '/').starts_with(stem))
+      similar.insert(fmt::format("{} {}", row.method, row.path));
+  }
+  return http_error(404, similar.empty() ? "no such path"
+                                         : fmt::format("no such path; similar paths are {}",
+                                                       fmt::join(similar, ", ")));
+}
+
+// -- Checking the input
+
+std::optional<std::uint64_t> parse_decimal(std::string_view text) {
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  return error == std::errc{} && end == text.end() ? std::optional{number} : std::nullopt;
+}
+
+std::string value_problem(const query_parameter& declared, const std::string& value) {
+  using kind = query_parameter::kind;
+  if (value.empty()) return "must not be empty; give a value, or omit the parameter";
+  if (declared.type == kind::boolean && value != "true" && value != "false")
+    return "must be true or false";
+  if (declared.type != kind::number) return {};
+  const auto number = parse_decimal(value);
+  return number && *number >= declared.min && *number <= declared.max
+             ? ""
+             : fmt::format("must be a number from {} to {}", declared.min, declared.max);
+}
+
+std::string describe_parameters(const route& row) {
+  std::string names;
+  for (const auto& each : row.parameters) names.append(names.empty() ? "" : ", ").append(each.name);
+  return names.empty() ? "this path has no parameters" : "valid parameters are " + names;
+}
+
+/// Returns what `request` has beyond the input that `row` declares, or an empty string.
+std::string input_problem(const route& row, const http_request& request) {
+  if (std::holds_alternative<std::monostate>(row.body) && !request.body.empty() &&
+      request.body != "{}")
+    return "this request takes no body; " + describe_parameters(row);
+  if (row.role == user_role::operate && request.headers.contains(if_match_header))
+    return "If-Match: only a request to a service can be conditional";
+  if (row.has(route::any_parameters)) return {};
+  for (const auto& [name, value] : request.query) {
+    const auto declared = std::ranges::find(row.parameters, name, &query_parameter::name);
+    if (declared == row.parameters.end())
+      return name + ": unknown parameter; " + describe_parameters(row);
+    if (request.query.count(name) > 1) return name + ": duplicate parameter";
+    if (const auto problem = value_problem(*declared, value); !problem.empty())
+      return name + ": " + problem;
+  }
+  return {};
+}
+
+/// Returns `json` without indentation, and with "..." for the rest of each long member of the
+/// top-level object. If only the end of the body were cut, one padded member could hide the others.
+std::string summarize_body(std::string_view json) {
+  constexpr std::size_t member_bytes_max = 256;
+  constexpr std::size_t summary_bytes_max = 16 * member_bytes_max;
+  std::string summary;
+  std::size_t member_bytes = 0;
+  int depth = 0;
+  bool is_quoted = false;
+  bool is_escaped = false;
+  for (const char c : json) {
+    if (summary.size() >= summary_bytes_max) return summary + "...";
+    if (c == '"' && !is_escaped) is_quoted = !is_quoted;
+    is_escaped = c == '\\' && !is_escaped;
+    if (!is_quoted && (c == ' ' || (c >= '\t' && c <= '\r'))) continue;
+    if (!is_quoted && depth == 1 && (c == ',' || c == '}')) member_bytes = 0;
+    if (!is_quoted) depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+    if (member_bytes < member_bytes_max) summary += c;
+    if (member_bytes++ == member_bytes_max) summary += "...";
+  }
+  return summary;
+}
+
+std::optional<http_response> admit(const route& row, routed_request& call) {
+  const auto& request = call.request;
+  auto& access = call.access;
+  if (auto refusal = access.identify_caller(request)) return refusal;
+  if (access.is_impersonating() && !row.has(route::end_users))
+    return http_error(
+        400,
+        "only a request to an entity has a caller; omit Understudy-Caller, --as or on_behalf_of");
+  if (row.has(route::some_keys)) {
+    if (access.rights()->role < row.role)
+      return access.refuse(std::string{"the role "} + name_of(row.role));
+  } else if (row.role != user_role::none) {
+    if (auto refusal = row.has(route::changes_rights) ? access.check(row.role, {})
+                                                      : access.authorize(row.role, {}, call.reply))
+      return refusal;
+  }
+  if (row.role == user_role::operate && !row.has(route::own_audit)) {
+    const auto body = escape_key(summarize_body(request.body));
+    access.audit(request.method + " " + encode_target(request) + (body.empty() ? "" : " ") + body,
+                 call.reply);
+  }
+  if (const auto problem = input_problem(row, request); !problem.empty())
+    return http_error(400, problem);
+  return std::nullopt;
+}
+
+void parse_body_and_handle(const route& row, routed_request& call) {
+  if (const auto* schema = std::get_if<capnp::StructSchema>(&row.body)) {
+    call.message = std::make_shared<capnp::MallocMessageBuilder>();
+    if (const auto parsed = from_json(call.request.body.empty() ? "{}" : call.request.body,
+                                      call.message->initRoot<capnp::DynamicStruct>(*schema));
+        !parsed)
+      return call.reply.send(http_error(400, parsed.error().text));
+  }
+  row.handler(call);
+}
+
+}  // namespace
+
+std::string routed_request::text(const char* parameter) const {
+  const auto found = request.query.find(parameter);
+  return found == request.query.end() ? std::string{} : found->second;
+}
+
+std::uint64_t routed_request::number(const char* parameter, std::uint64_t fallback) const {
+  return parse_decimal(text(parameter)).value_or(fallback);
+}
+
+void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,
+                 const http_reply& reply) {
+  std::vector<std::string> names;
+  names.reserve(3);  // A service, an entity and a key.
+  const auto row = std::ranges::find_if(routes, [&](const route& each) {
+    return each.method == request.method && is_selected_by(each, request) &&
+           matches_path(each.path, request, names);
+  });
+  if (row == routes.end()) return reply.send(no_route_response(routes, request));
+  http_access access{*node, request};
+  routed_request call{node, std::move(request), std::move(names), std::move(access), reply};
+  if (const auto refusal = admit(*row, call)) {
+    if (is_service_request(call.request))
+      count_request(*node, call.names.front(), 0, request_result::rejected);
+    return reply.send(*refusal);
+  }
+  if (row->has(route::socket_thread)) return parse_body_and_handle(*row, call);
+  reply.run_on_worker([row, call = std::move(call)]() mutable {
+    if (!row->has(route::some_keys) && row->role != user_role::none)
+      if (const auto refusal = call.access.check(row->role, {})) return call.reply.send(*refusal);
+    parse_body_and_handle(*row, call);
+  });
+}
+
+}  // namespace understudy

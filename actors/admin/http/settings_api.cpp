@@ -1,0 +1,102 @@
+#include "actors/admin/http/settings_api.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/admin/http/nodes_api.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/shared_changes.hpp"
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// Returns the text that `call` addresses. Responds and returns nullopt if the node has none.
+std::optional<versioned_text> current_text(const routed_request& call) {
+  const auto& node = *call.node;
+  if (node.settings && node.view()->generation() > 0) {
+    const auto shared = node.settings->current();
+    return call.request.path == users_path ? shared->users : shared->settings;
+  }
+  call.reply.send(
+      node.settings
+          ? http_failure(
+                503, "rejected", "stopping",
+                "the node has not received the cluster's settings yet; start the other nodes")
+          : http_error(404, "this program reads its settings and users from files"));
+  return std::nullopt;
+}
+
+/// Returns the text that the body of `call` replaces. Responds and returns nullopt if the new text
+/// has not been `parsed`, or if the body names another version.
+template <class Parsed>
+std::optional<versioned_text> replaced_text(const routed_request& call,
+                                            const result<Parsed>& parsed) {
+  const auto body = call.body<message::SharedText>();
+  auto current = current_text(call);
+  if (!current) return std::nullopt;
+  if (body.getText().size() == 0)
+    call.reply.send(http_error(400, "the body must have the text and the version from a GET"));
+  else if (!parsed)
+    call.reply.send(http_error(400, parsed.error().text));
+  else if (body.getVersion() != current->version)
+    call.reply.send(
+        conflict_response(failure{errc::conflict, std::string{concurrent_change_text}}));
+  else
+    return current;
+  return std::nullopt;
+}
+
+}  // namespace
+
+void send_shared_text(const routed_request& call) {
+  if (const auto current = current_text(call))
+    call.reply.send({200,
+                     make_json<message::SharedText>([&](auto out) {
+                       out.setText(current->text);
+                       out.setVersion(current->version);
+                     }),
+                     "application/json",
+                     {{"Cache-Control", "no-store"}}});
+}
+
+void replace_users(const routed_request& call) {
+  const std::string wanted = call.body<message::SharedText>().getText();
+  const auto current = replaced_text(call, user_table::parse(wanted, "the users"));
+  if (!current) return;
+  const auto text =
+      revise_users(current->text, wanted, call.node->cluster_time_ms(), call.is_true("force"));
+  call.access.audit("POST " + encode_target(call.request) + " " +
+                        describe_users_change(current->text, text ? *text : wanted),
+                    call.reply);
+  if (!text) return call.reply.send(conflict_response(text.error()));
+  respond_with_command(
+      call,
+      [&](auto command) {
+        write_text({*text, current->version}, command.initUpdateShared().initUsers());
+      },
+      /*awaits_nodes=*/true);
+}
+
+void replace_settings(const routed_request& call, const settings_check& check, bool only_checks) {
+  const std::string wanted = call.body<message::SharedText>().getText();
+  const auto current = replaced_text(call, parse_shared_settings(wanted));
+  if (!current) return;
+  call.access.audit(
+      "POST " + call.request.path + " " + describe_settings_change(current->text, wanted),
+      call.reply);
+  const versioned_text next{with_removed_services(wanted, current->text), current->version};
+  const auto view = call.node->view();
+  auto valid = metadata::check_shared(*view, next, {});
+  if (valid && check) valid = check(*view, next.text, call.is_true("new_tables"));
+  if (!valid) return call.reply.send(conflict_response(valid.error()));
+  if (only_checks) return call.reply.send({200, "{}"});
+  respond_with_command(
+      call, [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); },
+      /*awaits_nodes=*/true);
+}
+
+}  // namespace understudy

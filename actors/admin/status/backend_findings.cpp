@@ -1,0 +1,116 @@
+#include "actors/admin/status/backend_findings.hpp"
+
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+namespace understudy {
+
+namespace {
+
+/// Leaves room for the other findings, and for the cause at the end of a finding.
+constexpr std::size_t backend_findings_max = 5;
+constexpr std::size_t listed_names_max = 4;
+
+/// What the name servers report about the backends of one DNS name.
+struct served_name {
+  std::vector<std::string> backends;
+  std::vector<std::string> down;  ///< The backends that at least one server takes for dead.
+  std::string cause;              ///< The error of a check of the first backend in `down`.
+  std::size_t servers = 0;
+  std::vector<std::string> failing_servers;  ///< The servers that take all backends for dead.
+  bool fails_open = false;
+};
+
+std::string short_list(std::vector<std::string> names) {
+  if (const auto count = names.size(); count > listed_names_max) {
+    names.resize(listed_names_max - 1);
+    names.push_back(fmt::format("{} more", count - names.size()));
+  }
+  return join_names(names);
+}
+
+void add_once(std::vector<std::string>& names, const std::string& name) {
+  if (std::ranges::count(names, name) == 0) names.push_back(name);
+}
+
+/// Adds the report of one name server about the `backends` of a name.
+void add_server(served_name& name, const std::string& server,
+                const std::vector<message::Backend::Reader>& backends) {
+  bool has_live_backend = false;
+  for (const auto each : backends) {
+    add_once(name.backends, each.getName());
+    if (each.getState() != "down") {
+      has_live_backend = true;
+      continue;
+    }
+    add_once(name.down, each.getName());
+    if (name.cause.empty() && each.getName() == name.down.front()) name.cause = each.getReason();
+    name.fails_open = each.getFailsOpen();
+  }
+  ++name.servers;
+  if (!has_live_backend) name.failing_servers.push_back(server);
+}
+
+std::map<std::string, served_name> served_names(const cluster_health& health) {
+  std::map<std::string, served_name> names;
+  for (const auto& node : health.nodes) {
+    std::map<std::string, std::vector<message::Backend::Reader>> reported;
+    for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends())
+      // A node that has just started has no opinion yet.
+      if (each.getVotesUp() > 0 || each.getVotesDown() > 0)
+        for (const auto name : each.getServes()) reported[name].push_back(each);
+    for (const auto& [name, backends] : reported) add_server(names[name], node.name, backends);
+  }
+  return names;
+}
+
+finding name_finding(const std::string& name, const served_name& state) {
+  const bool is_one = state.down.size() == 1;
+  auto down = fmt::format("{} {} down", short_list(state.down), is_one ? "is" : "are");
+  if (!state.cause.empty())
+    down += is_one ? ": " + state.cause : fmt::format("; {}: {}", state.down.front(), state.cause);
+  if (state.failing_servers.empty())
+    return {finding_code::backend_down,
+            {},
+            {name, std::to_string(state.backends.size() - state.down.size()),
+             std::to_string(state.backends.size()), down, short_list(state.down)}};
+  const auto* answer = state.fails_open ? "only dead backends" : "SERVFAIL";
+  if (state.failing_servers.size() == state.servers)
+    return {finding_code::name_down, {}, {name, answer, down, short_list(state.down)}};
+  return {finding_code::name_servers_disagree, state.failing_servers, {name, answer, down}};
+}
+
+/// Adds one warning for each node whose failed checks the other nodes outvote.
+void add_outvoted_checks(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& node : health.nodes) {
+    std::vector<std::string> backends;
+    std::string cause;
+    for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends()) {
+      if (each.getLocal() != "down" || each.getState() == "down") continue;
+      if (backends.empty()) cause = each.getReason();
+      backends.push_back(each.getName());
+    }
+    if (!backends.empty())
+      found.push_back({finding_code::check_outvoted, {node.name}, {short_list(backends), cause}});
+  }
+}
+
+}  // namespace
+
+std::vector<finding> backend_findings(const cluster_health& health) {
+  std::vector<finding> found;
+  for (const auto& [name, state] : served_names(health))
+    if (!state.down.empty()) found.push_back(name_finding(name, state));
+  add_outvoted_checks(health, found);
+  std::map<finding_code, std::size_t> counts;
+  std::vector<finding> listed;
+  for (auto& each : rank_and_merge(std::move(found)))
+    if (++counts[each.code] <= backend_findings_max) listed.push_back(std::move(each));
+  return listed;
+}
+
+}  // namespace understudy

@@ -1,0 +1,629 @@
+#include "actors/admin/status/cluster_health.hpp"
+
+#include "actors/cluster/metadata/recovery_plan.hpp"
+#include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
+#include "runtime/config/failure_domains.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+using layout_kind = service_layout::kind;
+using replica_report = message::ServiceStatus::Reader;
+
+/// The reports about one partition, in the order of the nodes.
+using partition_reports = std::vector<std::optional<replica_report>>;
+
+/// A replica counts as lagging if the oldest entry that the replica lacks has this age.
+constexpr std::uint64_t lagging_ms = 5000;
+
+std::size_t size_of(service_layout::quorum level, std::size_t voters) {
+  using enum service_layout::quorum;
+  return level == one ? 1 : level == majority ? voters / 2 + 1 : voters;
+}
+
+/// With leader-leader, `all` waits only for the reachable nodes.
+service_layout::quorum default_write_quorum(const service_config& service) {
+  using enum service_layout::quorum;
+  if (service.acknowledge == acknowledgement::async) return one;
+  return service.acknowledge == acknowledgement::all &&
+                 service.replication == replication_pattern::leaderless
+             ? all
+             : majority;
+}
+
+service_layout::quorum default_read_quorum(const service_config& service) {
+  using enum service_layout::quorum;
+  using reads = read_policy::kind;
+  if (service.replication == replication_pattern::leader_leader ||
+      service.reads.mode == reads::local ||
+      (service.reads.mode == reads::configured && service.acknowledge == acknowledgement::async))
+    return one;
+  return service.reads.mode == reads::all ? all : majority;
+}
+
+service_layout layout_of_service(const service_config& service) {
+  service_layout layout{.name = service.name, .partitions = service.partitions};
+  switch (service.replication) {
+    case replication_pattern::leader_follower: return layout;
+    case replication_pattern::none: layout.type = layout_kind::stateless; return layout;
+    case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
+    case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
+  }
+  layout.needs = std::max(default_read_quorum(service), default_write_quorum(service));
+  return layout;
+}
+
+/// Returns true if `name` is a node of `layout` that is neither draining nor leaving.
+bool is_active_node(const cluster_layout& layout, const std::string& name) {
+  const auto* known = layout.view->find(node_id_of(name));
+  return known != nullptr ? known->membership == node_membership::active
+                          : std::ranges::count(layout.nodes, name) > 0;
+}
+
+std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
+                                       capnp::Text::Reader name) {
+  const auto it = std::ranges::find(nodes, std::string_view{name.cStr()}, &node_health::name);
+  if (it == nodes.end()) return std::nullopt;
+  return static_cast<std::size_t>(it - nodes.begin());
+}
+
+std::vector<node_health> assess_nodes(const cluster_layout& layout,
+                                      const std::vector<node_observation>& observations) {
+  std::vector<node_health> nodes;
+  const auto add = [&](const std::string& name) {
+    if (nodes.size() < assessed_nodes_max && !position_of(nodes, name)) nodes.push_back({name});
+  };
+  for (const auto& each : observations)
+    nodes.push_back(
+        {.name = each.name,
+         .presence = each.status ? node_presence::up : node_presence::unreachable,
+         .status = each.status,
+         .has_stalled_disk = each.status && has_notice(*each.status, finding_code::disk_stalled)});
+  for (const auto& name : layout.nodes) add(name);
+  for (const auto& each : observations) {
+    if (!each.status) continue;
+    for (auto other : each.status->getNodes()) {
+      // A node with an older view may still list a removed node.
+      if (each.status->getViewVersion() > layout.view->version) add(other.getName());
+      const auto at = position_of(nodes, other.getName());
+      if (at && !nodes[*at].status && other.getState() == "alive")
+        nodes[*at].presence = *at < observations.size() ? node_presence::silent : node_presence::up;
+    }
+  }
+  return nodes;
+}
+
+/// Returns the reports about each partition of `service`.
+std::vector<partition_reports> reports_about(const service_layout& service,
+                                             const std::vector<node_health>& nodes) {
+  std::vector<partition_reports> reports(service.partitions, partition_reports(nodes.size()));
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!nodes[i].status) continue;
+    for (auto summary : nodes[i].status->getServices()) {
+      if (summary.getName() != service.name) continue;
+      if (service.partitions == 1) reports[0][i] = summary;
+      for (auto each : summary.getPerPartition())
+        if (each.getPartition() < service.partitions) reports[each.getPartition()][i] = each;
+    }
+  }
+  return reports;
+}
+
+/// The ids of the nodes, and the links that fail.
+class node_links {
+ public:
+  explicit node_links(const std::vector<node_health>& nodes) {
+    for (const auto& node : nodes) ids.push_back(node_id_of(node.name));
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      for (const auto other : nodes[i].status.value_or(message::NodeStatus::Reader{}).getNodes())
+        if (const auto at = position_of(nodes, other.getName());
+            at && other.getState() != "alive" && nodes[*at].presence != node_presence::unreachable)
+          deaf_.emplace(ids[i], ids[*at]);
+  }
+
+  bool are_intact() const { return deaf_.empty(); }
+  bool hears(node_id listener, node_id speaker) const {
+    return !deaf_.contains({listener, speaker});
+  }
+
+  std::vector<node_id> ids;  ///< In the order of the nodes.
+
+ private:
+  std::set<std::pair<node_id, node_id>> deaf_;
+};
+
+/// Assesses one partition in three steps: who is a member, on whom a quorum can count, and whether
+/// an executor has its quorum.
+class partition_assessor {
+ public:
+  partition_assessor(const cluster_layout& layout, const service_layout& service,
+                     const std::vector<node_health>& nodes, const node_links& links,
+                     const partition_reports& reports)
+      : layout_(layout), service_(service), nodes_(nodes), links_(links), reports_(reports) {}
+
+  partition_health assess(std::uint32_t partition) && {
+    row_ = layout_.view->find_assignment(service_.name, partition);
+    for (const auto& report : reports_)
+      health_.replicas.push_back(report ? replica_health{report->getRole(), read_condition(*report)}
+                                        : replica_health{});
+    if (is_raft() || service_.has_holder()) health_.leader = find_leader();
+    if (!is_raft() || !add_raft_members()) add_assigned_members();
+    add_lag();
+    for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
+    health_.needed = count_needed();
+    // Without a quorum, no command could end a freeze or a restore.
+    if (health_.counting >= health_.needed) health_.outage = find_marker();
+    if (!health_.outage && !is_available()) {
+      health_.outage = explain_outage();
+      health_.leader.reset();
+    }
+    if (health_.outage) health_.level = health_level::unavailable;
+    return std::move(health_);
+  }
+
+ private:
+  bool is_raft() const { return service_.type == layout_kind::leader_follower; }
+  bool is_reachable(std::size_t node) const {
+    return nodes_[node].presence != node_presence::unreachable;
+  }
+  const replica_condition& condition(std::size_t node) const {
+    return health_.replicas[node].condition;
+  }
+
+  /// Returns the executor that `node` names, if it confirms that, or is reachable without a report.
+  std::optional<std::size_t> executor_of(std::size_t node) const {
+    if (condition(node).service == service_state::SERVES) return node;
+    const auto named =
+        reports_[node] ? position_of(nodes_, reports_[node]->getLeader()) : std::nullopt;
+    if (!named || named == node) return named;
+    return is_reachable(*named) && condition(*named).service == service_state::UNKNOWN
+               ? named
+               : std::nullopt;
+  }
+
+  /// Returns the leader or holder with the highest epoch.
+  std::optional<std::size_t> find_leader() const {
+    std::optional<std::size_t> leader;
+    std::uint64_t epoch = 0;
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (const auto named = executor_of(i);
+          named && (!leader || reports_[i]->getEpoch() > epoch)) {
+        leader = named;
+        epoch = reports_[i]->getEpoch();
+      }
+    return leader;
+  }
+
+  // -- 1. The members
+
+  /// Takes the members from the leader, or else from the replica with the longest log. Returns
+  /// false if no replica knows the members.
+  bool add_raft_members() {
+    std::optional<replica_report> source;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!reports_[i] || reports_[i]->getMembers().size() == 0) continue;
+      if (!source || health_.leader == i || reports_[i]->getLastIndex() > source->getLastIndex())
+        source = reports_[i];
+      if (health_.leader == i) break;
+    }
+    if (!source) return false;
+    for (auto member : source->getMembers()) {
+      const bool votes = !member.getKind().startsWith("learner");
+      const auto at = position_of(nodes_, member.getName());
+      health_.voters += votes;
+      health_.departed += votes && !at;
+      if (at) health_.replicas[*at].is_member = true;
+      if (at) health_.replicas[*at].is_voter = votes;
+    }
+    return true;
+  }
+
+  /// Without an assignment, all active nodes are members. A replica whose node has left the cluster
+  /// still adds to the size of a quorum, until a move replaces it.
+  void add_assigned_members() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto& replica = health_.replicas[i];
+      replica.is_voter = replica.is_member =
+          row_ ? row_->has_replica(links_.ids[i]) : is_active_node(layout_, nodes_[i].name);
+      health_.voters += replica.is_voter;
+    }
+    if (row_ == nullptr) return;
+    health_.departed = row_->replicas.size() - std::min(row_->replicas.size(), health_.voters);
+    health_.voters += health_.departed;
+  }
+
+  // -- 2. The votes
+
+  /// A Raft leader reports how far the other replicas lag. With several writers, each writer does.
+  void add_lag() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!reports_[i] || (is_raft() && health_.leader != i)) continue;
+      for (auto follower : reports_[i]->getReplicas()) {
+        const auto at = position_of(nodes_, follower.getNode());
+        if (!at) continue;
+        auto& replica = health_.replicas[*at];
+        replica.lag_entries = std::max(replica.lag_entries, follower.getLagEntries());
+        replica.is_behind |= follower.getLagMillis() >= lagging_ms;
+        // A replica that has lost its disk may not know that it is a voter.
+        if (follower.getRecovering() && replica.is_voter && !has_vote(*at))
+          replica.condition.vote = vote_state::LOST;
+      }
+    }
+  }
+
+  bool has_vote(std::size_t node) const {
+    return condition(node).vote == vote_state::CURRENT ||
+           condition(node).vote == vote_state::BEHIND;
+  }
+
+  /// The reports are not simultaneous with the view. A node with a newer view may already take part
+  /// in the next move, and a node with an older view may not have started its new replica yet.
+  bool is_moving(std::size_t node) const {
+    const auto id = links_.ids[node];
+    if (row_ == nullptr) return false;
+    const bool is_settled = is_settled_replica(*row_, id);
+    if (row_->involves(id) && !is_settled) return true;
+    const auto version = nodes_[node].status ? nodes_[node].status->getViewVersion() : 0;
+    const bool is_ahead = version > layout_.view->version &&
+                          (!is_settled || condition(node).vote != vote_state::CURRENT);
+    return health_.replicas[node].is_member &&
+           (is_ahead || (version >= first_view_version(1) && version < row_->since(id)));
+  }
+
+  void judge_replica(std::size_t node) {
+    auto& replica = health_.replicas[node];
+    replica.is_moving = is_moving(node);
+    // A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
+    const auto& judge = nodes_[health_.leader.value_or(node)].status;
+    if (row_ && !replica.is_voter && is_settled_replica(*row_, links_.ids[node]) && judge &&
+        judge->getViewVersion() == layout_.view->version)
+      replica.is_member = replica.is_behind = true;
+    const auto vote = replica.condition.vote;
+    const bool is_lost = replica.is_voter && is_reachable(node) &&
+                         (vote == vote_state::LOST || vote == vote_state::ABSTAINS) &&
+                         (is_raft() || !replica.is_moving);
+    replica.is_behind =
+        is_lost || (replica.is_member && !replica.is_moving && nodes_[node].status &&
+                    (replica.is_behind || vote != vote_state::CURRENT));
+    if (replica.is_member && (replica.is_behind || !is_reachable(node)))
+      health_.level = health_level::degraded;
+    // A replica without a report is presumed to work while its node sends heartbeats.
+    if (replica.is_voter && is_reachable(node) && !is_lost &&
+        (has_vote(node) || replica.is_moving ||
+         replica.condition.service == service_state::UNKNOWN)) {
+      counting_.push_back(links_.ids[node]);
+      if (nodes_[node].has_stalled_disk) stalled_.push_back(links_.ids[node]);
+    }
+    health_.counting = counting_.size();
+  }
+
+  // -- 3. The quorum
+
+  /// The levels of a service change only at a restart, so the replicas know them best.
+  std::size_t count_needed() const {
+    std::size_t least = SIZE_MAX;
+    for (const auto& each : health_.replicas)
+      if (each.condition.write_quorum > 0)
+        least = std::min(least, std::max(each.condition.read_quorum, each.condition.write_quorum));
+    return least == SIZE_MAX ? service_.quorum_of(health_.voters) : least;
+  }
+
+  bool is_available() const {
+    // Without a quorum, a holder still serves until its lease expires.
+    if (service_.has_holder()) return health_.leader.has_value();
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto at = is_raft() ? health_.leader : executor_of(i);
+      // During a move, a replica that forwards its own requests may still execute those of others.
+      if (!at && !is_raft() && reports_[i]) at = position_of(nodes_, reports_[i]->getLeader());
+      if (at && is_reachable(*at) && condition(*at).service != service_state::REFUSES &&
+          has_quorum(*at, condition(i)))
+        return true;
+    }
+    return false;
+  }
+
+  bool has_quorum(std::size_t executor, replica_condition needs) const {
+    if (service_.type == layout_kind::stateless) return true;
+    if (needs.write_quorum == 0) needs.read_quorum = needs.write_quorum = health_.needed;
+    // A node with an older view may count the replicas before a move.
+    needs.read_quorum = std::min(needs.read_quorum, health_.voters);
+    needs.write_quorum = std::min(needs.write_quorum, health_.voters);
+    if (links_.are_intact())
+      return counting_.size() >= std::max(needs.read_quorum, needs.write_quorum + stalled_.size());
+    return is_linked_to_quorum(
+        links_.ids[executor], needs, counting_, std::bind_front(&node_links::hears, &links_),
+        [this](node_id each) { return std::ranges::count(stalled_, each) == 0; });
+  }
+
+  /// Returns the first member whose condition has the cause `wanted`.
+  std::optional<std::size_t> find_cause(condition_cause wanted) const {
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (health_.replicas[i].is_member && condition(i).cause == wanted) return i;
+    return std::nullopt;
+  }
+
+  /// A Raft follower may lag behind the end of a freeze or a restore, so its leader's word counts.
+  std::optional<partition_outage> find_marker() const {
+    for (const auto& [cause, code] : {std::pair{condition_cause::FROZEN, finding_code::frozen},
+                                      {condition_cause::RESTORING, finding_code::restoring}})
+      if (health_.leader && reports_[*health_.leader] ? condition(*health_.leader).cause == cause
+                                                      : find_cause(cause).has_value())
+        return partition_outage{code};
+    return std::nullopt;
+  }
+
+  /// Returns the first case that applies. Those that need an operator come first.
+  partition_outage explain_outage() const {
+    std::vector<std::string> missing, lost;
+    std::string detail;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!health_.replicas[i].is_voter) continue;
+      if (!is_reachable(i))
+        missing.push_back(nodes_[i].name);
+      else if (condition(i).vote == vote_state::LOST)
+        lost.push_back(nodes_[i].name);
+      // The findings about nodes and links explain NO_QUORUM. A holder's reason is about its role.
+      if (reports_[i] && !service_.has_holder() && (detail.empty() || health_.leader == i) &&
+          !(is_raft() && condition(i).cause == condition_cause::NO_QUORUM))
+        detail = reports_[i]->getReason();
+    }
+    if (is_raft() && row_ &&
+        (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader)))
+      return {finding_code::recovery_unfinished};
+    if (find_cause(condition_cause::ONLY_COPY_LOST))
+      return {finding_code::only_copy_lost, lost, detail};
+    if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
+      return {finding_code::quorum_lost, lost};
+    if (!missing.empty() && health_.counting < health_.needed &&
+        service_.type != layout_kind::stateless)
+      return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
+              missing, lost.empty() ? "" : detail, health_.needed - health_.counting};
+    if (service_.has_holder()) return {finding_code::no_holder};
+    if (detail.empty() && health_.counting >= health_.needed && (health_.leader || !is_raft()))
+      detail = stalled_.empty() ? "the replicas cannot reach each other"
+                                : "too few replicas can store writes";
+    if (is_raft())
+      return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};
+    return {health_.departed > 0 ? finding_code::awaits_rebuild : finding_code::too_few_replicas,
+            {},
+            detail};
+  }
+
+  const cluster_layout& layout_;
+  const service_layout& service_;
+  const std::vector<node_health>& nodes_;
+  const node_links& links_;
+  const partition_reports& reports_;
+  const assignment* row_ = nullptr;
+  std::vector<node_id> counting_;  ///< The voters on which a quorum can count.
+  std::vector<node_id> stalled_;   ///< Those of them whose disks store nothing.
+  partition_health health_;
+};
+
+metadata_health assess_metadata(const cluster_layout& layout, const std::vector<node_health>& nodes,
+                                const node_links& links) {
+  metadata_health health;
+  const auto* row = layout.view->find_assignment(metadata_group_name, 0);
+  if (row == nullptr) return health;
+  health.replicas = row->replicas.size();
+  for (const auto& node : nodes) {
+    if (node.presence == node_presence::unreachable && row->has_replica(node_id_of(node.name)))
+      health.unreachable.push_back(node.name);
+    const auto at = node.status ? position_of(nodes, node.status->getController()) : std::nullopt;
+    if (!at || nodes[*at].presence == node_presence::unreachable) continue;
+    if (health.controller.empty() || nodes[*at].name == node.name)
+      health.controller = nodes[*at].name;
+  }
+  partition_reports reports;
+  for (const auto& node : nodes)
+    reports.push_back(node.status && node.status->hasMetadata()
+                          ? std::optional{node.status->getMetadata()}
+                          : std::nullopt);
+  const service_layout group{std::string{metadata_group_name}};
+  health.group = partition_assessor{layout, group, nodes, links, reports}.assess(0);
+  return health;
+}
+
+/// Marks the nodes that store no partition of a service, and are members nevertheless.
+void add_members_without_replicas(const cluster_layout& layout, std::vector<node_health>& nodes) {
+  const auto* row = layout.view->find_assignment(metadata_group_name, 0);
+  for (auto& node : nodes)
+    node.is_member |= is_active_node(layout, node.name) ||
+                      (row != nullptr && row->has_replica(node_id_of(node.name)));
+}
+
+/// Returns true if `recover` may be the next step for `partition`. A Raft group whose replicas
+/// still wait for an election, as at its first start, only looks as if it had lost its data.
+bool is_stuck(const partition_health& partition) {
+  if (!partition.outage) return partition.departed > 0;
+  return partition.outage->code != finding_code::no_leader ||
+         std::ranges::none_of(partition.replicas, [](const replica_health& each) {
+           return each.condition.service == service_state::WAITS;
+         });
+}
+
+/// Marks the partitions that `recover` would repair. The command loses data, so only its own
+/// planner may decide that it is the next step.
+void add_recovery(const cluster_view& view, cluster_health& health) {
+  std::map<std::pair<std::string_view, std::uint32_t>, partition_health*> stuck;
+  if (is_stuck(health.metadata.group)) stuck[{metadata_group_name, 0}] = &health.metadata.group;
+  for (auto& [service, partitions] : health.services)
+    for (std::uint32_t i = 0; i < partitions.size(); ++i)
+      if (is_stuck(partitions[i])) stuck[{service->name, i}] = &partitions[i];
+  if (stuck.empty()) return;
+  metadata::node_statuses statuses;
+  std::set<std::string> heard;
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    statuses.emplace(node.name, *node.status);
+    for (const auto name : node.status->getRecentlyHeard()) heard.insert(name);
+  }
+  std::vector<std::string> lost;
+  for (const auto& node : health.nodes) {
+    if (node.presence != node_presence::unreachable) continue;
+    lost.push_back(node.name);
+    if (heard.contains(node.name)) health.recently_heard.push_back(node.name);
+  }
+  if (!health.recently_heard.empty()) return;
+  auto plan = metadata::plan_recovery(view, lost, statuses);
+  if (!plan || plan->order.groups.empty()) return;
+  health.recover_command =
+      fmt::format("the command recover{}{}", lost.empty() ? "" : " --lost ", fmt::join(lost, ","));
+  for (const auto& each : plan->order.groups)
+    if (const auto found = stuck.find({each.name, each.partition}); found != stuck.end())
+      found->second->needs_recovery = true;
+}
+
+}  // namespace
+
+std::size_t service_layout::quorum_of(std::size_t voters) const {
+  const bool is_elected = type == kind::leader_follower || (has_holder() && uses_lease);
+  return size_of(is_elected ? quorum::majority : needs, voters);
+}
+
+bool is_linked_to_quorum(node_id executor, const replica_condition& needs,
+                         const std::vector<node_id>& voters,
+                         const std::function<bool(node_id, node_id)>& hears,
+                         const std::function<bool(node_id)>& can_store) {
+  std::vector reached{executor};
+  for (std::size_t i = 0; i < reached.size(); ++i)
+    for (const auto each : voters)
+      if (std::ranges::count(reached, each) == 0 && hears(each, reached[i]) &&
+          hears(reached[i], each))
+        reached.push_back(each);
+  std::size_t readers = 0, writers = 0;
+  for (const auto each : voters) {
+    if (each != executor && !hears(executor, each)) continue;
+    readers += each == executor || hears(each, executor);
+    writers += std::ranges::count(reached, each) > 0 && can_store(each);
+  }
+  return readers >= needs.read_quorum && writers >= needs.write_quorum;
+}
+
+bool has_notice(message::NodeStatus::Reader status, finding_code code) {
+  for (const auto each : status.getNotices())
+    if (each.getCode() == name_of(code)) return true;
+  return false;
+}
+
+void cluster_layout::adopt(view_ptr next) {
+  if (next->nodes.empty()) return;
+  view = std::move(next);
+  nodes.clear();
+  for (const auto& each : view->nodes) nodes.push_back(each.name);
+}
+
+bool is_settled_replica(const assignment& row, node_id node) {
+  return row.has_replica(node) && std::ranges::count(row.joining, node) == 0;
+}
+
+bool is_elastic(const cluster_view& view) {
+  return view.placements.contains(metadata_group_name);
+}
+
+std::size_t count_moves(const cluster_view& view) {
+  std::size_t count = 0;
+  for (const auto& [name, group] : view.placements)
+    if (!view.is_dropped(name))
+      count +=
+          static_cast<std::size_t>(std::ranges::count_if(group.partitions, &assignment::is_moving));
+  return count;
+}
+
+cluster_layout layout_of(const cluster_config& config) {
+  cluster_layout layout;
+  for (const auto& each : config.nodes) layout.nodes.push_back(each.name);
+  std::ranges::sort(layout.nodes);
+  for (const auto& each : config.services) layout.services.push_back(layout_of_service(each));
+  for (const auto& each : config.singletons)
+    layout.services.push_back(
+        {.name = each.name, .type = layout_kind::singleton, .uses_lease = each.uses_lease});
+  for (const auto& each : config.services)
+    if (each.addresses)
+      layout.services.push_back({.name = leader_address_name(each.name),
+                                 .type = layout_kind::address,
+                                 .uses_lease = each.addresses->uses_lease});
+  return layout;
+}
+
+const char* name_of(node_presence presence) {
+  constexpr const char* names[] = {"up", "silent", "unreachable"};
+  return names[static_cast<std::size_t>(presence)];
+}
+
+/// The replicas of a partition differ only by their lag. The highest figures hide no backlog.
+bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
+                  std::string_view service, message::NodeStatus::Outbox::Builder out) {
+  std::map<std::uint32_t, std::array<std::uint64_t, 6>> partitions;
+  for (const auto& node : statuses)
+    for (const auto outbox : node.getOutboxes()) {
+      if (outbox.getService().cStr() != service) continue;
+      out.setService(outbox.getService());
+      if (const auto types = outbox.getTypes();
+          types.size() > 0 &&
+          (out.getTypes().size() == 0 || types[0].getCount() > out.getTypes()[0].getCount()))
+        out.setTypes(types);  // The node with the largest backlog speaks for the cluster.
+      if (outbox.hasBlocked() && !out.hasBlocked()) out.setBlocked(outbox.getBlocked());
+      out.setOldestMillis(std::max(out.getOldestMillis(), outbox.getOldestMillis()));
+      for (const auto each : outbox.getPerPartition()) {
+        auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] =
+            partitions[each.getPartition()];
+        messages = std::max(messages, each.getMessages());
+        bytes = std::max(bytes, each.getBytes());
+        timers = std::max(timers, each.getTimers());
+        dead_letters = std::max(dead_letters, each.getDeadLetters());
+        replies = std::max(replies, each.getKeptReplies());
+        reply_bytes = std::max(reply_bytes, each.getKeptReplyBytes());
+      }
+    }
+  for (const auto& [partition, figures] : partitions) {
+    const auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] = figures;
+    out.setMessages(out.getMessages() + messages);
+    out.setBytes(out.getBytes() + bytes);
+    out.setTimers(out.getTimers() + timers);
+    out.setDeadLetters(out.getDeadLetters() + dead_letters);
+    out.setKeptReplies(out.getKeptReplies() + replies);
+    out.setKeptReplyBytes(out.getKeptReplyBytes() + reply_bytes);
+  }
+  return out.hasService();
+}
+
+cluster_health assess_cluster(const cluster_layout& layout,
+                              const std::vector<node_observation>& observations) {
+  cluster_health health{assess_nodes(layout, observations)};
+  const node_links links{health.nodes};
+  for (const auto& service : layout.services) {
+    auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
+    const auto reports = reports_about(service, health.nodes);
+    for (std::uint32_t i = 0; i < service.partitions; ++i) {
+      partitions.push_back(
+          partition_assessor{layout, service, health.nodes, links, reports[i]}.assess(i));
+      for (std::size_t node = 0; node < health.nodes.size(); ++node)
+        health.nodes[node].is_member |= partitions.back().replicas[node].is_member;
+    }
+  }
+  add_members_without_replicas(layout, health.nodes);
+  health.metadata = assess_metadata(layout, health.nodes, links);
+  add_recovery(*layout.view, health);
+  health.moves = count_moves(*layout.view);
+  auto storing = layout.view->nodes;
+  std::erase_if(storing, [](const peer& each) {
+    return each.is_witness || each.membership != node_membership::active;
+  });
+  if (const auto count = count_failure_domains(storing); count.hosts < count.nodes)
+    health.processes = count.nodes;
+  return health;
+}
+
+}  // namespace understudy

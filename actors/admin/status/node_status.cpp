@@ -1,0 +1,232 @@
+#include "actors/admin/status/node_status.hpp"
+
+#include <understudy/version.hpp>
+
+#include "actors/admin/status/entities/entity_status.hpp"
+#include "actors/admin/status/partition_status.hpp"
+#include "actors/admin/status/resource_status.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+static_assert(version_string == UNDERSTUDY_VERSION && version_major == UNDERSTUDY_VERSION_MAJOR &&
+                  version_minor == UNDERSTUDY_VERSION_MINOR &&
+                  version_patch == UNDERSTUDY_VERSION_PATCH,
+              "<understudy/version.hpp> must match project(VERSION) in CMakeLists.txt");
+
+std::string dial_error_of(const node_context& node, node_id other) {
+  return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
+}
+
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view,
+               const peer& subject, const node_context& context) {
+  const bool self = subject.id == context.id;
+  out.setName(subject.name);
+  out.setState(self ? "alive" : "unknown");
+  out.setLastContactMillis(self ? 0 : -1);
+  if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
+    out.setForeign(reason);
+  if (const auto error = dial_error_of(context, subject.id); !error.empty())
+    out.setDialError(error);
+  for (const auto& peer_status : view.peers) {
+    if (peer_status.node != subject.id) continue;
+    out.setState(to_string(peer_status.state));
+    if (!peer_status.last_contact) continue;
+    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
+    out.setLastContactMillis(age.count());
+  }
+}
+
+/// On a link that drops large packets, heartbeats stop behind the first large frame, and resume on
+/// the next connection. The kernel gives up a connection after 2.5 heartbeat timeouts.
+void add_recently_heard(message::NodeStatus::Builder out, const node_context& node,
+                        const node_snapshot& view) {
+  constexpr std::chrono::seconds redial_time{2};
+  const auto since = view.now - 3 * node.timing.heartbeat_timeout - redial_time;
+  std::vector<std::string> names;
+  for (const auto& each : view.peers)
+    if (each.cause == status_cause::silence && each.last_contact && *each.last_contact > since)
+      names.push_back(each.name);
+  if (!names.empty())
+    write_names(names, out.initRecentlyHeard(static_cast<unsigned>(names.size())));
+}
+
+void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
+  const auto now = node.ports.clock->wall_ms() / 1000;
+  const auto expires_at = node.certificates->current()->validity().not_after;
+  out.setExpires(utc_text(expires_at));
+  out.setSecondsLeft(expires_at - now);
+  auto warning = node.certificates->expiry_warning(now);
+  if (const auto error = node.certificates->reload_error(); !error.empty())
+    warning += (warning.empty() ? "" : "; ") + ("the previous files stay in use: " + error);
+  out.setWarning(warning);
+}
+
+void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
+                   const std::vector<reported_service>& services, const std::string& node,
+                   bool per_partition) {
+  auto list = out.initServices(static_cast<unsigned>(services.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& service = services[i];
+    if (service.partitions > 1) {
+      fill_partitioned(list[i], service, view, node, per_partition);
+      continue;
+    }
+    const bool is_stored = stores_partition(view, service.name, 0);
+    if (const auto it = view.services.find(service.name); it == view.services.end()) {
+      list[i].setName(service.name);
+      list[i].setRole(is_stored ? message::Role::UNKNOWN : message::Role::PROXY);
+    } else {
+      opened_frame opened{it->second.begin()->second};
+      list.setWithCaveats(i, opened.body<message::ServiceStatus>());
+    }
+    list[i].setStoredPartitions(is_stored ? 1 : 0);
+    fill_defaults(list[i]);
+  }
+}
+
+void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
+  opened_frame opened{reported};
+  if (const auto replica = opened.body<message::ServiceStatus>();
+      replica.getRole() != message::Role::PROXY)
+    out.setMetadata(replica);
+}
+
+void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) {
+  if (speed.round_trip + speed.sync == duration{}) return;
+  constexpr std::chrono::microseconds unit{1};
+  auto times = out.initTimes();
+  times.setRoundTripMicros(static_cast<std::uint32_t>(speed.round_trip / unit));
+  times.setSyncMicros(static_cast<std::uint32_t>(speed.sync / unit));
+}
+
+/// A client learns only after one request timeout that it must retry, and its first retry may time
+/// out too. A key that is gone sooner protects no such retry.
+void add_key_warnings(std::vector<finding>& notices, message::NodeStatus::Reader status,
+                      const node_context& node) {
+  constexpr int timeouts_min = 3;
+  const auto age_min =
+      std::chrono::ceil<std::chrono::seconds>(timeouts_min * node.timing.request_timeout);
+  for (const auto service : status.getServices())
+    if (const milliseconds age{service.getIdempotencyEvictedAgeMillis()};
+        age.count() > 0 && age < age_min)
+      notices.push_back({finding_code::keys_evicted,
+                         {node.name},
+                         {service.getName().cStr(), std::to_string(age_min.count())}});
+}
+
+void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
+  auto notices = node.notices->all(node.ports.clock->now());
+  add_key_warnings(notices, out.asReader(), node);
+  if (notices.empty()) return;
+  for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
+    const auto& found = notices[i++];
+    each.setReason(found.reason);
+    each.setNextStep(found.next_step);
+    each.setIsWarning(found.level == health_level::healthy);
+    each.setCode(name_of(found.code));
+    write_names(found.nodes, each.initNodes(static_cast<unsigned>(found.nodes.size())));
+    write_names(found.values, each.initValues(static_cast<unsigned>(found.values.size())));
+  }
+}
+
+void add_failing_groups(message::NodeStatus::Builder out, const node_context& node) {
+  constexpr unsigned errors_max = 8;  // Thousands of partitions may fail for the same reason.
+  const auto groups = node.failures->current(node.ports.clock->now(), node.timing.request_timeout);
+  if (groups.empty()) return;
+  for (unsigned i = 0; auto each : out.initFailing(static_cast<unsigned>(groups.size()))) {
+    each.setName(groups[i].group);
+    if (i < errors_max) each.setError(groups[i].error);
+    each.setLacksRoom(groups[i].lacks_room);
+    each.setUnserved(groups[i++].is_unserved);
+  }
+}
+
+}  // namespace
+
+void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
+                      const node_snapshot& view, const std::vector<reported_service>& services,
+                      bool per_partition) {
+  status.setNode(node.name);
+  status.setCluster(node.cluster);
+  status.setVersion(std::string{version_string});
+  if (const auto id = node.identity->id(); !id.is_none())
+    status.setClusterId(format_cluster_id(id));
+  status.setUptimeMillis(
+      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  status.setViewVersion(view.cluster->version);
+  if (const auto controller = controller_of(view); !controller.empty())
+    status.setController(controller);
+  const auto peers = node.nodes();
+  auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
+  for (unsigned i = 0; i < nodes.size(); ++i) {
+    fill_peer(nodes[i], view, peers[i], node);
+    nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
+    add_times(nodes[i], node.speeds->of(peers[i].id));
+  }
+  add_recently_heard(status, node, view);
+  fill_services(status, view, services, node.name, per_partition);
+  if (node.certificates) fill_certificate(status.initCertificate(), node);
+  if (const auto settings = node.settings ? node.settings->current() : nullptr;
+      settings && !settings->restart_keys.empty()) {
+    const auto& keys = settings->restart_keys;
+    write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
+    status.setSettingsOutdated(true);
+  }
+  if (per_partition && view.metadata) add_metadata(status, *view.metadata);
+  add_notices_of(status, node);
+  add_failing_groups(status, node);
+  add_entity_status(node, status, per_partition);
+  add_resource_status(node, status);
+}
+
+std::string node_status_json(const node_context& node, const node_snapshot& view,
+                             const std::vector<reported_service>& services, bool per_partition,
+                             const status_extension& extension) {
+  return make_json<message::NodeStatus>([&](auto status) {
+    fill_node_status(status, node, view, services, per_partition);
+    if (extension) extension(node, status);
+  });
+}
+
+std::string controller_of(const node_snapshot& view) {
+  if (!view.metadata) return {};
+  opened_frame opened{*view.metadata};
+  const auto status = opened.body<message::ServiceStatus>();
+  return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
+}
+
+std::string dial_errors_text(const node_context& node) {
+  std::string text;
+  for (const auto& each : node.nodes())
+    if (const auto error = dial_error_of(node, each.id); !error.empty())
+      text += "; cannot reach " + each.name + " at " + error;
+  return text;
+}
+
+std::string services_with_full_disk(const node_snapshot& view) {
+  std::string names;
+  for (const auto& [service, statuses] : view.services) {
+    const bool full = std::ranges::any_of(statuses, [](const auto& each) {
+      opened_frame opened{each.second};
+      const auto status = opened.body<message::ServiceStatus>();
+      return status.getDiskFull() || status.getPeerDisksFull();
+    });
+    if (full) names += (names.empty() ? "" : ", ") + service;
+  }
+  return names;
+}
+
+}  // namespace understudy

@@ -1,0 +1,208 @@
+#include "actors/admin/status/readiness.hpp"
+
+#include "actors/admin/status/cluster_health.hpp"
+#include "actors/replication/replica/leader_tracker.hpp"
+#include "actors/replication/replica/reporting.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/users/user_table.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// What the node's replica or proxy of one partition has reported.
+struct local_report {
+  replica_condition condition = {};
+  std::string executor = {};
+  std::string reason = "the local replica does not respond";
+};
+
+local_report read_local_report(const frame& reported) {
+  opened_frame opened{reported};
+  const auto status = opened.body<message::ServiceStatus>();
+  local_report report{read_condition(status), status.getLeader(),
+                      status.hasObstacle() ? status.getObstacle() : status.getReason()};
+  if (report.reason.empty())
+    report.reason = report.condition.cause == condition_cause::NO_LEADER
+                        ? "no leader is known"
+                        : "this replica is " + std::string{role_name(status.getRole())};
+  return report;
+}
+
+// -- Votes
+
+/// Returns true if a quorum of `row` may wait for the local replica.
+///
+/// The assignment alone does not tell, because a Raft replica that a move removes votes until the
+/// end of the move, and a replica that a move adds votes before the end. If such a replica loses
+/// its disk, it does not even know that it is a voter, until the leader says so. Only a move that
+/// began after the start of the node cannot have made a voter that this node has forgotten.
+bool delays_quorum(const node_snapshot& view, const assignment* row, vote_state vote) {
+  if (vote == vote_state::CURRENT || vote == vote_state::ABSTAINS) return false;
+  if (row == nullptr || is_settled_replica(*row, view.node)) return true;
+  if (!row->involves(view.node) || mutant(bug::moving_voter_always_ready)) return false;
+  if (vote != vote_state::UNKNOWN) return vote != vote_state::NONE;
+  const bool is_added = (std::ranges::count(row->joining, view.node) > 0) != row->is_reversal;
+  return !is_added || row->since(view.node) <= view.first_view_version;
+}
+
+// -- Links
+
+bool is_running(const node_snapshot& view, node_id node) {
+  const auto found = std::ranges::find(view.peers, node, &node_status::node);
+  return node == view.node || (found != view.peers.end() && found->state == node_state::alive);
+}
+
+/// Returns false if the frames of `speaker` may not arrive at `listener`. This node learns of a cut
+/// link from either end, so the answer is false too if it hears neither.
+bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
+  if (view.deaf_to.empty()) return is_running(view, listener) && is_running(view, speaker);
+  const auto deaf = view.deaf_to.find(speaker);
+  return deaf != view.deaf_to.end() && std::ranges::count(deaf->second, listener) == 0 &&
+         (is_running(view, listener) || is_running(view, speaker));
+}
+
+bool is_linked_to(const node_snapshot& view, node_id peer) {
+  return is_running(view, peer) && is_heard_by(view, view.node, peer) &&
+         is_heard_by(view, peer, view.node);
+}
+
+/// Returns true if the node is linked to `needed` replicas of `row`, or with 0 to a majority.
+bool reaches_replicas(const node_snapshot& view, const assignment& row, std::size_t needed = 0) {
+  const std::size_t linked =
+      std::ranges::count_if(row.replicas, std::bind_front(is_linked_to, std::cref(view)));
+  return linked >= (needed > 0 ? needed : row.replicas.size() / 2 + 1);
+}
+
+/// Returns which link the node's requests lack, or an empty string. A Raft leader steps down
+/// without its quorum. A replica with several writers does not, and does not even notice a link
+/// that fails only in the direction away from it.
+std::string find_missing_link(const node_snapshot& view, const assignment& row,
+                              const local_report& local) {
+  const auto executor = node_id_of(local.executor);
+  if (local.executor.empty() || !is_running(view, executor))
+    return reaches_replicas(view, row, local.condition.write_quorum)
+               ? ""
+               : "no majority of the replicas is reachable";
+  if (!is_linked_to(view, executor))
+    return local.executor + " has no link to this node; check the network";
+  if (local.condition.write_quorum == 0 ||
+      is_linked_to_quorum(executor, local.condition, row.replicas,
+                          std::bind_front(is_heard_by, std::cref(view)),
+                          [](node_id) { return true; }))
+    return {};
+  return local.executor + " has no link to enough replicas; check the network";
+}
+
+// -- The rules
+
+std::optional<unreadiness> check_partition(const node_snapshot& view,
+                                           const reported_service& service, std::uint32_t partition,
+                                           const local_report& local) {
+  const auto group = [&] { return group_name(service.name, {partition, service.partitions}); };
+  const auto breaks = [&](readiness_rule rule, const std::string& reason) {
+    return unreadiness{rule, group() + ": " + reason, service.name, partition, local.condition};
+  };
+  const auto* row = view.cluster->find_assignment(service.name, partition);
+  if (delays_quorum(view, row, local.condition.vote))
+    return breaks(readiness_rule::votes_current, local.reason);
+  // The node serves everything else while a singleton or a virtual address has no holder.
+  if (row != nullptr && view.cluster->placements.at(service.name).kind == group_kind::lease)
+    return std::nullopt;
+  if (local.condition.service == service_state::REFUSES)
+    return breaks(readiness_rule::accepts, local.reason);
+  if (const auto link = row ? find_missing_link(view, *row, local) : ""; !link.empty())
+    return breaks(readiness_rule::reaches_quorum, link);
+  if (!view.unserved.empty() && std::ranges::binary_search(view.unserved, group()))
+    return breaks(readiness_rule::gets_responses, "the writes through this node get no response");
+  return std::nullopt;
+}
+
+/// Returns true if an active node lacks `service`, or a draining node that `partition` needs. A new
+/// group begins only once all its replicas run. A node that is still retiring from an earlier move
+/// does not count, because without the service it never ends its hand-over.
+bool awaits_upgrade(const cluster_view& view, const std::string& service, std::uint32_t partition) {
+  if (view.is_missing_somewhere(service)) return true;
+  const auto* row = view.find_assignment(service, partition);
+  return row != nullptr && std::ranges::any_of(view.nodes, [&](const peer& node) {
+           return std::ranges::count(node.missing_groups, service) > 0 &&
+                  (row->has_replica(node.id) || std::ranges::count(row->previous, node.id) > 0);
+         });
+}
+
+replica_condition metadata_condition(const node_snapshot& view) {
+  return view.metadata ? read_local_report(*view.metadata).condition : replica_condition{};
+}
+
+}  // namespace
+
+std::optional<unreadiness> find_unready_partition(const node_snapshot& view,
+                                                  const std::vector<reported_service>& services) {
+  for (const auto& service : services) {
+    const auto reports = view.services.find(service.name);
+    for (std::uint32_t i = 0; i < service.partitions; ++i) {
+      const bool has_report = reports != view.services.end() && reports->second.contains(i);
+      auto found = check_partition(
+          view, service, i, has_report ? read_local_report(reports->second.at(i)) : local_report{});
+      // Waiting for this partition would stop the upgrade that adds or removes the service.
+      if (found && !awaits_upgrade(*view.cluster, service.name, i)) return found;
+    }
+  }
+  return std::nullopt;
+}
+
+bool awaits_metadata(const node_snapshot& view, const timing& timeouts) {
+  const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
+  const auto local = metadata_condition(view);
+  if (row == nullptr || !delays_quorum(view, row, local.vote)) return false;
+  // Right after its start, the node has not heard the other replicas yet.
+  if (view.uptime >= timeouts.heartbeat_timeout && !reaches_replicas(view, *row)) return false;
+  return view.uptime < election_grace(timeouts) || local.service == service_state::FORWARDS ||
+         local.service == service_state::WAITS;
+}
+
+std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& view,
+                                            const std::vector<reported_service>& services) {
+  for (const auto& each : node.notices->all(node.ports.clock->now()))
+    if (kind_of(each.code).makes_unready)
+      return unreadiness{readiness_rule::node_works, each.reason + "; " + each.next_step};
+  if (auto found = find_unready_partition(view, services)) return found;
+  if (awaits_metadata(view, node.timing))
+    return unreadiness{readiness_rule::votes_current,
+                       "the local replica of the metadata group has not caught up yet",
+                       std::string{metadata_group_name}, 0, metadata_condition(view)};
+  if (const auto users = node.current_users(); users && users->is_pending())
+    return unreadiness{readiness_rule::node_works, std::string{users_pending_text}};
+  return std::nullopt;
+}
+
+std::string unready_reason(const node_context& node, const node_snapshot& view,
+                           const std::vector<reported_service>& services) {
+  const auto found = find_unreadiness(node, view, services);
+  return found ? found->reason : "";
+}
+
+std::string metadata_problem(const node_snapshot& view) {
+  const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
+  if (row == nullptr) return {};
+  if (!reaches_replicas(view, *row)) return "the metadata group has no majority";
+  const auto local = metadata_condition(view);
+  if (local.cause == condition_cause::CANNOT_COMMIT || local.cause == condition_cause::QUORUM_LOST)
+    return "the metadata group cannot commit";
+  const bool lacks_leader =
+      local.service == service_state::REFUSES ||
+      (local.service == service_state::WAITS && local.vote == vote_state::LOST);
+  return lacks_leader && row->involves(view.node) ? "the metadata group has no leader" : "";
+}
+
+std::string lease_warning(const node_snapshot& view) {
+  for (const auto& [name, replicas] : view.services)
+    if (replicas.size() == 1 && is_elastic(*view.cluster) &&
+        read_local_report(replicas.begin()->second).condition.vote == vote_state::ABSTAINS)
+      return "this node does not grant the lease of " + name + " yet";
+  return {};
+}
+
+}  // namespace understudy

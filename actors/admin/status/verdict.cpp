@@ -1,0 +1,520 @@
+#include "actors/admin/status/verdict.hpp"
+
+#include "actors/admin/status/backend_findings.hpp"
+#include "actors/admin/status/key_option.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/wall_clocks.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+namespace understudy {
+
+namespace {
+
+using findings = std::vector<finding>;
+using name_list = std::vector<std::string>;
+
+constexpr std::size_t findings_max = 20;
+/// Leaves room for the other findings if one kind of problem is everywhere.
+constexpr std::ptrdiff_t findings_per_code_max = 5;
+constexpr std::size_t finding_bytes_max = 500;
+constexpr std::uint64_t first_election_ms_max = 5000;
+
+/// Returns the names of the nodes at whose position `selects` returns true.
+template <class Predicate>
+name_list names_where(const cluster_health& health, Predicate selects) {
+  name_list names;
+  for (std::size_t i = 0; i < health.nodes.size(); ++i)
+    if (selects(i)) names.push_back(health.nodes[i].name);
+  return names;
+}
+
+message::NodeStatus::Reader status_or_empty(const node_health& node) {
+  return node.status.value_or(message::NodeStatus::Reader{});
+}
+
+/// Returns "a and b", "a or b" or "2 of a, b and c".
+std::string some_of(const name_list& names, std::size_t count) {
+  return count >= names.size() ? join_names(names)
+         : count == 1          ? join_names(names, "or")
+                               : fmt::format("{} of {}", count, join_names(names));
+}
+
+// -- Partitions
+
+/// The partitions of all services that have the same kind of outage.
+struct shared_outage {
+  partition_outage outage;
+  std::string quorum;       ///< As in "2 of 3".
+  name_list subjects = {};  ///< As in "kv" and "2 of 8 partitions of shop".
+  bool is_plural = false;
+  bool needs_recovery = false;
+
+  void add(const partition_health& partition) {
+    needs_recovery |= partition.needs_recovery;
+    if (partition.outage->nodes == outage.nodes) return;
+    outage.lacking = SIZE_MAX;
+    for (const auto& name : partition.outage->nodes)
+      if (std::ranges::count(outage.nodes, name) == 0) outage.nodes.push_back(name);
+  }
+};
+
+shared_outage outage_of(const partition_health& partition) {
+  return {.outage = *partition.outage,
+          .quorum = fmt::format("{} of {}", partition.needed, partition.voters),
+          .needs_recovery = partition.needs_recovery};
+}
+
+/// The rows of all outages take the same values.
+finding outage_finding(const cluster_health& health, const shared_outage& all) {
+  return {all.outage.code,
+          all.outage.nodes,
+          {join_names(all.subjects), all.is_plural ? "have" : "has", all.outage.detail,
+           all.needs_recovery ? health.recover_command : "",
+           some_of(all.outage.nodes, all.outage.lacking), all.quorum,
+           join_names(health.recently_heard), all.is_plural ? "their" : "its"}};
+}
+
+void add_outages(const cluster_health& health, findings& found) {
+  using outage_kind = std::tuple<finding_code, std::size_t, std::size_t>;
+  std::map<outage_kind, shared_outage> outages;
+  for (const auto& [service, partitions] : health.services) {
+    if (service->has_holder()) continue;
+    std::map<outage_kind, std::size_t> counts;
+    for (const auto& each : partitions) {
+      if (!each.outage) continue;
+      // Only the sentence of no_quorum states the size of the quorum.
+      const auto kind = each.outage->code == finding_code::no_quorum
+                            ? outage_kind{each.outage->code, each.needed, each.voters}
+                            : outage_kind{each.outage->code, 0, 0};
+      if (!outages.contains(kind)) outages.emplace(kind, outage_of(each));
+      outages.at(kind).add(each);
+      ++counts[kind];
+    }
+    for (const auto& [kind, count] : counts) {
+      auto& all = outages.at(kind);
+      const auto code = all.outage.code;
+      // A backup or a restore marks the whole cluster, so the first service stands for all.
+      const bool is_marker = code == finding_code::frozen || code == finding_code::restoring;
+      if (is_marker && !all.subjects.empty()) continue;
+      const bool is_whole = is_marker || count == partitions.size();
+      all.subjects.push_back(is_whole ? service->name
+                                      : fmt::format("{} of {} partitions of {}", count,
+                                                    partitions.size(), service->name));
+      all.is_plural = all.subjects.size() > 1 || (!is_whole && count > 1);
+    }
+  }
+  for (const auto& [kind, all] : outages) found.push_back(outage_finding(health, all));
+}
+
+void add_metadata_outage(const cluster_health& health, findings& found) {
+  const auto& group = health.metadata.group;
+  if (!group.outage) return;
+  const auto is_starting = [](const node_health& each) {
+    return each.status && each.status->getUptimeMillis() < first_election_ms_max;
+  };
+  if (group.outage->code == finding_code::no_leader &&
+      std::ranges::any_of(health.nodes, is_starting))
+    return;
+  auto all = outage_of(group);
+  all.subjects = {"the metadata group"};
+  auto cause = outage_finding(health, all);
+  // Requests do not depend on this group, so its outage only degrades the cluster.
+  if (cause.code == finding_code::no_quorum)
+    return found.push_back({finding_code::metadata_no_quorum, cause.nodes, cause.values});
+  cause.values[0] = cause.reason;
+  cause.values[1] = cause.next_step;
+  found.push_back({finding_code::metadata_unavailable, cause.nodes, cause.values});
+}
+
+/// Adds one finding for all groups that are behind on the same nodes.
+void add_lagging_replicas(const cluster_health& health, findings& found) {
+  std::map<name_list, std::pair<name_list, bool>> groups_by_nodes;
+  const auto add = [&](const std::string& name, std::span<const partition_health> partitions) {
+    const auto behind = names_where(health, [&](std::size_t i) {
+      return std::ranges::any_of(partitions, [i](const partition_health& each) {
+        return !each.outage && each.replicas[i].is_behind;
+      });
+    });
+    if (behind.empty()) return;
+    auto& [groups, needs_recovery] = groups_by_nodes[behind];
+    groups.push_back(name);
+    needs_recovery |= std::ranges::any_of(partitions, &partition_health::needs_recovery);
+  };
+  for (const auto& [service, partitions] : health.services) add(service->name, partitions);
+  if (health.metadata.replicas > 0) add("the metadata group", {&health.metadata.group, 1});
+  for (const auto& [nodes, behind] : groups_by_nodes)
+    found.push_back({finding_code::replica_behind,
+                     nodes,
+                     {join_names(behind.first), behind.first.size() == 1 ? "is" : "are",
+                      behind.second ? health.recover_command : ""}});
+}
+
+/// Reports the requests that have just failed, and the partitions that are unserved at every
+/// reporting node. The responses thereby reveal the faults that no replica has noticed.
+void add_failed_requests(const cluster_health& health, findings& found) {
+  std::size_t reporters = 0;
+  std::map<std::string, std::size_t> unserved_counts;
+  std::map<std::pair<std::string, bool>, std::string> errors;
+  for (const auto& node : health.nodes) {
+    reporters += node.status && !has_notice(*node.status, finding_code::not_initialized);
+    const auto failing = status_or_empty(node).getFailing();
+    for (const auto each : failing) unserved_counts[each.getName()] += each.getUnserved();
+    if (failing.size() == 0) continue;
+    const auto first = failing[0];
+    // The nodes with failures of the same partition share the first error, and so one finding.
+    const auto& [key, error] =
+        *errors.try_emplace({first.getName(), first.getLacksRoom()}, first.getError()).first;
+    found.push_back({key.second ? finding_code::requests_refused : finding_code::requests_failed,
+                     {node.name},
+                     {key.first, error}});
+  }
+  std::erase_if(unserved_counts, [&](const auto& each) { return each.second < reporters; });
+  if (const auto count = unserved_counts.size(); count > 0)
+    found.push_back({finding_code::unserved,
+                     {},
+                     {unserved_counts.begin()->first, count > 1 ? std::to_string(count - 1) : ""}});
+}
+
+// -- Singletons and virtual addresses
+
+void add_holder_findings(const cluster_health& health, const service_health& group,
+                         findings& found) {
+  const auto& name = group.layout->name;
+  const auto& partition = group.partitions.front();
+  name_list holders;
+  std::string obstacles, advice;  // As in "b: the node is in maintenance".
+  bool has_standby = false;
+  for (const auto& node : health.nodes)
+    for (const auto report : status_or_empty(node).getServices()) {
+      if (report.getName() != name) continue;
+      const auto cause = report.getCondition().getCause();
+      if (report.getLeader() == node.name) {
+        holders.push_back(node.name);
+      } else if (report.hasObstacle()) {
+        obstacles +=
+            (obstacles.empty() ? "" : "; ") + node.name + ": " + report.getObstacle().cStr();
+        if (advice.empty()) advice = report.getObstacleAdvice();
+      } else {
+        has_standby |= cause == condition_cause::NONE || cause == condition_cause::NO_LEADER;
+      }
+    }
+  if (holders.size() > 1) found.push_back({finding_code::split_brain, holders, {name}});
+  if (partition.outage) {
+    auto all = outage_of(partition);
+    all.subjects = {(group.layout->type == service_layout::kind::singleton
+                         ? "runs the singleton "
+                         : "holds the virtual addresses of ") +
+                    name};
+    const bool is_obstructed = all.outage.code == finding_code::no_holder && !advice.empty();
+    return found.push_back(
+        is_obstructed
+            ? finding{finding_code::no_eligible_holder, {}, {all.subjects[0], obstacles, advice}}
+            : outage_finding(health, all));
+  }
+  // A service reports a missing standby by a notice, because its election decides who takes over.
+  if (has_standby || health.metadata.replicas > 0 ||
+      group.layout->type != service_layout::kind::address)
+    return;
+  const auto missing = names_where(health, [&](std::size_t i) {
+    return health.nodes[i].presence == node_presence::unreachable;
+  });
+  if (obstacles.empty() && !missing.empty()) {
+    obstacles = fmt::format(
+        fmt::runtime(missing.size() == 1 ? "node {} is unreachable" : "nodes {} are unreachable"),
+        join_names(missing));
+    advice = "start or restart " + some_of(missing, 1) + ", or repair the network";
+  }
+  if (!obstacles.empty())
+    found.push_back({finding_code::no_takeover,
+                     {health.nodes[*partition.leader].name},
+                     {name, obstacles, advice.empty() ? "wait a few seconds" : advice}});
+}
+
+// -- Nodes and links
+
+void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& found) {
+  const auto members_with = [&](node_presence presence) {
+    return names_where(health, [&](std::size_t i) {
+      return health.nodes[i].is_member && health.nodes[i].presence == presence;
+    });
+  };
+  if (const auto silent = members_with(node_presence::silent); !silent.empty())
+    found.push_back({finding_code::node_silent, silent});
+  const auto missing = members_with(node_presence::unreachable);
+  if (missing.empty()) return;
+  name_list at_risk;
+  bool has_outage = false;
+  for (const auto& [service, partitions] : health.services) {
+    has_outage |=
+        std::ranges::count(partitions, health_level::unavailable, &partition_health::level) > 0;
+    if (std::ranges::any_of(partitions, [](const partition_health& each) {
+          return each.level == health_level::degraded && each.counting <= each.needed;
+        }))
+      at_risk.push_back(service->name);
+  }
+  const bool can_remove =
+      has_cluster && health.metadata.replicas > 0 && !health.metadata.has_lost_majority();
+  const bool is_one = missing.size() == 1;
+  found.push_back(
+      {finding_code::node_unreachable,
+       missing,
+       {has_outage ? "" : join_names(at_risk), has_outage || !at_risk.empty() ? "" : "all requests",
+        !can_remove ? ""
+        : is_one    ? missing[0]
+                    : "a node",
+        is_one ? missing[0] : "NAME"}});
+}
+
+bool is_deaf_to(const node_health& listener, const std::string& speaker) {
+  for (const auto other : status_or_empty(listener).getNodes())
+    if (other.getName() == speaker) return other.getState() != "alive";
+  return false;
+}
+
+void add_link_findings(const cluster_health& health, const node_health& node, findings& found) {
+  const auto peers = node.status->getNodes();
+  for (unsigned i = 0; i < std::min<std::size_t>(peers.size(), assessed_nodes_max); ++i) {
+    const auto other = peers[i];
+    const std::string name = other.getName();
+    const auto known = std::ranges::find(health.nodes, name, &node_health::name);
+    if (const auto offset_ms = other.getClockOffsetMillis();
+        name == node.name && (offset_ms > clock_skew_max_ms || offset_ms < -clock_skew_max_ms))
+      found.push_back({finding_code::clock_skew,
+                       {name},
+                       {fmt::format("{:+.1f}", static_cast<double>(offset_ms) / 1000)}});
+    const bool is_foreign = other.getForeign().size() > 0;
+    if (is_foreign)
+      found.push_back({finding_code::foreign_node, {node.name}, {name, other.getForeign()}});
+    // A drained node may be stopped.
+    if (other.getState() == "alive" || known == health.nodes.end() || !known->is_member) continue;
+    if (other.hasDialError())
+      found.push_back({finding_code::dial_failed, {node.name}, {name, other.getDialError()}});
+    // The first of the two nodes reports a link that fails in both directions.
+    const bool is_mutual = is_deaf_to(*known, node.name);
+    if (known->status && !is_foreign && !(is_mutual && name < node.name))
+      found.push_back({finding_code::link_cut, {node.name}, {name, is_mutual ? name : ""}});
+  }
+}
+
+/// Returns the size, the type and the receiver of a backlog that may have filled the memory.
+name_list describe_backlog(message::NodeStatus::Reader status) {
+  constexpr std::uint64_t backlog_min = 1000;
+  for (const auto outbox : status.getOutboxes())
+    for (const auto each : outbox.getTypes())
+      if (each.getCount() >= backlog_min && each.getKind() == "message")
+        return {std::to_string(each.getCount()), each.getType(), each.getReceiver()};
+  return {};
+}
+
+void add_resource_findings(const node_health& node, findings& found) {
+  const auto add = [&](finding_code code, name_list values = {}) {
+    found.push_back({code, {node.name}, std::move(values)});
+  };
+  const auto status = *node.status;
+  bool is_disk_full = status.getDisk().getExhausted();
+  for (auto service : status.getServices()) is_disk_full |= service.getDiskFull();
+  if (is_disk_full) add(finding_code::disk_full);
+  if (status.getMemory().getExhausted()) add(finding_code::memory_full, describe_backlog(status));
+  if (status.getDescriptors().getExhausted()) add(finding_code::too_many_files);
+  if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
+    add(finding_code::certificate, {std::string{warning}});
+  if (const auto keys = status.getRestartKeys(); keys.size() > 0)
+    add(finding_code::restart_needed,
+        {std::string{keys[0]}, keys.size() > 1 ? std::to_string(keys.size() - 1) : ""});
+  for (auto outbox : status.getOutboxes())
+    if (outbox.hasBlocked())
+      add(finding_code::messages_blocked,
+          {std::string{outbox.getService()}, std::string{outbox.getBlocked()}});
+  for (auto task : status.getParkedTasks()) add(finding_code::task_parked, {std::string{task}});
+}
+
+/// Returns the finding of `notice`. A code of a newer release keeps the sender's texts.
+finding read_notice(message::NodeStatus::Notice::Reader notice) {
+  const auto read = [](capnp::List<capnp::Text>::Reader list) {
+    name_list texts;
+    for (unsigned i = 0; i < std::min<std::size_t>(list.size(), assessed_nodes_max); ++i)
+      texts.push_back(list[i]);
+    return texts;
+  };
+  if (const auto code = parse_finding_code(notice.getCode().cStr()))
+    return {*code, read(notice.getNodes()), read(notice.getValues())};
+  return {notice.getIsWarning() ? finding_code::unknown_warning : finding_code::unknown,
+          read(notice.getNodes()),
+          {std::string{notice.getReason()}, std::string{notice.getNextStep()}}};
+}
+
+void add_notices(const node_health& node, bool has_cluster, findings& found) {
+  const auto notices = node.status->getNotices();
+  for (unsigned i = 0; i < std::min<std::size_t>(notices.size(), assessed_nodes_max); ++i) {
+    found.push_back(read_notice(notices[i]));
+    if (has_cluster && found.back().code == finding_code::not_initialized)
+      found.back() = {finding_code::awaits_cluster, {node.name}};
+  }
+}
+
+// -- Entities
+
+/// Adds one finding for each missing step, which names the node with the most affected flows.
+void add_missing_steps(const cluster_health& health, finding_code code, findings& found) {
+  std::map<std::pair<std::string, std::string>, std::pair<std::uint64_t, std::string>> steps;
+  for (const auto& node : health.nodes)
+    for (const auto outbox : status_or_empty(node).getOutboxes())
+      for (const auto each : outbox.getMissingSteps())
+        if (auto& most = steps[{each.getEntity().cStr(), each.getStep().cStr()}];
+            each.getFlows() > most.first)
+          most = {each.getFlows(), node.name};
+  for (const auto& [names, most] : steps)
+    found.push_back({code,
+                     {most.second},
+                     {names.first, names.second,
+                      fmt::format("{} unfinished {}", most.first,
+                                  most.first == 1 ? "flow needs" : "flows need")}});
+}
+
+finding parked_work_finding(message::StandingRule::Reader rule) {
+  constexpr std::size_t shown_bytes_max = 256;  // A longer command would be cut.
+  const auto name =
+      fmt::format("{}{}{}{}", rule.getReceiver().cStr(), rule.getType().size() > 0 ? " " : "",
+                  rule.getType().cStr(), key_option(rule.getKey().cStr()));
+  return {finding_code::work_parked,
+          {},
+          name.size() <= shown_bytes_max
+              ? name_list{name, name}
+              : name_list{std::string{rule.getReceiver()}, "", "the rule"}};
+}
+
+void add_entity_findings(const cluster_health& health, findings& found) {
+  std::set<std::string> programs;
+  for (const auto& node : health.nodes)
+    if (node.status) programs.insert(node.status->getReceiversDigest());
+  // During a rolling upgrade, another node may know a type, and the operator may wait for a healthy
+  // cluster after each node.
+  const bool is_upgrading = programs.size() > 1;
+  add_missing_steps(
+      health, is_upgrading ? finding_code::step_missing_in_upgrade : finding_code::step_missing,
+      found);
+  for (const auto& node : health.nodes)
+    for (const auto outbox : status_or_empty(node).getOutboxes()) {
+      for (const auto each : outbox.getParkRules()) found.push_back(parked_work_finding(each));
+      if (is_upgrading) continue;
+      for (const auto each : outbox.getTypes())
+        if (each.getUnknown())
+          found.push_back(
+              {finding_code::handler_missing,
+               {},
+               {fmt::format("{} {}", each.getReceiver().cStr(), each.getType().cStr())}});
+      for (const auto each : outbox.getUnknownEntityTypes())
+        found.push_back({finding_code::entity_type_missing,
+                         {},
+                         {std::string{outbox.getService()}, std::string{each}}});
+    }
+}
+
+// -- The whole cluster
+
+/// Warns if processes outnumber the replicas that run handlers. Nodes on separate hosts get no
+/// warning, because they add fault tolerance. A further process on a host adds only a core.
+void add_idle_processes(const cluster_health& health, findings& found) {
+  using kind = service_layout::kind;
+  std::size_t partitions = 0;
+  std::size_t executors = 0;
+  for (const auto& [service, all] : health.services) {
+    if (service->type == kind::stateless) return;  // Every process runs its handlers.
+    if (service->has_holder()) continue;
+    partitions += all.size();
+    for (const auto& each : all)
+      executors += service->type == kind::leader_follower ? 1 : each.voters;
+  }
+  if (partitions == 0 || executors >= health.processes) return;
+  found.push_back({finding_code::idle_processes,
+                   {},
+                   {std::to_string(health.processes),
+                    fmt::format("{} partition{}", partitions, partitions == 1 ? "" : "s"),
+                    std::to_string(executors)}});
+}
+
+finding healthy_finding(const cluster_health& health) {
+  const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
+  return {finding_code::ok,
+          {},
+          {count == 1 ? "the only node is" : fmt::format("all {} nodes are", count),
+           health.moves == 0   ? ""
+           : health.moves == 1 ? "1 replica is"
+                               : fmt::format("{} replicas are", health.moves)}};
+}
+
+/// Shortens the ranked list `found`, but keeps its most severe finding.
+findings shorten(findings found) {
+  const auto worst = std::ranges::max_element(found, {}, &finding::level);
+  findings kept;
+  for (auto each = found.begin(); each != found.end(); ++each)
+    if (each == worst ||
+        (kept.size() + (each < worst) < findings_max &&
+         std::ranges::count(kept, each->code, &finding::code) < findings_per_code_max))
+      kept.push_back(std::move(*each));
+  for (auto& each : kept)
+    for (auto* text : {&each.reason, &each.next_step})
+      text->resize(std::min(text->size(), finding_bytes_max));
+  return kept;
+}
+
+void write_finding(message::ClusterStatus::Finding::Builder out, const finding& found) {
+  out.setLevel(name_of(found.level));
+  out.setReason(found.reason);
+  out.setNextStep(found.next_step);
+  out.setCode(name_of(found.code));
+  write_names(found.nodes, out.initNodes(static_cast<unsigned>(found.nodes.size())));
+}
+
+}  // namespace
+
+std::vector<finding> findings_of(const cluster_health& health) {
+  if (std::ranges::none_of(health.nodes, [](const auto& each) { return each.status.has_value(); }))
+    return {finding{finding_code::no_response}};
+  const bool has_cluster = std::ranges::any_of(health.nodes, [](const node_health& each) {
+    return each.status && !has_notice(*each.status, finding_code::not_initialized);
+  });
+  auto found = backend_findings(health);
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    add_notices(node, has_cluster, found);
+    add_resource_findings(node, found);
+    if (node.is_member) add_link_findings(health, node, found);
+  }
+  add_absent_nodes(health, has_cluster, found);
+  if (has_cluster) {
+    add_outages(health, found);
+    for (const auto& each : health.services)
+      if (each.layout->has_holder()) add_holder_findings(health, each, found);
+    add_metadata_outage(health, found);
+    add_lagging_replicas(health, found);
+    add_failed_requests(health, found);
+    add_entity_findings(health, found);
+    add_idle_processes(health, found);
+  }
+  if (std::ranges::count(found, health_level::healthy, &finding::level) == std::ssize(found))
+    found.push_back(healthy_finding(health));
+  return shorten(rank_and_merge(std::move(found)));
+}
+
+finding verdict_of(const std::vector<finding>& found) {
+  auto verdict = found.front();
+  const auto& worst = *std::ranges::max_element(found, {}, &finding::level);
+  if (worst.level > verdict.level) verdict.reason = worst.reason + "; " + verdict.reason;
+  verdict.level = worst.level;
+  return verdict;
+}
+
+void write_findings(message::ClusterStatus::Builder out, const cluster_health& health) {
+  const auto found = findings_of(health);
+  for (unsigned i = 0; auto each : out.initFindings(static_cast<unsigned>(found.size())))
+    write_finding(each, found[i++]);
+  write_finding(out.initVerdict(), verdict_of(found));
+}
+
+}  // namespace understudy

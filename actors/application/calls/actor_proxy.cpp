@@ -1,0 +1,244 @@
+#include "actors/application/calls/actor_proxy.hpp"
+
+#include "actors/application/calls/execution_table.hpp"
+#include "actors/application/calls/outgoing_calls.hpp"
+#include "messages/text.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <utility>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+void write_actor_outcome(message::ActorReply::Builder out, const attempt_outcome& outcome) {
+  if (!outcome) return out.setUndelivered("");
+  if (outcome->kind == outcome_kind::done) return out.setReply(data_of(outcome->reply));
+  out.setReason(outcome->reason);
+  if (outcome->kind != outcome_kind::rejected) return out.setUnknown(outcome->text);
+  out.setRejection(outcome->text);
+  out.setErrorCode(outcome->code);
+}
+
+attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
+  if (reply.isUndelivered()) return std::nullopt;
+  if (reply.isReply())
+    return call_outcome{.kind = outcome_kind::done,
+                        .reply = std::string{text_of(reply.getReply())}};
+  if (reply.isRejection())
+    return call_outcome::rejected(reply.getReason(), reply.getRejection(), reply.getErrorCode());
+  return call_outcome{outcome_kind::unknown, reply.getReason(),
+                      reply.isUnknown() ? reply.getUnknown().cStr() : ""};
+}
+
+class actor_proxy final : public node_actor {
+ public:
+  actor_proxy(caf::actor_config& config, node_ptr context, std::vector<proxied_actor> actors)
+      : node_actor(config, std::move(context)), actors_(std::move(actors)) {
+    run_in_slices();
+    register_as(actor_proxy_key());
+    for (const auto& each : actors_) node().registry->add(gateway_key(each.name), handle());
+    set_stop_handler([this] {
+      after(gateway_drain_timeout, [this] { quit(); });
+      calls_->stop();
+      quit_if_drained();
+    });
+  }
+
+  const char* name() const override { return "actor proxy"; }
+
+  caf::behavior make_behavior() override {
+    inspect_backlog("calls to plain actors", [this] { return calls_->size(); });
+    post(node().registry->find(monitor_key()),
+         watch_nodes{.watcher = handle(),
+                     .on_change = [this](const auto& change) { calls_->on_node_status(change); }});
+    const local_handlers handlers{[this](const execute_batch& batch) { execute(batch); },
+                                  [this](const instance_changed& change) { broadcast(change); },
+                                  [](const cancel_call&) {}};
+    return serve(
+        dispatch_table{
+            {on_frame<message::ActorRequest>(std::bind_front(&actor_proxy::on_request, this)),
+             on<message::ActorReply>(std::bind_front(&actor_proxy::on_reply, this)),
+             on<message::ActorLocation>(std::bind_front(&actor_proxy::on_location, this)),
+             on<message::ActorQuery>(
+                 [this](auto, const understudy::sender& from) { answer_query(from.node); })}},
+        handlers);
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    for (const auto& each : actors_)
+      if (const auto found = node().registry->find(gateway_key(each.name));
+          found && found.address() == address())
+        node().registry->remove(gateway_key(each.name), found);
+    calls_->abandon();
+    calls_.reset();
+    executions_.expire(time_point::max());
+  }
+
+  static actor_proxy& of(const caf::actor& proxy) {
+    return *static_cast<actor_proxy*>(caf::actor_cast<caf::abstract_actor*>(proxy));
+  }
+
+  void start_call(const std::string& actor, execute_request&& request) {
+    if (calls_) return calls_->start(actor, std::move(request));
+    request.callback(
+        {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
+  }
+
+  void end_request(const attempt_id& attempt, attempt_outcome&& outcome) {
+    if (!calls_) return;
+    if (attempt.node == node().id) return calls_->on_answer(attempt, std::move(outcome));
+    executions_.complete(attempt, send_reply(attempt, outcome), now());
+    schedule_expiry();
+  }
+
+ private:
+  bool is_member(node_id other) const { return other == node().id || node().has_node(other); }
+
+  // -- The caller's side
+
+  void execute(const execute_batch& batch) {
+    if (has_lost_rights(node(), batch))
+      return refuse_batch(node(), batch, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
+    for (auto each : batch.requests) calls_->start(batch.service, std::move(each));
+  }
+
+  void on_reply(message::ActorReply::Reader reply, const understudy::sender&) {
+    calls_->on_answer({node().id, reply.getStart(), reply.getSlot(), reply.getId()},
+                      read_actor_outcome(reply));
+  }
+
+  void on_location(message::ActorLocation::Reader location, const understudy::sender& from) {
+    if (is_member(from.node))
+      calls_->on_location(location.getActor().cStr(), {from.node, location.getStart(), from.epoch},
+                          location.getLive());
+  }
+
+  /// The tasks that the callbacks have posted run first.
+  void quit_if_drained() {
+    if (is_stopping() && calls_->size() == 0) defer([this] { quit(); });
+  }
+
+  // -- The receiver's side
+
+  void on_request(const frame& f, const understudy::sender& from) {
+    if (from.node == node().id || !node().has_node(from.node)) return;
+    opened_frame opened{f};
+    const auto request = opened.body<message::ActorRequest>();
+    const auto receiver = node().registry->find(plain_actor_key(request.getActor()));
+    const attempt_id attempt{from.node, request.getStart(), request.getSlot(), request.getId()};
+    const auto timeout = std::min<duration>(
+        std::chrono::milliseconds{request.getTimeoutMillis()},
+        std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
+    const auto deadline = now() + timeout;
+    switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
+      case execution_table::attempt_state::unseen:
+        // The copy with the body is lost or late, so the caller must start another attempt.
+        if (!request.hasBody()) return end_request(attempt, std::nullopt);
+        return post(receiver, actor_delivery{
+                                  std::make_shared<actor_request>(handle(), attempt, deadline, f)});
+      case execution_table::attempt_state::running: return;
+      case execution_table::attempt_state::replied:
+        if (const auto reply = executions_.repeat_reply(attempt, now()); !reply.empty())
+          (void)node().send(from.node, reply);
+        return;
+      case execution_table::attempt_state::forgotten: break;
+    }
+    const bool has_restarted = request.getReceiverStart() != executions_.start();
+    if (has_restarted) answer_query(from.node);
+    send_reply(attempt,
+               call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
+                            "node " + node().name +
+                                (has_restarted ? " has restarted since the request was sent"
+                                               : " no longer has the outcome of the request")});
+  }
+
+  frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome) {
+    // The true reply may have been too large to store, and may still be on its way.
+    auto head = proxy_envelope(node());
+    head.may_overtake = !outcome || outcome->kind != outcome_kind::unknown;
+    auto reply = make_frame<message::ActorReply>(
+        head,
+        [&](message::ActorReply::Builder out) {
+          out.setStart(attempt.start);
+          out.setSlot(attempt.slot);
+          out.setId(attempt.number);
+          write_actor_outcome(out, outcome);
+        },
+        24 + (outcome ? outcome->reply.size() + outcome->text.size() : 0) / sizeof(capnp::word));
+    (void)node().send(attempt.node, reply);
+    return reply;
+  }
+
+  void schedule_expiry() {
+    if (!executions_.has_replies() || std::exchange(is_expiry_scheduled_, true)) return;
+    after(node().timing.request_timeout / 4, [this] {
+      is_expiry_scheduled_ = false;
+      executions_.expire(now());
+      schedule_expiry();
+    });
+  }
+
+  void send_location(node_id to, const instance_changed& instance) {
+    const auto fill = [&](message::ActorLocation::Builder out) {
+      out.setActor(instance.actor);
+      out.setStart(executions_.start());
+      out.setLive(instance.is_live);
+    };
+    (void)node().send(
+        to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
+  }
+
+  void broadcast(const instance_changed& change) {
+    calls_->on_location(change.actor, {node().id, executions_.start(), change.epoch},
+                        change.is_live);
+    for (const auto view = node().view(); const auto& each : view->nodes)
+      if (each.id != node().id) send_location(each.id, change);
+  }
+
+  /// Omits the singletons, which repeat their announcements by themselves.
+  void answer_query(node_id from) {
+    for (const auto& each : actors_)
+      if (!each.singleton && node().registry->find(plain_actor_key(each.name)))
+        send_location(from, {each.name, {}, /*is_live=*/true});
+  }
+
+  std::vector<proxied_actor> actors_;
+  std::optional<outgoing_calls> calls_{std::in_place, *this, actors_,
+                                       [this] { quit_if_drained(); }};
+  execution_table executions_{node().ports.random->next(), memory_account_of(&node())};
+  bool is_expiry_scheduled_ = false;
+};
+
+}  // namespace
+
+actor_key actor_proxy_key() {
+  static const actor_key key = actor_key_of("actor proxy");
+  return key;
+}
+
+actor_key plain_actor_key(const std::string& name) {
+  return actor_key_of("actor/" + name);
+}
+
+void start_actor_call(const caf::actor& proxy, const std::string& actor,
+                      execute_request&& request) {
+  actor_proxy::of(proxy).start_call(actor, std::move(request));
+}
+
+void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
+                       attempt_outcome&& outcome) {
+  actor_proxy::of(proxy).end_request(attempt, std::move(outcome));
+}
+
+caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
+                             std::vector<proxied_actor> actors) {
+  return system.spawn<actor_proxy>(node, std::move(actors));
+}
+
+}  // namespace understudy

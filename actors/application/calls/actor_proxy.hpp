@@ -1,0 +1,55 @@
+#pragma once
+/// The actor that carries all calls to plain actors, of both placements, at most once. Each node
+/// runs one actor proxy, which outlives the failures of the application's actors.
+///
+///   caller: start_actor_call() --ActorRequest--> proxy --actor_delivery--> instance
+///   caller <--task-- proxy <--ActorReply-- end_actor_request()
+///
+/// If the instance runs on the caller's node, the request needs no frame. The two functions enter
+/// the proxy without a message, as all actors of a node share one thread. A call within a node thus
+/// passes two mailboxes, the instance's and the caller's.
+///
+/// The caller's side is outgoing_calls, and the receiver's side is execution_table.
+/// The placement only decides which instance actor_locator selects.
+///
+/// The proxy is also the gateway of each plain actor, and so receives execute_batch from the HTTP
+/// threads. It announces the node's instances with ActorLocation, and answers ActorQuery. On a
+/// graceful shutdown, it rejects the unsent calls, and waits for the others like a gateway.
+
+#include <understudy/actor.hpp>
+
+#include "actors/client/gateway.hpp"
+#include "runtime/core/config/singleton_config.hpp"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// A plain actor of the program.
+struct proxied_actor {
+  std::string name;
+  std::optional<singleton_config> singleton = {};  ///< nullopt for an actor on each node.
+};
+
+/// Tells the proxy that the node's instance of `actor` takes requests, or has stopped taking them.
+struct instance_changed {
+  std::string actor;
+  understudy::epoch epoch;
+  bool is_live = false;
+};
+
+actor_key actor_proxy_key();
+/// Returns the key under which a node's instance of the plain actor `name` is registered.
+actor_key plain_actor_key(const std::string& name);
+
+/// Makes `proxy` send `request` to the plain actor `actor`. Call on the event loop. The request's
+/// callback runs exactly once, on the event loop but in any actor, and so must only post a message.
+void start_actor_call(const caf::actor& proxy, const std::string& actor, execute_request&& request);
+
+/// Spawns the proxy for `actors`. If the node has a heartbeat monitor, it must be running.
+caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
+                             std::vector<proxied_actor> actors);
+
+}  // namespace understudy

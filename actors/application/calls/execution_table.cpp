@@ -1,0 +1,81 @@
+#include "actors/application/calls/execution_table.hpp"
+
+#include "actors/replication/replica/requests/transfer_time.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+execution_table::attempt_state execution_table::admit(const attempt_id& attempt,
+                                                      std::uint64_t start, time_point deadline) {
+  if (origins_.size() >= origins_max) {
+    origins_.clear();
+    memory_.set(0);
+    ++start_;
+  }
+  if (start != start_ && !mutant(bug::actor_request_repeated_after_restart))
+    return attempt_state::forgotten;
+  auto& from = origin_of(attempt);
+  if (attempt.number <= from.forgotten_until) return attempt_state::forgotten;
+  auto& used = from.slots[attempt.slot];
+  if (attempt.number < used.number) return attempt_state::forgotten;
+  if (attempt.number == used.number && !mutant(bug::actor_request_repeated)) return used.state;
+  drop_reply(used);
+  used = {attempt.number, attempt_state::running, deadline};
+  return attempt_state::unseen;
+}
+
+/// A new start of a node's proxy shrinks each of its other starts to one number.
+execution_table::origin& execution_table::origin_of(const attempt_id& attempt) {
+  const std::pair key{attempt.node, attempt.start};
+  if (const auto known = origins_.find(key); known != origins_.end()) return known->second;
+  for (auto& [other, ended] : origins_)
+    if (other.first == attempt.node)
+      for (auto& [index, each] : std::exchange(ended.slots, {})) {
+        ended.forgotten_until = std::max(ended.forgotten_until, each.number);
+        drop_reply(each);
+      }
+  return origins_[key];
+}
+
+execution_table::slot* execution_table::find(const attempt_id& attempt) {
+  const auto from = origins_.find({attempt.node, attempt.start});
+  if (from == origins_.end()) return nullptr;
+  auto& slots = from->second.slots;
+  const auto used = slots.find(attempt.slot);
+  return used != slots.end() && used->second.number == attempt.number ? &used->second : nullptr;
+}
+
+/// The stored replies leave half of the room to the replies of the services.
+void execution_table::complete(const attempt_id& attempt, frame reply, time_point now) {
+  auto* used = find(attempt);
+  if (used == nullptr || used->state != attempt_state::running) return;
+  const bool fits = memory_.bytes() + reply.size() <= memory_.limit() / 2;
+  used->state = fits ? attempt_state::replied : attempt_state::forgotten;
+  if (!fits) return;
+  memory_.add(reply.size());
+  used->reply = std::move(reply);
+  used->sent_at = now;
+}
+
+frame execution_table::repeat_reply(const attempt_id& attempt, time_point now) {
+  auto& used = *find(attempt);
+  if (now < used.sent_at + transfer_time(used.reply.size())) return {};
+  used.sent_at = now;
+  return used.reply;
+}
+
+void execution_table::expire(time_point now) {
+  for (auto& [key, from] : origins_)
+    for (auto& [index, each] : from.slots)
+      if (now >= each.deadline) drop_reply(each);
+}
+
+void execution_table::drop_reply(slot& of) {
+  if (of.state != attempt_state::replied) return;
+  memory_.remove(std::exchange(of.reply, {}).size());
+  of.state = attempt_state::forgotten;
+}
+
+}  // namespace understudy

@@ -1,0 +1,353 @@
+#include "actors/application/calls/outgoing_calls.hpp"
+
+#include "actors/client/call_observer.hpp"
+#include "actors/replication/replica/requests/transfer_time.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// For how many of a singleton's heartbeats a reply may still be on its way after a failover.
+constexpr int failover_grace_heartbeats = 5;
+
+/// A larger request is not repeated as a whole, because the instance usually holds it already.
+constexpr std::size_t repeated_request_bytes_max = 4u << 10;
+
+}  // namespace
+
+outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
+                               std::function<void()> on_idle)
+    : proxy_(proxy), on_idle_(std::move(on_idle)) {
+  for (const auto& each : actors) receivers_.emplace(each.name, receiver{each});
+}
+
+// -- Sending
+
+void outgoing_calls::start(const std::string& actor, execute_request&& request) {
+  using message::Reason;
+  auto& to = receivers_.at(actor);
+  if (node().tracer)
+    if (auto observed = observe_call(node(), to.name, request))
+      request.callback = std::move(observed->callback);
+  auto& added = add(to, std::move(request));
+  const auto now = added.started_at;
+  wake_by(now + node().timing.heartbeat, now);
+  if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
+  if (!to.singleton && added.node != node().id && !node().has_node(added.node))
+    return fail(added, Reason::MALFORMED,
+                "the cluster has no node named \"" + added.request.node + "\"");
+  if (exceeds_limits(added))
+    return fail(added, Reason::OVERLOADED,
+                "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
+  const auto slot = added.slot;
+  try_send(added, now);
+  if (slots_[slot]) wake_by(deadline_of(added), now);
+}
+
+outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& request) {
+  if (free_slots_.empty()) {
+    free_slots_.push_back(static_cast<std::uint32_t>(slots_.size()));
+    slots_.emplace_back();
+  }
+  auto& added = slots_[free_slots_.back()].emplace(to, std::move(request));
+  added.slot = free_slots_.back();
+  free_slots_.pop_back();
+  added.position = ++last_number_;
+  if (const auto& name = added.request.node; !to.singleton)
+    added.node = name.empty() ? node().id : node_id_of(name);
+  added.started_at = proxy_.now();
+  added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
+  added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
+  if (added.request.flow.caller != 0) added.withdrawal_count = node().withdrawal_count();
+  added.queue = &to.backlogs[added.node];
+  if (added.queue->count++ == 0) ++backlog_count_;
+  added.queue->bytes += added.bytes;
+  memory_.add(added.bytes);
+  return added;
+}
+
+/// The calls that wait for a dead node or a failing actor must stop neither the services nor other
+/// calls. The calls therefore get half of the room, and beyond that each backlog gets an equal
+/// share.
+bool outgoing_calls::exceeds_limits(const call& added) const {
+  static const std::size_t usual_max = singleton_config{}.requests_max;
+  const auto& [count, bytes] = *added.queue;
+  if (count > (added.to.singleton ? added.to.singleton->requests_max : usual_max)) return true;
+  const auto room = memory_.limit() / 2;
+  return count > 1 && memory_.bytes() > room && bytes > room / backlog_count_;
+}
+
+/// Starts an attempt if an instance is known.
+void outgoing_calls::try_send(call& waiting, time_point now) {
+  const auto* instance = waiting.to.instances.find(waiting.node, now);
+  if (instance == nullptr || suspected_.contains(instance->node) || now >= deadline_of(waiting))
+    return;
+  // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
+  if (waiting.request.flow.caller != 0 && waiting.withdrawal_count != node().withdrawal_count())
+    return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
+  waiting.sent = {++last_number_, *instance};
+  if (instance->node != node().id) return transmit(waiting, now);
+  // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
+  post(node().registry->find(waiting.to.key),
+       actor_delivery{std::make_shared<actor_request>(
+           proxy_.handle(), attempt_id{node().id, start_, waiting.slot, last_number_},
+           deadline_of(waiting), waiting.request.type, waiting.request.body)});
+}
+
+void outgoing_calls::transmit(call& pending, time_point now) {
+  auto& sent = *pending.sent;
+  const auto rest = std::max<duration>(deadline_of(pending) - now, {});
+  const bool has_body = sent.send_count == 0 || pending.bytes <= repeated_request_bytes_max;
+  const auto fill = [&](message::ActorRequest::Builder out) {
+    out.setStart(start_);
+    out.setId(sent.number);
+    out.setSlot(pending.slot);
+    out.setReceiverStart(sent.instance.start);
+    out.setTimeoutMillis(
+        static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
+    out.setActor(pending.to.name);
+    out.setType(pending.request.type);
+    if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
+  };
+  auto head = proxy_envelope(node());
+  head.may_overtake = has_body;  // The question must not pass the request.
+  const auto words = 24 + (has_body ? pending.request.body->sizeInWords() : 0);
+  const auto error =
+      node().send(sent.instance.node, make_frame<message::ActorRequest>(head, fill, words));
+  // Linear backoff, because the instance may hold the request for minutes.
+  sent.resend_at = now + transfer_time(has_body ? pending.bytes : 0) +
+                   std::min<duration>(2 * node().timing.heartbeat * ++sent.send_count,
+                                      node().timing.request_timeout / 4);
+  if (error == errc::none || sent.send_count > 1) return;
+  pending.sent.reset();
+  if (error == errc::overloaded)
+    fail(pending, message::Reason::OVERLOADED,
+         "the request is too large, or the link to its node is full");
+}
+
+void outgoing_calls::send_waiting() {
+  std::vector<call*> waiting;
+  for (auto& each : slots_)
+    if (each && !each->sent) waiting.push_back(&*each);
+  std::ranges::sort(waiting, {}, &call::position);
+  for (const auto now = proxy_.now(); auto* each : waiting) try_send(*each, now);
+}
+
+/// Asks `other` again for the outcomes of its attempts. Only that node can tell which of them have
+/// reached an instance that is gone, and which have reached its successor.
+void outgoing_calls::resend_to(node_id other, const receiver* only) {
+  if (other == node().id) return;
+  for (const auto now = proxy_.now(); auto& each : slots_)
+    if (each && each->sent && each->sent->instance.node == other &&
+        (only == nullptr || only == &each->to))
+      transmit(*each, now);
+}
+
+void outgoing_calls::query(node_id other) {
+  (void)node().send(other, make_frame<message::ActorQuery>(proxy_envelope(node()), [](auto) {}));
+}
+
+// -- Events
+
+void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome) {
+  if (attempt.start != start_ || attempt.slot >= slots_.size()) return;
+  auto& pending = slots_[attempt.slot];
+  if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
+  if (outcome) return finish(*pending, std::move(*outcome));
+  pending->to.instances.forget(pending->sent->instance.node);
+  pending->sent.reset();
+  if (is_stopping_) return fail(*pending, message::Reason::STOPPING, "the node is shutting down");
+  try_send(*pending, proxy_.now());
+}
+
+void outgoing_calls::on_location(std::string_view actor, actor_location instance, bool is_live) {
+  const auto found = receivers_.find(actor);
+  if (found == receivers_.end()) return;  // Another version of the program has this actor.
+  auto& to = found->second;
+  const auto now = proxy_.now();
+  if (to.singleton) {
+    instance.valid_until = now + to.singleton->heartbeat * to.singleton->missed_heartbeats;
+  } else if (const auto* known = to.instances.find(instance.node, now);
+             known != nullptr && known->start != instance.start && instance.node != node().id) {
+    // Either location may be a late one from a previous process, and no announcement will follow.
+    to.instances.forget(instance.node);
+    return query(instance.node);
+  }
+  if (!is_live)
+    to.instances.forget(instance.node);
+  else if (!to.instances.add(instance, now))
+    return;
+  resend_to(instance.node, &to);
+  send_waiting();
+}
+
+void outgoing_calls::on_node_status(const node_status_changed& change) {
+  if (change.state == node_state::unknown) return;
+  if (change.state != node_state::alive || change.process_ended())
+    for (auto& [name, each] : receivers_) each.instances.forget(change.node);
+  suspected_.erase(change.node);
+  if (change.state == node_state::alive) {
+    query(change.node);
+    resend_to(change.node, nullptr);
+    return send_waiting();
+  }
+  if (change.cause != status_cause::removal) suspected_.insert(change.node);
+  // A silent node may only be paused or cut off, and can still reply.
+  if (change.cause == status_cause::none || change.cause == status_cause::silence ||
+      mutant(bug::actor_call_outlives_its_node))
+    return;
+  for (auto& each : slots_)
+    if (each && each->sent && each->sent->instance.node == change.node)
+      fail(*each, message::Reason::UNREACHABLE,
+           each->to.name + " has not replied, and its node " + node().name_of(change.node) + " " +
+               change.reason);
+}
+
+void outgoing_calls::stop() {
+  is_stopping_ = true;
+  for (auto& each : slots_)
+    if (each && !each->sent) fail(*each, message::Reason::STOPPING, "the node is shutting down");
+}
+
+void outgoing_calls::abandon() {
+  on_idle_ = [] {};
+  for (auto& each : slots_)
+    if (each)
+      fail(*each, message::Reason::STOPPING,
+           "the node stopped serving before the request had an outcome");
+}
+
+// -- Outcomes
+
+void outgoing_calls::fail(call& ended, message::Reason reason, const std::string& text) {
+  finish(ended, {ended.sent ? outcome_kind::unknown : outcome_kind::rejected, reason, text});
+}
+
+void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
+  record(ended, outcome);
+  const auto callback = std::move(ended.request.callback);
+  if (--ended.queue->count == 0) --backlog_count_;
+  ended.queue->bytes -= ended.bytes;
+  memory_.remove(ended.bytes);
+  free_slots_.push_back(ended.slot);
+  slots_[free_slots_.back()].reset();
+  callback(std::move(outcome));
+  if (size() == 0) on_idle_();
+}
+
+void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
+  using message::Reason;
+  auto& to = ended.to;
+  const auto now = proxy_.now();
+  if (const auto type = ended.request.counted_as; type && node().telemetry) {
+    const auto [series, is_new] = to.series.try_emplace(*type);
+    if (is_new) series->second = node().telemetry->series_of_type(to.name, *type);
+    const request_sample sample{series->second, result_of(outcome.kind, outcome.reason),
+                                now - ended.started_at};
+    node().telemetry->record({&sample, 1});
+  }
+  if (!to.singleton) return;  // The status has a row only for a singleton.
+  if (outcome.kind == outcome_kind::unknown)
+    node()
+        .metrics
+        ->make_counter("understudy_singleton_unknown_total", "Requests of unknown outcome",
+                       {{"singleton", to.name}})
+        .add();
+  const bool is_silent = outcome.reason == Reason::TIMED_OUT || outcome.reason == Reason::NO_LEADER;
+  if (!is_silent) node().failures->record_response(to.name);
+  // The failures of an impatient client say nothing about the cluster.
+  const auto usual = node().timing.request_timeout;
+  if (ended.timeout < usual) return;
+  if (is_silent || outcome.reason == Reason::OVERLOADED)
+    node().failures->record_failure(to.name, outcome.text, !is_silent, now);
+  if (is_silent) node().failures->record_silence(to.name, now, usual);
+}
+
+// -- Time
+
+/// A call that is sent just before its timeout ends as unknown. A waiting call therefore gives up a
+/// little earlier, so that it is rejected, and its caller can retry it safely.
+time_point outgoing_calls::deadline_of(const call& pending) const {
+  const auto end = pending.started_at + pending.timeout;
+  if (pending.sent || mutant(bug::singleton_call_sent_late)) return end;
+  return end - std::min<duration>(pending.timeout, node().timing.request_timeout) / 10;
+}
+
+/// Returns true once another instance of a singleton has replaced the one that holds the call. As
+/// long as the old node is heard, a handler that outlasts its lease may still reply.
+bool outgoing_calls::has_moved_away(call& pending, time_point now) {
+  auto& sent = *pending.sent;
+  const auto* current = pending.to.instances.find(pending.node, now);
+  if (current != nullptr && current->node == sent.instance.node) sent.replaced_at.reset();
+  if (current != nullptr && current->node != sent.instance.node && !sent.replaced_at)
+    sent.replaced_at = now;
+  return sent.replaced_at && !node().links->is_running(sent.instance.node) &&
+         now - *sent.replaced_at >= pending.to.singleton->heartbeat * failover_grace_heartbeats;
+}
+
+/// Ends or repeats a call if that is due. Adds the node of a missing instance to `wanted`.
+void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wanted) {
+  using message::Reason;
+  const auto at = pending.sent ? pending.sent->instance.node : pending.node;
+  const auto name = [&] {
+    return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
+  };
+  if (now >= deadline_of(pending)) {
+    const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
+    if (pending.sent)
+      return fail(pending, Reason::TIMED_OUT,
+                  "request timed out after " + timeout + ": " + name() + " did not reply");
+    return fail(pending, at.is_none() ? Reason::NO_LEADER : Reason::UNREACHABLE,
+                "request timed out: " + name() +
+                    " has no running instance within reach, and too little is left of " + timeout);
+  }
+  const bool is_remote = !at.is_none() && at != node().id;
+  if (is_remote && !node().has_node(at))
+    return fail(pending, Reason::UNREACHABLE, name() + " is gone, because its node was removed");
+  if (!pending.sent && !at.is_none() && pending.to.instances.find(at, now) == nullptr)
+    wanted.insert(at);
+  if (!pending.sent || !is_remote) return;
+  if (has_moved_away(pending, now))
+    return fail(pending, Reason::UNREACHABLE, name() + " was replaced before it replied");
+  if (now >= pending.sent->resend_at) transmit(pending, now);
+}
+
+void outgoing_calls::tick() {
+  const auto now = proxy_.now();
+  wake_at_ = time_point::max();
+  std::set<node_id> wanted;
+  for (auto& each : slots_)
+    if (each) check(*each, now, wanted);
+  for (const auto each : wanted) query(each);
+  send_waiting();
+  for (auto& [name, each] : receivers_)
+    std::erase_if(each.backlogs, [](const auto& entry) { return entry.second.count == 0; });
+  if (size() == 0) {
+    slots_.clear();
+    return free_slots_.clear();
+  }
+  auto due = now + node().timing.heartbeat;
+  for (const auto& each : slots_)
+    if (each) due = std::min(due, deadline_of(*each));
+  // Each tick visits all calls, so the ticks take at most a tenth of the event loop's time.
+  const auto end = proxy_.now();
+  wake_by(std::max(due, end + std::min<duration>(9 * (end - now), node().timing.heartbeat)), end);
+}
+
+void outgoing_calls::wake_by(time_point due, time_point now) {
+  if (due >= wake_at_) return;
+  wake_at_ = due;
+  proxy_.after(due - now, [this, due] {
+    if (wake_at_ == due) tick();
+  });
+}
+
+}  // namespace understudy

@@ -1,0 +1,121 @@
+#pragma once
+/// The caller's side of the actor proxy: the calls of one node to plain actors, until each has its
+/// one outcome. Lives inside the proxy, and also counts and traces the calls.
+///
+/// A call waits until an instance is known, and is then sent there as one *attempt*. The attempt is
+/// repeated until the instance's node answers, and that node executes it at most once. Another
+/// attempt starts only if the node has answered that no handler will ever see the first.
+///
+/// | event | a waiting call | a sent call |
+/// |---|---|---|
+/// | the timeout passes | rejected | unknown |
+/// | the instance or its process is known to be gone | keeps waiting | unknown |
+/// | the node is removed | rejected, unless for a singleton | unknown |
+/// | the node is silent | keeps waiting | keeps waiting, until a singleton has moved |
+///
+/// All calls share one timer, because a timer of CAF costs more than a whole call.
+
+#include "actors/application/calls/actor_locator.hpp"
+#include "actors/application/calls/actor_proxy.hpp"
+#include "actors/application/calls/actor_request.hpp"
+#include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+
+#include <deque>
+#include <map>
+#include <set>
+
+namespace understudy {
+
+/// Returns the envelope of a frame between proxies. No call waits behind another actor's large
+/// frame.
+inline envelope proxy_envelope(const node_context& from, epoch of_instance = {}) {
+  return {0, {from.id, actor_proxy_key()}, actor_proxy_key(), of_instance, /*may_overtake=*/true};
+}
+
+class outgoing_calls {
+ public:
+  /// `proxy` must own this object. `on_idle` runs whenever the last pending call has ended.
+  outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
+                 std::function<void()> on_idle);
+
+  void start(const std::string& actor, execute_request&& request);
+  /// Handles the answer to an attempt. Ignores an attempt that is not pending.
+  void on_answer(const attempt_id& attempt, attempt_outcome&& outcome);
+  /// Handles an ActorLocation.
+  void on_location(std::string_view actor, actor_location instance, bool is_live);
+  void on_node_status(const node_status_changed& change);
+  /// Rejects the waiting calls, and all later calls.
+  void stop();
+  /// Ends all calls, because the proxy terminates.
+  void abandon();
+
+  std::size_t size() const { return slots_.size() - free_slots_.size(); }
+
+ private:
+  /// The pending calls to one actor on one node, or to one singleton.
+  struct backlog {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+  };
+  struct receiver : proxied_actor {
+    actor_key key = plain_actor_key(name);
+    actor_locator instances = {};
+    std::map<node_id, backlog> backlogs = {};             ///< tick() drops the empty ones.
+    std::map<std::uint64_t, request_series> series = {};  ///< By request type.
+  };
+  struct attempt {
+    std::uint64_t number;
+    actor_location instance;
+    time_point resend_at = time_point::max();
+    unsigned send_count = 0;
+    std::optional<time_point> replaced_at = {};  ///< When the singleton was first seen elsewhere.
+  };
+  struct call {
+    call(receiver& actor, execute_request&& taken) : to(actor), request(std::move(taken)) {}
+
+    receiver& to;
+    execute_request request;
+    std::uint32_t slot = 0;
+    std::uint64_t position = 0;  ///< Orders the calls by arrival.
+    node_id node;                ///< None for a singleton.
+    backlog* queue = nullptr;
+    time_point started_at;
+    duration timeout{};
+    std::size_t bytes = 0;
+    std::uint64_t withdrawal_count = 0;  ///< See node_context::withdrawal_count().
+    std::optional<attempt> sent;         ///< nullopt while the call waits for an instance.
+  };
+
+  const node_context& node() const { return proxy_.node(); }
+  call& add(receiver& to, execute_request&& request);
+  bool exceeds_limits(const call& added) const;
+  void try_send(call& waiting, time_point now);
+  void transmit(call& pending, time_point now);
+  void send_waiting();
+  void resend_to(node_id other, const receiver* only);
+  void query(node_id other);
+  void finish(call& ended, call_outcome&& outcome);
+  void fail(call& ended, message::Reason reason, const std::string& text);
+  void record(const call& ended, const call_outcome& outcome);
+  void check(call& pending, time_point now, std::set<node_id>& wanted);
+  bool has_moved_away(call& pending, time_point now);
+  time_point deadline_of(const call& pending) const;
+  void tick();
+  void wake_by(time_point due, time_point now);
+
+  node_actor& proxy_;
+  std::function<void()> on_idle_;
+  std::uint64_t start_ = node().ports.random->next();
+  std::uint64_t last_number_ = 0;
+  std::map<std::string, receiver, std::less<>> receivers_;
+  std::deque<std::optional<call>> slots_;
+  std::vector<std::uint32_t> free_slots_;
+  std::size_t backlog_count_ = 0;  ///< The backlogs that are not empty.
+  std::set<node_id> suspected_;
+  time_point wake_at_ = time_point::max();  ///< The time of the next tick().
+  bool is_stopping_ = false;
+  memory_claim memory_{&node(), memory_use::waiting_requests};
+};
+
+}  // namespace understudy

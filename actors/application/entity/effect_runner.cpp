@@ -1,0 +1,506 @@
+#include "actors/application/entity/effect_runner.hpp"
+
+#include <understudy/entity.hpp>
+
+#include "actors/application/entity/attempt_trace.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/work/outbox.hpp"
+#include "runtime/node/application_observer.hpp"
+#include "runtime/service/unknown_fields.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy::entities {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr duration effect_backoff_min = 100ms;
+constexpr duration effect_backoff_max = 60s;
+/// How long the index hides an active effect. If the relay restarts, the effect then reappears.
+constexpr duration effect_lease = 5s;
+/// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
+constexpr std::ptrdiff_t effects_per_fetch_max = 32;
+
+/// Returns why this version of the program cannot run the effect `pending`, or an empty string.
+std::string reason_to_postpone(const detail::handler_info* handler,
+                               message::StoredMessage::Reader pending) {
+  if (handler == nullptr)
+    return "has no handler for a pending message; finish the upgrade, or restore the handler";
+  const stored_record<capnp::AnyPointer> body{pending.getBody()};
+  const auto unknown = find_unknown_field(handler->request, *body);
+  return unknown.empty() ? "" : "has a pending message with " + unknown + "; finish the upgrade";
+}
+
+/// Returns the delay after the attempt `number` of `effect`. Jitter from `random` spreads the
+/// retries of effects that have failed together.
+std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Reader effect,
+                                                     std::uint32_t number, std::uint64_t random) {
+  const auto or_default = [](std::uint32_t ms, duration fallback) {
+    return ms != 0 ? ms * 1ms : fallback;
+  };
+  const auto first = or_default(effect.getBackoffMillisMin(), effect_backoff_min);
+  const auto longest =
+      std::max(first, or_default(effect.getBackoffMillisMax(), effect_backoff_max));
+  return std::min(first * std::exp2(std::min(number - 1, 32u)), longest * 1.0) *
+         (1 - static_cast<double>(random % 256) / 1024);
+}
+
+}  // namespace
+
+/// One run of an effect's handler. The effect's thread owns this object until the run has ended.
+struct effect_runner::attempt {
+  enum class result_kind { retry, done, rejected, crashed };
+
+  std::string record;  ///< The serialized StoredMessage.
+  const detail::handler_info* handler = nullptr;
+  std::uint32_t number = 1;
+  std::stop_token stop = {};
+  std::shared_ptr<http_transport> http = {};
+  std::int64_t now_ms = 0;
+  std::shared_ptr<attempt_trace> trace = {};  ///< Null unless the attempt is traced.
+  duration length = {};
+  bool is_abandoned = false;  ///< True if the effect has ended before this attempt.
+  std::chrono::duration<double, std::milli> requested_delay = {};
+  bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
+  /// True after a failed commit. The answer's handler may be the cause, as on a full node.
+  bool defers_answer = false;
+  result_kind result = result_kind::retry;
+  /// The serialized reply, or the text of the failure.
+  std::string content = "no thread could be started";
+  std::string error_code = {};  ///< See rejected::code().
+
+  void run(const entity_host& host, work_id work) try {
+    const stored_message pending{record};
+    const stored_record<capnp::AnyPointer> body{pending->getBody()};
+    capnp::MallocMessageBuilder reply{64};
+    detail::invocation call{pending->getEffectId().cStr(), now_ms, *body, reply};
+    call.attempt = number;
+    call.stop = stop;
+    call.http = http;
+    const work_scope scope{host.crashes(), work, handler->label};
+    handler->run(call);
+    may_have_acted = true;
+    if (size_in_bytes(reply) > host.message_bytes_max())
+      return conclude(result_kind::rejected,
+                      "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
+    conclude(result_kind::done, to_bytes(reply));
+  } catch (const rejected& e) {
+    error_code = e.code();
+    conclude(result_kind::rejected, e.what());
+  } catch (const retry_after& e) {
+    requested_delay = e.delay;
+    conclude(result_kind::retry, e.what());
+  } catch (const std::exception& e) {
+    conclude_after_exception(host.node(), e.what());
+  } catch (...) {
+    conclude_after_exception(host.node(), "the handler threw an exception of an unknown type");
+  }
+
+  void conclude_after_exception(const node_context& node, const std::string& text) {
+    if (node.observer && !stop.stop_requested())
+      node.observer->on_exception(std::string{"the handler "} + handler->label, text);
+    conclude(result_kind::retry, text);
+  }
+
+  void conclude(result_kind kind, std::string text) {
+    may_have_acted |= kind != result_kind::rejected;
+    result = kind;
+    content = std::move(text);
+  }
+};
+
+const detail::receiver_info* effect_runner::find_effect(const std::string& destination) const {
+  const auto slash = destination.find('/');
+  const auto* service = relay_.node().entity_host->find_service(destination.substr(0, slash));
+  const auto* found = service == nullptr ? nullptr : service->find(destination.substr(slash + 1));
+  return found != nullptr && found->kind == detail::receiver_kind::effect ? found : nullptr;
+}
+
+template <class F>
+void effect_runner::with_queue(std::uint32_t partition, std::string_view destination, F f) const {
+  owner_.index.with(partition, [&](partition_work& work) {
+    if (const auto queue = work.effects.find(destination); queue != work.effects.end())
+      f(queue->second);
+  });
+}
+
+std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
+  bool favors_retries = retries == first_attempts || mutant(bug::turns_ignore_running_attempts)
+                            ? last == effect_line::first_attempts
+                            : retries < first_attempts;
+  if (mutant(bug::retries_starve)) favors_retries = false;
+  if (mutant(bug::first_attempts_starve)) favors_retries = true;
+  if (favors_retries) return {effect_line::retries, effect_line::first_attempts};
+  return {effect_line::first_attempts, effect_line::retries};
+}
+
+time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions) {
+  const auto now = relay_.now();
+  auto next = time_point::max();
+  std::erase_if(paused_until_, [now](const auto& each) { return each.second <= now; });
+  std::map<std::string, std::vector<std::uint32_t>> senders;  // By destination.
+  for (const auto partition : partitions) {
+    if (const auto pause = paused_until_.find(partition); pause != paused_until_.end()) {
+      next = std::min(next, pause->second);
+      continue;
+    }
+    owner_.index.with(partition, [&](partition_work& work) {
+      for (auto& [destination, queue] : work.effects) {
+        queue.wake(now);
+        senders[destination].push_back(partition);
+      }
+    });
+  }
+  std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
+  for (const auto& [destination, from] : senders) {
+    const auto* info = find_effect(destination);
+    const auto limit = info == nullptr ? 1 : info->concurrency;
+    const auto& used = slots_[destination];
+    while (used.total() < limit) {
+      auto id = claim_slot(destination, from);
+      if (!id) break;
+      claimed[id->first].push_back(std::move(id->second));
+    }
+    for (const auto partition : from)
+      with_queue(partition, destination, [&](effect_queue& queue) {
+        queue.note_slots_filled();
+        if (used.total() < limit) next = std::min(next, queue.next_wake());
+      });
+  }
+  for (const auto& [partition, names] : claimed)
+    for (auto first = names.begin(); first != names.end();) {
+      const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
+      fetch(partition, {std::exchange(first, last), last});
+    }
+  schedule_report();
+  return next;
+}
+
+std::optional<effect_runner::effect_id> effect_runner::claim_slot(
+    const std::string& destination, const std::vector<std::uint32_t>& partitions) {
+  auto& used = slots_.at(destination);
+  for (const auto line : used.turns())
+    while (const auto head = find_head(destination, line, partitions)) {
+      const auto& [id, rank] = *head;
+      hold(id, effect_lease);
+      if (active_.contains(id)) continue;  // The attempt has outlasted its lease.
+      const auto generation =
+          owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
+      active_.emplace(
+          id, active_effect{relay_.now(), generation, line, rank != effect_queue::unranked});
+      ++used.of(line);
+      used.last = line;
+      return id;
+    }
+  return std::nullopt;
+}
+
+std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::find_head(
+    const std::string& destination, effect_line line,
+    const std::vector<std::uint32_t>& partitions) const {
+  std::optional<std::pair<effect_id, std::int64_t>> found;
+  for (const auto partition : partitions)
+    with_queue(partition, destination, [&](const effect_queue& queue) {
+      if (auto head = queue.front(line); head && (!found || head->rank < found->second))
+        found.emplace(effect_id{partition, std::move(head->name)}, head->rank);
+    });
+  return found;
+}
+
+void effect_runner::schedule_report() {
+  if (is_idle() || std::exchange(is_report_scheduled_, true)) return;
+  const auto& node = relay_.node();
+  relay_.after(node.timing.heartbeat, [this, &node] {
+    std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
+    for (const auto& [id, effect] : active_)
+      if (relay_.now() - effect.fetched_at < node.timing.stall_timeout)
+        running[id.first].push_back(data_of(id.second));
+    const auto view = node.view();
+    for (const auto& each : running)
+      for (const auto replica : view->replicas_of(owner_.name(), each.first))
+        if (replica != node.id)
+          (void)relay_.send_frame<message::RunningEffects>(
+              {replica, relay_.key()}, {}, [&](auto report) {
+                report.setPartition(each.first);
+                report.setNames(kj::arrayPtr(each.second.data(), each.second.size()));
+              });
+    is_report_scheduled_ = false;
+    schedule_report();
+  });
+}
+
+void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
+  if (report.getPartition() >= owner_.partitions || mutant(bug::running_effects_ignored)) return;
+  for (const auto name : report.getNames())
+    hold({report.getPartition(), std::string{text_of(name)}},
+         relay_.node().timing.heartbeat_timeout);
+}
+
+/// Reads the records through the replication protocol, so a deposed leader starts no more effects.
+void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names) {
+  client_.fetch(
+      partition,
+      [&](auto request) {
+        auto listed = request.initFetchEffects(static_cast<unsigned>(names.size()));
+        for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(names[i]));
+      },
+      [this, partition, names](const outbox_reply* reply) {
+        if (reply == nullptr) paused_until_[partition] = relay_.now() + effect_backoff_min;
+        for (unsigned i = 0; i < names.size(); ++i) {
+          const effect_id id{partition, names[i]};
+          if (reply == nullptr || i >= (*reply)->getRecords().size())
+            release(id, {});  // The fetch has failed, or the batch was full.
+          else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
+            release(id, effect_lease);  // Another node has finished the effect.
+          else
+            run(id, std::string{record}, (*reply)->getNowMillis());
+        }
+      });
+}
+
+void effect_runner::run(const effect_id& id, std::string record, std::int64_t now_ms) {
+  const auto& host = relay_.node().entity_host;
+  const std::string destination{effect_destination(id.second)};
+  const auto* info = find_effect(destination);
+  const auto started = std::make_shared<attempt>(attempt{std::move(record)});
+  started->http = relay_.node().ports.http;
+  const stored_message pending{started->record};
+  if (info != nullptr) started->handler = info->find(pending->getType());
+  if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
+    client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
+    return defer(id, now_ms, effect_lease);
+  }
+  // The job that abandons the effect is due, but may be late.
+  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
+    return defer(id, now_ms, 1s);
+  // A clock may have gone back since the failure.
+  const auto retry_clock_ms = std::max(now_ms, pending->getFailedMillis());
+  auto& active = active_.at(id);
+  if (!active.is_ranked) return rank_retries(id, retry_clock_ms);
+  // A new leader waits for the rest of the delay, but only once, since it cannot trust that clock.
+  if (const auto rest_ms = pending->getRetryAtMillis() - retry_clock_ms;
+      rest_ms > 0 && !pending->getIsBroughtForward() && failures_[id] < pending->getAttempts()) {
+    failures_[id] = pending->getAttempts();
+    return back_off(id, pending->getAttempts(), now_ms, rest_ms * 1ms);
+  }
+  started->now_ms = now_ms;
+  active.sender = describe(pending->getSender());
+  started->stop = active.stop.get_token();
+  const auto uncommitted = failures_.find(id);
+  started->number = 1 + std::max(pending->getAttempts(),
+                                 uncommitted == failures_.end() ? 0 : uncommitted->second);
+  const auto work = effect_work(owner_, id.first, id.second);
+  switch (host->crashes().verdict(work)) {
+    case crash_verdict::wait: return defer(id, now_ms, 1s);
+    case crash_verdict::park:
+      started->result = attempt::result_kind::crashed;
+      return finish(id, started);
+    case crash_verdict::run: break;
+  }
+  started->trace = attempt_trace::start(relay_.node(), *pending, started->number);
+  if (started->trace && started->http) started->http = started->trace;
+  relay_.node().ports.executor->run_blocking(
+      [started, host, work] { started->run(*host, work); }, relay_.handle(),
+      task{[this, id, started, started_at = relay_.now()] {
+        started->length = relay_.now() - started_at;
+        started->is_abandoned = started->stop.stop_requested();
+        on_attempt(id, started);
+      }});
+}
+
+void effect_runner::report_attempt(const attempt& ended, std::string_view outcome) const {
+  const auto& node = relay_.node();
+  const stored_message effect{ended.record};
+  if (ended.is_abandoned) outcome = "abandoned";
+  node.metrics
+      ->make_histogram("understudy_effect_attempt_duration_seconds",
+                       "Run time of the attempts of effects",
+                       {{"service", effect->getReceiver().getService()},
+                        {"effect", effect->getReceiver().getName()},
+                        {"type", ended.handler->name()},
+                        {"outcome", std::string{outcome}}},
+                       metrics::time_range::flows)
+      .observe(ended.length);
+  if (ended.trace)
+    ended.trace->report(*node.tracer, *effect, ended.handler->name(), ended.length, outcome);
+}
+
+void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  if (ended->result != attempt::result_kind::retry || mutant(bug::failed_effect_dropped))
+    return finish(id, ended);
+  report_attempt(*ended, "failed");
+  retry(id, ended);
+}
+
+void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  const auto backoff =
+      backoff_of(*stored_message{ended->record}, ended->number, relay_.node().ports.random->next());
+  const auto delay = detail::delay_ms(std::max(backoff, ended->requested_delay)) * 1ms;
+  const bool is_last = ended->number == stored_message(ended->record)->getAttemptsMax();
+  if (!is_last && is_pending(id))
+    client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
+                               " failed and will be retried: " + ended->content.substr(0, 200),
+                           delay, {}, active_.at(id).sender, [this, id] {
+                             return is_pending(id) ||
+                                    has_failing_effects(effect_destination(id.second));
+                           });
+  commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay,
+                 [this, id, ended, delay, is_last](bool is_committed) {
+                   if (!is_committed && is_last && is_pending(id))
+                     return relay_.after(effect_backoff_min,
+                                         [this, id, ended] { retry(id, ended); });
+                   failures_.erase(id);
+                   if (!is_committed) failures_[id] = ended->number;
+                   back_off(id, ended->number, ended->now_ms + ended->length / 1ms, delay);
+                 });
+}
+
+/// An operator can see and shorten only a committed delay. If the commit fails, as on a full disk,
+/// it is therefore repeated for as long as a long delay lasts.
+void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
+                                   const std::string& error, time_point retry_at,
+                                   std::function<void(bool)> then) {
+  client_.submit(
+      id.first,
+      [&](auto request) {
+        auto failure = request.initFailEffect();
+        failure.setKey(data_of(id.second));
+        failure.setAttempt(number);
+        failure.setDelayMillis(detail::delay_ms(retry_at - relay_.now()));
+        failure.setFailure(error);
+      },
+      [this, id, number, error, retry_at, then](const outbox_reply* reply) {
+        if (reply == nullptr && relay_.now() + effect_backoff_max < retry_at && is_pending(id))
+          relay_.after(effect_backoff_max, [this, id, number, error, retry_at] {
+            commit_failure(id, number, error, retry_at, [](bool) {});
+          });
+        then(reply != nullptr);
+      });
+}
+
+void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  const bool is_first_try = !std::exchange(ended->defers_answer, true);
+  client_.submit(
+      id.first,
+      [&](auto request) {
+        auto result = request.initFinishEffect();
+        result.setKey(data_of(id.second));
+        result.setDeliversAnswer(is_first_try);
+        result.setMayHaveActed(ended->may_have_acted);
+        result.setHasCrashed(ended->result == attempt::result_kind::crashed);
+        if (!ended->error_code.empty()) result.setErrorCode(ended->error_code);
+        if (ended->result != attempt::result_kind::done)
+          return result.setFailure(ended->content.substr(0, 4096));
+        result.setReply(data_of(ended->content));
+        result.setReplyType(ended->handler->reply.getProto().getId());
+      },
+      [this, id, ended, is_first_try](const outbox_reply* reply) {
+        if (reply == nullptr && is_pending(id))
+          return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+        // If the record is gone, a cancellation came first, or else an earlier try of this commit.
+        if (reply != nullptr && (*reply)->getTotal() == 0 && is_first_try)
+          ended->is_abandoned = true;
+        if (ended->result != attempt::result_kind::crashed)
+          report_attempt(*ended, reply == nullptr || (*reply)->getTotal() == 0 ? "unknown"
+                                 : ended->result == attempt::result_kind::done ? "done"
+                                                                               : "rejected");
+        failures_.erase(id);
+        measure_backlog(id, *stored_message{ended->record});
+        release(id, effect_lease);
+      });
+}
+
+void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
+  const std::string destination{effect_destination(id.second)};
+  // The slot of `effect` is about to become free.
+  const std::uint64_t free_slots =
+      find_effect(destination)->concurrency - slots_.at(destination).total() + 1;
+  const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
+  owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
+    meters_[destination].on_progress(destination,
+                                     {1, waiting - std::min(waiting, free_slots), awaiting,
+                                      relay_.now() - active_.at(id).fetched_at},
+                                     relay_.now(), relay_.node().timing.request_timeout, admission);
+  });
+}
+
+void effect_runner::release(const effect_id& id, duration delay) {
+  --slots_.find(effect_destination(id.second))->second.of(active_.at(id).line);
+  active_.erase(id);
+  hold(id, delay);
+  wake_();
+}
+
+void effect_runner::rank_retries(const effect_id& id, std::int64_t now_ms) {
+  const auto destination = effect_destination(id.second);
+  with_queue(id.first, destination,
+             [&](effect_queue& queue) { queue.rank_retries(now_ms, relay_.now()); });
+  slots_.find(destination)->second.last = effect_line::first_attempts;
+  release(id, {});
+}
+
+void effect_runner::defer(const effect_id& id, std::int64_t now_ms, duration delay) {
+  release(id, delay);
+  with_queue(id.first, effect_destination(id.second), [&](effect_queue& queue) {
+    queue.defer(id.second, now_ms + delay / 1ms, relay_.now() + delay);
+  });
+}
+
+void effect_runner::back_off(const effect_id& id, std::uint32_t number, std::int64_t now_ms,
+                             duration delay) {
+  release(id, delay);
+  with_queue(id.first, effect_destination(id.second), [&](effect_queue& queue) {
+    queue.back_off(id.second, number, now_ms + delay / 1ms, relay_.now() + delay);
+  });
+}
+
+void effect_runner::hold(const effect_id& id, duration delay) {
+  with_queue(id.first, effect_destination(id.second),
+             [&](effect_queue& queue) { queue.hold(id.second, relay_.now() + delay); });
+}
+
+bool effect_runner::is_pending(const effect_id& id) const {
+  bool is_found = false;
+  with_queue(id.first, effect_destination(id.second),
+             [&](const effect_queue& queue) { is_found = queue.contains(id.second); });
+  return is_found;
+}
+
+bool effect_runner::has_failing_effects(std::string_view destination) const {
+  bool is_found = false;
+  for (std::uint32_t partition = 0; partition < owner_.partitions && !is_found; ++partition)
+    with_queue(partition, destination,
+               [&](const effect_queue& queue) { is_found = queue.has_failures(); });
+  return is_found;
+}
+
+/// Only the index that showed the effect can tell. A replica that has moved away or is reloading
+/// shows no effect at all, while the attempt must continue.
+void effect_runner::stop_ended_attempts() {
+  const auto has_ended = [this](const effect_id& id, const active_effect& effect) {
+    return !is_pending(id) && owner_.index.with(id.first, [&](const partition_work& work) {
+      return work.generation == effect.generation;
+    });
+  };
+  for (auto& [id, effect] : active_)
+    if (!effect.sender.empty() && !effect.stop.stop_requested() && has_ended(id, effect))
+      effect.stop.request_stop();
+}
+
+void effect_runner::tick() {
+  for (const auto& [id, effect] : active_)
+    if (relay_.now() - effect.fetched_at > relay_.node().timing.stall_timeout)
+      client_.report_stuck("an attempt of the effect " +
+                           std::string{effect_destination(id.second)} + " for " + effect.sender +
+                           " has exceeded stall_timeout_ms; give its outside calls a timeout");
+  std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
+  std::erase_if(meters_, [this](const auto& each) {
+    return owner_.index.effect_load(each.first) == queue_load::idle;
+  });
+}
+
+}  // namespace understudy::entities

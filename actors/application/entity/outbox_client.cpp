@@ -1,0 +1,105 @@
+#include "actors/application/entity/outbox_client.hpp"
+
+#include "actors/replication/multi_writer/requests/request_executor.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <memory>
+#include <utility>
+
+namespace understudy::entities {
+
+void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
+                           reply_handler on_reply) {
+  submit_options options;
+  if (!owner_.is_multi_writer && !mutant(bug::uncommitted_message_relayed))
+    options.acknowledge = acknowledgement::quorum;
+  submit_to(owner_.name(), partition, options, fill, std::move(on_reply));
+}
+
+void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
+                          reply_handler on_reply) {
+  if (!owner_.is_multi_writer) return submit(partition, fill, std::move(on_reply));
+  // The replies of one slice arrive in order. A missing barrier counts as a failure.
+  const auto is_durable = std::make_shared<bool>(false);
+  submit(
+      partition, [](auto request) { request.setBarrier(); },
+      [is_durable](const outbox_reply* reply) { *is_durable = reply != nullptr; });
+  submit(partition, fill, [is_durable, on_reply = std::move(on_reply)](const outbox_reply* reply) {
+    on_reply(*is_durable ? reply : nullptr);
+  });
+  gateways_.join_last_two(owner_.name());
+}
+
+void outbox_client::submit_to(const std::string& service, std::uint32_t partition,
+                              const submit_options& options, const request_filler& fill,
+                              reply_handler on_reply) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+  auto request = body->initRoot<message::OutboxRequest>();
+  request.setPartition(partition);
+  fill(request);
+  auto on_outcome =
+      [this, on_reply = std::move(on_reply), group = service + '/' + std::to_string(partition),
+       is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
+       kind = service + '/' + std::to_string(partition) + '/' +
+              std::to_string(static_cast<int>(request.which()))](const call_outcome& result) {
+        --pending_count_;
+        if (result.kind != outcome_kind::done) {
+          // A scan is expected to fail while the local replica starts.
+          if (is_scan ? result.reason == message::Reason::FAILED ||
+                            result.reason == message::Reason::INTERNAL_ERROR
+                      : result.reason != message::Reason::STOPPING &&
+                            result.code != multi_writer::outdated_replica_code)
+            report_blocked(group + ": " + result.text, {}, kind);
+          return on_reply(nullptr);
+        }
+        const outbox_reply reply{result.reply};
+        if (!only_reclaims && !reply->getIsPostponed()) forget_failures(kind);
+        for (const auto event : reply->getEvents())
+          relay_.node().ports.log->write(severity::event, event.cStr());
+        if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
+        on_reply(&reply);
+      };
+  ++pending_count_;
+  // The steps that run handlers have a lane each, so that they hold up no other step.
+  request_flow flow;
+  if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
+    flow.lane = request.which();
+  gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
+                             std::move(on_outcome), options, std::nullopt, flow});
+}
+
+void outbox_client::report_blocked(const std::string& reason, duration retry_delay,
+                                   const std::string& failed_request, const std::string& entity,
+                                   std::function<bool()> is_current) {
+  constexpr std::size_t reasons_max = 16;
+  const auto text = entity.empty() ? reason : reason + "; it holds up " + entity;
+  if (!obstacles_.contains(reason)) {
+    if (obstacles_.size() == reasons_max) return;
+    relay_.node().ports.log->write(severity::event,
+                                   "messages of " + owner_.name() + " are waiting: " + text);
+    owner_.index.set_blocked(text);
+  }
+  obstacles_[reason] = {
+      relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2},
+      failed_request, text, std::move(is_current)};
+}
+
+void outbox_client::forget_failures(const std::string& request) {
+  const auto has_passed = [&](const auto& each) { return each.second.failed_request == request; };
+  if (std::erase_if(obstacles_, has_passed) > 0) expire_blocked();
+}
+
+void outbox_client::report_stuck(const std::string& symptom, std::function<bool()> is_current) {
+  if (obstacles_.size() == obstacles_.count(symptom))
+    report_blocked(symptom, {}, {}, {}, std::move(is_current));
+}
+
+void outbox_client::expire_blocked() {
+  std::erase_if(obstacles_, [this](const auto& each) {
+    return each.second.until <= relay_.now() ||
+           (each.second.is_current && !each.second.is_current());
+  });
+  owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->second.text);
+}
+
+}  // namespace understudy::entities

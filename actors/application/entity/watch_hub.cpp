@@ -1,0 +1,541 @@
+#include "actors/application/entity/watch_hub.hpp"
+
+#include "actors/client/gateway_client.hpp"
+#include "actors/client/subscription.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/service/hidden_keys.hpp"
+
+#include <caf/actor_system.hpp>
+#include <capnp/dynamic.h>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <tuple>
+
+namespace understudy::entities {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The share of the hub's rate that one read or one notification uses.
+constexpr duration hub_cost_per_step = 200us;
+constexpr duration hub_cost_per_byte = 10ns;
+/// How far the hub may run ahead of that rate, which allows a burst of 2,500 steps.
+constexpr duration hub_burst = 500ms;
+/// The pause after the notifications of one entity, for each notified watcher.
+constexpr duration entity_pause_per_watcher = 250us;
+/// The pause after a pass over the reads of one entity, for each read.
+constexpr duration entity_pause_per_read = 5us;
+/// The pause of one read for each byte that it has sent, which limits the time spent on encoding.
+constexpr duration read_pause_per_byte = 1us;
+constexpr duration lane_rest_per_byte = 100ns;
+constexpr std::size_t lane_batch_max = 32;
+constexpr duration watch_poll_interval = 100ms;
+constexpr duration watch_retry_delay = 250ms;
+constexpr unsigned ticks_per_keep_alive = 5;
+/// The values of Invoke.pageBytesMax for the second and the last attempt at a page. A byte of text
+/// or data takes up to six bytes of JSON, so a small page fits into an event even if it ends with a
+/// row of 1 MiB.
+constexpr std::uint32_t small_page_bytes = event_json_bytes_max / 6 - (1u << 20);
+constexpr std::uint32_t single_row_page_bytes = 1;
+
+duration times(duration unit, std::size_t count) {
+  return unit * static_cast<std::int64_t>(count);
+}
+
+enum class read_kind { state, query, stream, late_reply };
+
+struct watcher_slot {
+  std::shared_ptr<subscription> target;
+  /// The first read whose result this watcher may receive. An earlier read may have missed a write
+  /// that was acknowledged before the watch started.
+  std::uint64_t first_read = 0;
+  std::optional<std::uint64_t> digest = {};  ///< Identifies the last value that the watcher took.
+
+  /// Returns true from a refused offer until resume_watch.
+  bool is_blocked() const { return target->on_resume != nullptr; }
+};
+
+struct watched_record;
+
+/// One Invoke and its watchers.
+struct repeated_read {
+  watched_record* record = nullptr;
+  std::string_view canonical;  ///< The canonical form of the Invoke: the key in `record->reads`.
+  read_kind kind = read_kind::state;
+  const detail::handler_info* handler = nullptr;  ///< Set for a query and a stream.
+  std::vector<watcher_slot> watchers = {};
+  std::uint64_t reads_started = 0;
+  std::uint64_t reads_finished = 0;
+  std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
+  bool is_remote = false;         ///< True if another node has served the latest read.
+  bool is_stale = false;          ///< True from a failure until the next result.
+  bool is_dirty = false;          ///< True if a further read is needed, and has not started yet.
+  /// True while a read is queued or running, and during the pause after it. Pins this object.
+  bool is_busy = false;
+
+  message::Invoke::Reader invoke() const {
+    return capnp::readMessageUnchecked<message::Invoke>(as_words(canonical).begin());
+  }
+  /// Returns true if `slot` is ready for the latest result, which has `digest`, and lacks it.
+  bool is_due(const watcher_slot& slot, std::uint64_t digest) const {
+    return !slot.is_blocked() && slot.digest != digest && slot.first_read <= reads_finished;
+  }
+  bool has_ready_watcher() const {
+    return !std::ranges::all_of(watchers, &watcher_slot::is_blocked);
+  }
+};
+
+/// The reads that depend on the records with one key hash.
+struct watched_record {
+  const hosted_service* owner = nullptr;
+  std::uint32_t partition = 0;
+  std::map<std::string, repeated_read> reads = {};
+  time_point paused_until = {};
+  bool is_changed = false;    ///< True if all reads are dirty.
+  bool is_scheduled = false;  ///< True while a pass over the reads is due. Pins this object.
+
+  std::uint64_t local_read_count() const {
+    return owner->index.with(partition, [](auto& work) { return work.read_count; });
+  }
+};
+
+struct read_lane {
+  bool is_limited = true;  ///< False if the lane is exempt from the hub's rate limit.
+  std::deque<repeated_read*> queue = {};
+  std::size_t running = 0;
+  time_point started_at = {};
+  duration previous_time = {};  ///< The time that the previous batch took.
+  duration rest = {};           ///< The rest that the results of the running batch have earned.
+  /// True while the lane waits for its turn, runs a batch or rests. Pins this object.
+  bool is_busy = false;
+};
+
+bool has_cursor_field(capnp::StructSchema schema) {
+  KJ_IF_MAYBE (field, schema.findFieldByName("cursor"))
+    return field->getType().isText() &&
+           field->getProto().getDiscriminantValue() == capnp::schema::Field::NO_DISCRIMINANT;
+  return false;
+}
+
+std::string cursor_in(capnp::AnyPointer::Reader root, capnp::StructSchema schema) {
+  const auto text = root.getAs<capnp::DynamicStruct>(schema).get("cursor").as<capnp::Text>();
+  return {text.cStr(), text.size()};
+}
+
+void set_cursor(message::Invoke::Builder invoke, const detail::handler_info& handler,
+                const std::string& cursor) {
+  invoke.getBody()
+      .getAs<capnp::DynamicStruct>(handler.request)
+      .set("cursor", capnp::Text::Reader{cursor.c_str(), cursor.size()});
+}
+
+/// Returns the hash by which entities_changed names the record that `invoke` reads.
+std::uint64_t hash_of_read(message::Invoke::Reader invoke, std::uint32_t partition) {
+  const std::string_view entity = invoke.getEntity().cStr();
+  const auto key = text_of(invoke.getKey());
+  if (!invoke.hasResume()) return key_hash(stored_entity_key(entity, key));
+  const auto name = owner_name(entity, key) + invoke.getResume().cStr();
+  return key_hash(hidden_key{partition, section::reply, name}.stored());
+}
+
+/// Combines two hash functions, because a client can construct collisions of either function.
+std::uint64_t digest_of_value(const watched_value& value) {
+  const std::string_view content = value.cursor ? *value.cursor : value.bytes;
+  return value.is_stale ? 0 : key_hash(content) ^ std::hash<std::string_view>{}(content);
+}
+
+/// Returns true if the query itself has failed, so that repeating the query would not help.
+bool ends_watch(const repeated_read& read, const call_outcome& result) {
+  return read.handler != nullptr &&
+         (is_handler_rejection(result.reason) || result.reason == message::Reason::INTERNAL_ERROR ||
+          result.reason == message::Reason::MALFORMED);
+}
+
+/// Returns false for a failure that may concern only one read, such as an overload of its user or
+/// an unknown field in its request. One client must not make the watches of others stale.
+bool has_lost_contact(const call_outcome& result) {
+  using message::Reason;
+  return result.reason == Reason::NO_LEADER || result.reason == Reason::UNREACHABLE ||
+         result.reason == Reason::TIMED_OUT || result.reason == Reason::STOPPING;
+}
+
+class watch_hub final : public node_actor {
+ public:
+  using node_actor::node_actor;
+  const char* name() const override { return "watch hub"; }
+
+  caf::behavior make_behavior() override {
+    inspect_backlog("watched records", [this] { return records_.size() + turns_.size(); });
+    register_as(watch_hub_key());
+    watchers_gauge_ =
+        node().metrics->make_gauge("understudy_watchers", "Watchers of entities on this node");
+    after(1s, [this] { tick(); });
+    return serve({}, {[this](const start_watch& msg) { add_watcher(msg); },
+                      [](const resume_watch& msg) { unblock(msg.watcher.lock()); },
+                      [this](const entities_changed& msg) { on_changed(msg); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    records_.clear();
+  }
+
+ private:
+  /// The service, the key hash and the partition.
+  using record_id = std::tuple<std::string, std::uint64_t, std::uint32_t>;
+  /// The service, the partition, the user and the request type.
+  using lane_id = std::tuple<std::string, std::uint32_t, std::string, std::uint64_t>;
+
+  // -- Watchers
+
+  void add_watcher(const start_watch& msg) {
+    auto invoke = msg.invoke->getRoot<message::Invoke>();
+    const auto asked = invoke.asReader();
+    const auto* owner = node().entity_host->find_service(msg.service);
+    const auto* handler =
+        asked.hasResume() ? nullptr : owner->find(asked.getEntity().cStr())->find(asked.getType());
+    auto kind = asked.hasResume() ? read_kind::late_reply : read_kind::state;
+    if (handler != nullptr)
+      kind = has_cursor_field(handler->request) && has_cursor_field(handler->reply)
+                 ? read_kind::stream
+                 : read_kind::query;
+    if (kind == read_kind::stream && owner->is_multi_writer)
+      return msg.watcher->end({outcome_kind::rejected, message::Reason::MALFORMED,
+                               handler->name() + " has a cursor, but " + msg.service +
+                                   " has several writers, so a stream could miss changes; watch a "
+                                   "query without a cursor, or use leader-follower replication"});
+    // Also makes an unset cursor equal to an empty cursor.
+    if (kind == read_kind::stream)
+      set_cursor(invoke, *handler, cursor_in(asked.getBody(), handler->request));
+    const auto partition =
+        owner->partition_of_entity(asked.getEntity().cStr(), text_of(asked.getKey()));
+    auto& record = records_
+                       .try_emplace({msg.service, hash_of_read(asked, partition), partition},
+                                    watched_record{owner, partition})
+                       .first->second;
+    owner->is_watched = true;
+    auto& read = find_or_add(record, invoke, kind, handler);
+    read.watchers.push_back({msg.watcher, read.reads_started + 1});
+    watchers_gauge_.add(1);
+    mark_dirty(read);
+  }
+
+  static repeated_read& find_or_add(watched_record& record, message::Invoke::Reader invoke,
+                                    read_kind kind, const detail::handler_info* handler) {
+    const auto words = capnp::canonicalize(invoke);
+    const auto [found, is_new] =
+        record.reads.try_emplace(std::string{words.asChars().begin(), words.asChars().size()});
+    if (is_new) found->second = {&record, found->first, kind, handler};
+    return found->second;
+  }
+
+  static void unblock(const std::shared_ptr<subscription>& watcher) {
+    if (watcher && watcher->on_resume) std::exchange(watcher->on_resume, nullptr)();
+  }
+
+  template <class Predicate>
+  static void remove_watchers(repeated_read& read, Predicate is_removed) {
+    std::erase_if(read.watchers, [&](const watcher_slot& slot) {
+      if (!is_removed(slot)) return false;
+      slot.target->on_resume = nullptr;
+      return true;
+    });
+  }
+
+  // -- Scheduling
+
+  void on_changed(const entities_changed& msg) {
+    const auto mark_from = [&](std::uint64_t hash, bool all_keys) {
+      for (auto each = records_.lower_bound({msg.service, hash, 0});
+           each != records_.end() && std::get<0>(each->first) == msg.service &&
+           (all_keys || std::get<1>(each->first) == hash);
+           ++each) {
+        each->second.is_changed = true;
+        schedule(each->second);
+      }
+    };
+    if (msg.key_hashes.empty()) mark_from(0, true);
+    for (const auto hash : msg.key_hashes) mark_from(hash, false);
+  }
+
+  void mark_dirty(repeated_read& read) {
+    read.is_dirty = true;
+    if (!read.is_busy) schedule(*read.record);
+  }
+
+  /// Queues the dirty reads of `record` once its pause is over. Reads that start together see the
+  /// same state, so the watchers of a stream converge on one cursor.
+  void schedule(watched_record& record) {
+    if (std::exchange(record.is_scheduled, true)) return;
+    after_or_next(record.paused_until - now(), [this, &record] {
+      record.is_scheduled = false;
+      if (record.paused_until > now()) return schedule(record);
+      drop_unwatched_reads(record);
+      const bool is_changed = std::exchange(record.is_changed, false);
+      for (auto& [canonical, read] : record.reads) {
+        read.is_dirty |= is_changed;
+        if (read.is_dirty && !read.is_busy && read.has_ready_watcher()) queue_read(read);
+      }
+      record.paused_until = now() + times(entity_pause_per_read, record.reads.size());
+    });
+  }
+
+  template <class F>
+  void after_or_next(duration delay, F f) {
+    if (delay > 0s) return after(delay, std::move(f));
+    defer(std::move(f));
+  }
+
+  static void drop_unwatched_reads(watched_record& record) {
+    std::erase_if(record.reads, [](const auto& each) {
+      return each.second.watchers.empty() && !each.second.is_busy;
+    });
+  }
+
+  void queue_read(repeated_read& read) {
+    read.is_busy = true;
+    const auto invoke = read.invoke();
+    auto& lane = lanes_[{read.record->owner->name(), read.record->partition,
+                         invoke.getCaller().getUser().cStr(), invoke.getType()}];
+    lane.is_limited = read.kind != read_kind::late_reply;
+    lane.queue.push_back(&read);
+    if (!std::exchange(lane.is_busy, true)) request_turn(lane);
+  }
+
+  void request_turn(read_lane& lane) {
+    if (!lane.is_limited) return defer([this, &lane] { start_batch(lane); });
+    turns_.push_back(&lane);
+    if (turns_.size() == 1) defer([this] { grant_turns(); });
+  }
+
+  /// Starts the batches of the waiting lanes as fast as the rate limit allows.
+  void grant_turns() {
+    for (; !turns_.empty(); turns_.pop_front()) {
+      if (const auto excess = busy_until_ - now() - hub_burst; excess > 0s)
+        return after(excess + 2ms, [this] { grant_turns(); });
+      start_batch(*turns_.front());
+      charge(times(hub_cost_per_step, turns_.front()->running));
+    }
+  }
+
+  void charge(duration cost) { busy_until_ = std::max(busy_until_, now()) + cost; }
+
+  void start_batch(read_lane& lane) {
+    lane.started_at = now();
+    for (; !lane.queue.empty() && lane.running < lane_batch_max; lane.queue.pop_front()) {
+      ++lane.running;
+      start_read(lane, *lane.queue.front());
+    }
+  }
+
+  /// Only the shorter of the last two batches counts, so that a failover causes no rest.
+  void finish_batch(read_lane& lane, bool has_run_handlers) {
+    const duration taken = now() - lane.started_at;
+    const auto usual = std::min(taken, std::exchange(lane.previous_time, taken));
+    after_or_next(std::exchange(lane.rest, {}) + (has_run_handlers ? usual : 0s), [this, &lane] {
+      lane.is_busy = !lane.queue.empty();
+      if (lane.is_busy) request_turn(lane);
+    });
+  }
+
+  // -- Reading
+
+  void start_read(read_lane& lane, repeated_read& read) {
+    const auto& owner = *read.record->owner;
+    read.is_dirty = false;
+    ++read.reads_started;
+    read.local_reads = read.record->local_read_count();
+    submit_options options{.read_only = true};
+    if (!owner.is_multi_writer && !mutant(bug::watch_reads_uncommitted))
+      options.reads.mode = read_policy::kind::bounded;  // With a staleness of 0.
+    auto invoke = std::make_shared<capnp::MallocMessageBuilder>(
+        static_cast<unsigned>(read.canonical.size() / sizeof(capnp::word)));
+    invoke->setRoot(read.invoke());
+    // The replica's scheduler charges a query to its user, like the user's other requests.
+    request_flow flow;
+    if (read.handler != nullptr)
+      flow.user = request_flow::user_of(read.invoke().getCaller().getUser().cStr());
+    const auto callback = [this, &lane, &read](call_outcome result) {
+      on_read(lane, read, std::move(result));
+      if (--lane.running == 0) finish_batch(lane, read.handler != nullptr);
+    };
+    gateways_.submit(owner.name(), {capnp::typeId<message::Invoke>(), std::move(invoke), callback,
+                                    options, std::nullopt, flow});
+  }
+
+  void on_read(read_lane& lane, repeated_read& read, call_outcome result) {
+    auto& record = *read.record;
+    ++read.reads_finished;
+    // The count of local reads includes those of other watches. If the local replica has begun to
+    // serve during this read, the result may thus be a peer's older state that only looks local.
+    const bool needs_confirmation =
+        record.owner->is_multi_writer && (read.is_remote || read.is_stale);
+    const bool is_done = result.kind == outcome_kind::done;
+    const auto value = std::make_shared<watched_value>(
+        watched_value{.bytes = std::move(result.reply), .index = result.index});
+    const auto notified = is_done ? publish(read, value) : on_failure(read, result);
+    // JSON can be far larger than the reply.
+    const auto bytes = std::max(value->bytes.size(), value->encoded ? value->encoded->size() : 0);
+
+    // If another node has served the read, the local commit hook may never report a change.
+    read.is_remote = record.local_read_count() == read.local_reads;
+    const bool is_polling = !is_done || read.is_remote || needs_confirmation;
+    read.is_dirty |= is_polling;
+    if (lane.is_limited)
+      charge(times(hub_cost_per_step, notified) + times(hub_cost_per_byte, bytes));
+    else if (is_polling)
+      lane.rest += hub_cost_per_step;
+    if (read.handler != nullptr) lane.rest += times(lane_rest_per_byte, bytes);
+    record.paused_until =
+        std::max(record.paused_until, now()) + times(entity_pause_per_watcher, notified);
+
+    duration pause = !is_done ? watch_retry_delay : read.is_remote ? watch_poll_interval : 0ms;
+    if (notified > 0 && read.kind != read_kind::stream)
+      pause = std::max(pause, times(read_pause_per_byte, bytes));
+    after_or_next(pause, [this, &read] {
+      read.is_busy = false;
+      if (read.is_dirty) schedule(*read.record);
+    });
+  }
+
+  // -- Notifying. These functions return the number of notified watchers.
+
+  std::size_t publish(repeated_read& read, const std::shared_ptr<watched_value>& value) {
+    read.is_stale = false;
+    const stored_record<capnp::AnyPointer> root{value->bytes};
+    if (read.kind == read_kind::state && root->isNull()) value->bytes.clear();
+    if (read.kind != read_kind::stream) return offer_to_all(read, value);
+
+    // A handler that has found no rows may leave the cursor empty, which would restart the stream.
+    const auto asked = cursor_in(read.invoke().getBody(), read.handler->request);
+    value->cursor = cursor_in(*root, read.handler->reply);
+    if (value->cursor->empty()) value->cursor = asked;
+    const auto digest = digest_of_value(*value);
+    const auto page_bytes = read.invoke().getPageBytesMax();
+    if (page_bytes != single_row_page_bytes)
+      move_watchers(read, asked, page_bytes == 0 ? small_page_bytes : single_row_page_bytes,
+                    [&](const watcher_slot& slot) {
+                      return read.is_due(slot, digest) && slot.target->needs_smaller_page(*value);
+                    });
+    const auto notified = offer_to_all(read, value);
+    const bool is_at_end = *value->cursor == asked;
+    if (!is_at_end || page_bytes != 0)
+      move_watchers(read, *value->cursor, is_at_end ? 0 : page_bytes,
+                    [&](const watcher_slot& slot) {
+                      return slot.digest == digest ||
+                             (slot.is_blocked() && mutant(bug::cursor_watch_skips_page));
+                    });
+    return notified;
+  }
+
+  /// Offers `value` to the watchers that are ready and lack it.
+  std::size_t offer_to_all(repeated_read& read, const std::shared_ptr<const watched_value>& value) {
+    const auto digest = digest_of_value(*value);
+    std::size_t notified = 0;
+    for (auto& each : read.watchers) {
+      if (!read.is_due(each, digest)) continue;
+      if (each.target->offer(value)) {
+        each.digest = digest;
+        ++notified;
+      } else {
+        each.target->on_resume = [this, &read] { mark_dirty(read); };
+      }
+    }
+    return notified;
+  }
+
+  /// Moves the selected watchers of a stream to the read with `cursor` and `page_bytes`, which must
+  /// be another read.
+  template <class Predicate>
+  void move_watchers(repeated_read& read, const std::string& cursor, std::uint32_t page_bytes,
+                     Predicate is_selected) {
+    if (std::ranges::none_of(read.watchers, is_selected)) return;
+    capnp::MallocMessageBuilder copy{64};
+    copy.setRoot(read.invoke());
+    auto invoke = copy.getRoot<message::Invoke>();
+    set_cursor(invoke, *read.handler, cursor);
+    invoke.setPageBytesMax(page_bytes);
+    auto& next = find_or_add(*read.record, invoke.asReader(), read.kind, read.handler);
+    remove_watchers(read, [&](const watcher_slot& slot) {
+      if (!is_selected(slot)) return false;
+      next.watchers.push_back({slot.target, slot.digest ? 0 : next.reads_started + 1, slot.digest});
+      return true;
+    });
+    mark_dirty(next);
+  }
+
+  std::size_t on_failure(repeated_read& failed, const call_outcome& result) {
+    if (ends_watch(failed, result)) {
+      remove_watchers(failed, [&](const watcher_slot& slot) {
+        if (slot.first_read > failed.reads_finished) return false;
+        slot.target->end(result);
+        return true;
+      });
+      return 0;
+    }
+    const auto stale = std::make_shared<const watched_value>(watched_value{.is_stale = true});
+    if (std::exchange(failed.is_stale, true) || !has_lost_contact(result))
+      return offer_to_all(failed, stale);
+    for (auto& [id, record] : records_) {
+      if (record.owner != failed.record->owner || record.partition != failed.record->partition)
+        continue;
+      for (auto& [canonical, read] : record.reads) {
+        read.is_stale = true;
+        offer_to_all(read, stale);
+        mark_dirty(read);
+      }
+    }
+    return 0;
+  }
+
+  /// Drops closed watchers, and checks the contact with each watched partition.
+  void tick() {
+    const bool sends_keep_alive = ++tick_count_ % ticks_per_keep_alive == 0;
+    for (const auto& owner : node().entity_host->services()) owner.is_watched = false;
+    // For each partition, whether its first read is served by another node.
+    std::map<std::pair<std::string, std::uint32_t>, bool> probed;
+    std::size_t count = 0;
+    for (auto& [id, record] : records_) {
+      for (auto& [canonical, read] : record.reads) {
+        remove_watchers(read, [](const watcher_slot& slot) { return slot.target->is_closed(); });
+        count += read.watchers.size();
+        if (sends_keep_alive)
+          for (const auto& slot : read.watchers) slot.target->keep_alive();
+        if (!read.has_ready_watcher()) continue;
+        const auto [first, is_first] =
+            probed.try_emplace({record.owner->name(), record.partition}, read.is_remote);
+        if (is_first || first->second) mark_dirty(read);
+      }
+      drop_unwatched_reads(record);
+      if (!record.reads.empty()) record.owner->is_watched = true;
+    }
+    std::erase_if(records_, [](const auto& each) {
+      return each.second.reads.empty() && !each.second.is_scheduled;
+    });
+    std::erase_if(lanes_, [](const auto& each) { return !each.second.is_busy; });
+    watchers_gauge_.set(static_cast<double>(count));
+    after(1s, [this] { tick(); });
+  }
+
+  gateway_client gateways_{*this};
+  std::map<record_id, watched_record> records_;
+  std::map<lane_id, read_lane> lanes_;
+  std::deque<read_lane*> turns_;  ///< The lanes that wait for the rate limit.
+  /// The time at which the hub's past reads and notifications are paid for.
+  time_point busy_until_{};
+  std::uint64_t tick_count_ = 0;
+  metrics::gauge watchers_gauge_;
+};
+
+}  // namespace
+
+caf::actor spawn_watch_hub(caf::actor_system& system, const node_ptr& node) {
+  return system.spawn<watch_hub>(node);
+}
+
+}  // namespace understudy::entities

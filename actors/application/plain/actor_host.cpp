@@ -1,0 +1,162 @@
+#include "actors/application/plain/actor_host.hpp"
+
+#include <understudy/service.hpp>
+
+#include "actors/application/calls/actor_proxy.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <utility>
+
+namespace understudy::detail {
+
+namespace {
+
+/// Returns the request limit, under which a reply fits into a frame. The limit also applies to a
+/// caller on this node, so that the placement changes no outcome.
+std::size_t actor_reply_bytes_max(const node_context& node) {
+  // An entity's handler gets two fifths of the request limit.
+  return node.entity_host ? node.entity_host->handler_bytes_max() / 2 * 5
+                          : request_limits{}.bytes_max;
+}
+
+/// Returns the function with which a responder completes `request`.
+deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::size_t bytes_max) {
+  return [request = std::move(request), bytes_max](bool is_done, std::string content,
+                                                   std::string code) {
+    if (!is_done)
+      return request->finish(call_outcome::rejected(message::Reason::FAILED,
+                                                    cut_rejection_text(content), std::move(code)));
+    if (content.size() > bytes_max)
+      return request->finish(call_outcome{outcome_kind::unknown, message::Reason::OUT_OF_MEMORY,
+                                          too_large_message(content.size(), bytes_max)});
+    request->finish(call_outcome{.kind = outcome_kind::done, .reply = std::move(content)});
+  };
+}
+
+}  // namespace
+
+actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
+                       std::shared_ptr<understudy::actor> object, const singleton_context& start,
+                       call_transport* transport)
+    : node_actor(config, std::move(context)),
+      receiver_(std::move(receiver)),
+      object_(std::move(object)),
+      epoch_(start.epoch) {
+  run_in_slices();
+  object_->self_ = this;
+  object_->scope_ = &scope_;
+  object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
+  object_->start_context_ = start;
+  // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+  set_interceptor([this](auto handle_message) {
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    if (may_run()) handle_message();
+  });
+  set_exit_handler([this](caf::exit_msg& exit) {
+    if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
+    if (std::exchange(is_object_stopped_, true)) return;
+    announce(false);
+    scope_.begin_stop();
+    object_->stop();
+    quit_if_drained();
+  });
+}
+
+void actor_host::on_exit() {
+  node_actor::on_exit();
+  announce(false);
+  // A responder may outlive the object, in a timer or a job.
+  for (const auto& [number, each] : std::exchange(open_requests_, {}))
+    if (const auto open = each.lock(); open && !mutant(bug::actor_call_outlives_its_instance))
+      open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
+                                receiver_.name + " on " + node().name + " ended before replying"});
+  scope_.close();
+  object_.reset();
+  transport_.reset();
+}
+
+caf::behavior actor_host::make_behavior() {
+  inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
+  if (may_run()) {
+    register_as(plain_actor_key(receiver_.name));
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    object_->start();
+    announce(true);
+  }
+  // A request that is dropped unread goes back to its caller's node, for the next instance.
+  const local_handlers handlers{[this](const actor_delivery& delivery) {
+    if (!is_object_stopped_) handle_request(delivery.request);
+  }};
+  set_direct_handlers(handlers);
+  return serve({}, handlers);
+}
+
+void actor_host::announce(bool is_live) {
+  post(node().registry->find(actor_proxy_key()), instance_changed{receiver_.name, epoch_, is_live});
+}
+
+void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
+  // A backlog would otherwise keep the actor busy with calls for which nobody waits any more.
+  if (now() >= request->deadline())
+    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                                        "request timed out while it waited for its turn at " +
+                                            receiver_.name + " on " + node().name});
+  const auto* handler = receiver_.find(request->type());
+  if (handler == nullptr)
+    return request->finish(
+        call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
+                     receiver_.name + " on " + node().name + " has no handler for the request"});
+  const auto body = request->start(handler->has_responder ? track_open(request) : nullptr);
+  small_message_builder reply;
+  invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
+  const request_limits limits{.bytes_max = actor_reply_bytes_max(node())};
+  if (handler->has_responder) run.complete = make_deferred_reply(request, limits.bytes_max);
+  std::optional<request_budget> budget{std::in_place, limits, &reply};
+  attempt_outcome outcome;
+  try {
+    require_known_fields(handler->request, body);
+    budget->run([&] { handler->run(run); });
+    if (handler->has_responder) return;
+    outcome.emplace().reply = to_bytes(reply);
+    outcome->kind = outcome_kind::done;
+  } catch (...) {
+    const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
+                                              handler->request, body);
+    const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
+    // Unlike an entity, the object keeps what a stopped handler has changed.
+    request->finish(is_bug || budget->has_stopped()
+                        ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
+                        : call_outcome::rejected(cause.reason, cause.text, cause.code));
+    if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    return;
+  }
+  budget.reset();
+  request->finish_on_loop(std::move(outcome));
+}
+
+/// Adds `request` to the open requests. Returns the function that removes it, on any thread.
+std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
+  open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
+  return [this, host = address(), number = last_open_request_] {
+    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
+           open_requests_.erase(number);
+           quit_if_drained();
+         }});
+  };
+}
+
+// The transport sends some calls of stop() from a deferred task, which is already in the mailbox.
+void actor_host::quit_if_drained() {
+  if (is_object_stopped_ && (open_requests_.empty() || !drains_requests()))
+    defer([this] { quit(caf::exit_reason::user_shutdown); });
+}
+
+caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
+                             const receiver_info& receiver, std::shared_ptr<actor> object,
+                             call_transport* transport, const singleton_context& start) {
+  return system.spawn<actor_host>(node, receiver, std::move(object), start, transport);
+}
+
+}  // namespace understudy::detail

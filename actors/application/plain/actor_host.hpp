@@ -1,0 +1,60 @@
+#pragma once
+/// The CAF actor that runs the object of one plain actor: an *instance*. The host announces the
+/// instance to the actor proxy, runs the handlers of the delivered requests, and turns their
+/// exceptions into outcomes. A singleton's subclass adds the lease.
+///
+/// On `user_shutdown`, the host takes no more requests, and runs the object's stop() once. However
+/// the host ends, the requests that are still open end as unknown at that moment.
+
+#include <understudy/plain_actor.hpp>
+
+#include "actors/application/calls/actor_request.hpp"
+#include "actors/application/plain/actor_scope.hpp"
+#include "actors/application/plain/actor_transport.hpp"
+
+#include <map>
+#include <memory>
+#include <optional>
+
+namespace understudy::detail {
+
+class actor_host : public node_actor {
+ public:
+  /// If `transport` is not null, it replaces the cluster as the receiver of the object's calls.
+  actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
+             std::shared_ptr<understudy::actor> object, const singleton_context& start,
+             call_transport* transport);
+
+  const char* name() const override { return receiver_.name.c_str(); }
+  void on_exit() override;
+
+ protected:
+  caf::behavior make_behavior() override;
+  /// Tells all nodes whether this instance takes requests.
+  void announce(bool is_live);
+  /// Returns true once the object's stop() has run.
+  bool is_object_stopped() const { return is_object_stopped_; }
+
+ private:
+  /// Returns false if the actor must drop its next message, unless that is a kill.
+  virtual bool may_run() const { return true; }
+  /// Returns true if a stopped instance runs on until its open requests have ended.
+  virtual bool drains_requests() const { return false; }
+
+  void handle_request(const std::shared_ptr<actor_request>& request);
+  std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
+  void quit_if_drained();
+
+  receiver_info receiver_;
+  const char* label_ = intern_handler_label("actor " + receiver_.name);
+  std::optional<actor_transport> transport_;
+  actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
+  std::shared_ptr<understudy::actor> object_;
+  bool is_object_stopped_ = false;
+  understudy::epoch epoch_;
+  /// The requests whose handlers have a responder, until they end.
+  std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
+  std::uint64_t last_open_request_ = 0;
+};
+
+}  // namespace understudy::detail

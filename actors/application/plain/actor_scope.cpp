@@ -1,0 +1,85 @@
+#include "actors/application/plain/actor_scope.hpp"
+
+#include "actors/application/plain/job_runner.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/work/outbox.hpp"
+
+#include <stdexcept>
+#include <utility>
+
+namespace understudy::detail {
+
+bool actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
+                          kj::Function<void()> on_done) {
+  if (is_closed() || jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max)
+    return false;
+  const auto runner = host_.node().registry->find(job_runner_key());
+  if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
+  const auto id = ++last_id_;
+  jobs_.emplace(id, std::move(on_done));
+  const auto body =
+      std::make_shared<job_body>(job_body{std::move(work), stop_.get_token(), observes_stop});
+  post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
+                          task{[this, id, body] { finish_job(id, *body); }}});
+  return true;
+}
+
+void actor_scope::finish_job(std::uint64_t id, const job_body& ended) {
+  auto finished = jobs_.extract(id);  // Makes room for a job that the callback starts.
+  if (!finished) return;
+  if (ended.thrown) std::rethrow_exception(ended.thrown);
+  if (!ended.has_run) throw std::runtime_error{"no thread could be started for a job"};
+  finished.mapped()();
+}
+
+void actor_scope::watch_nodes(node_watcher::callback f) {
+  if (is_closed()) return;
+  // One task can report several changes, and the lease can expire during the first callback.
+  node_watchers_.emplace_back(host_.node(), host_.handle(),
+                              [this, f = std::move(f)](const auto& name, node_change change) {
+                                if (may_act_()) f(name, change);
+                              });
+}
+
+child_actor actor_scope::spawn_child(const child_actor::factory& spawn,
+                                     caf::message_handler handlers) {
+  if (is_closed() || !may_act_()) return {};
+  const auto id = ++last_id_;
+  const child_actor spawned{
+      host_.handle(),
+      spawn,
+      {[this, id](caf::message& content) { on_child_message(id, content); },
+       [this, id](const std::string& failure) { on_child_end(id, failure); }}};
+  children_.emplace(id, child{spawned, std::move(handlers)});
+  return spawned;
+}
+
+void actor_scope::on_child_message(std::uint64_t id, caf::message& content) {
+  const auto sender = children_.find(id);
+  if (sender != children_.end() && !sender->second.handlers(content))
+    throw std::runtime_error{"spawn_child() got no handler for the child's message " +
+                             to_string(content)};
+}
+
+void actor_scope::on_child_end(std::uint64_t id, const std::string& failure) {
+  if (const auto ended = children_.extract(id)) ended.mapped().handle.kill();
+  if (!failure.empty()) throw std::runtime_error{"a child has failed: " + failure};
+}
+
+void actor_scope::log(std::string_view text) const {
+  host_.node().ports.log->write(severity::info, "actor_log",
+                                {{"actor", receiver_.name}, {"text", entities::shortened(text)}});
+}
+
+void actor_scope::close() {
+  if (!stop_.request_stop()) return;
+  if (!jobs_.empty())
+    post(host_.node().registry->find(job_runner_key()),
+         drop_stopped_jobs{receiver_.name, stopping_since_.value_or(host_.now())});
+  jobs_.clear();
+  node_watchers_.clear();
+  for (const auto& [id, each] : std::exchange(children_, {}))
+    if (!mutant(bug::child_outlives_parent)) each.handle.kill();
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,74 @@
+#pragma once
+/// Owns the jobs, node watches and children that one object of a plain actor has started, and ends
+/// them with the object (structured concurrency). Lives inside the actor's host.
+///
+/// The callbacks of all three stay here, and tasks of the host run them. The callbacks
+/// therefore obey the host's rules, such as a singleton's lease, and their captures are destroyed
+/// with the actor, on the event loop.
+
+#include <understudy/actor.hpp>
+
+#include "runtime/caf/child_actor.hpp"
+#include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/node/node_watcher.hpp"
+
+#include <caf/message_handler.hpp>
+#include <kj/function.h>
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <stop_token>
+#include <string_view>
+#include <vector>
+
+namespace understudy::detail {
+
+struct job_body;
+
+class actor_scope {
+ public:
+  /// `host` must own this object, and must run tasks. `receiver` must outlive this object.
+  /// `may_act` returns false once the actor must start nothing more.
+  actor_scope(node_actor& host, const receiver_info& receiver, std::function<bool()> may_act)
+      : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {}
+  ~actor_scope() { close(); }
+
+  // These four implement the members of `actor` with the same names.
+  bool run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
+               kj::Function<void()> on_done);
+  void watch_nodes(node_watcher::callback f);
+  child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers);
+  void log(std::string_view text) const;
+
+  /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
+  void begin_stop() { stopping_since_ = host_.now(); }
+  /// Tells the jobs to stop, kills the children, and destroys all callbacks. Call when the actor
+  /// ends. Nothing starts afterwards.
+  void close();
+
+ private:
+  struct child {
+    child_actor handle;
+    caf::message_handler handlers;
+  };
+
+  bool is_closed() const { return stop_.stop_requested(); }
+  void finish_job(std::uint64_t id, const job_body& ended);
+  void on_child_message(std::uint64_t id, caf::message& content);
+  void on_child_end(std::uint64_t id, const std::string& failure);
+
+  node_actor& host_;
+  const receiver_info& receiver_;
+  std::function<bool()> may_act_;
+  std::stop_source stop_;
+  std::optional<time_point> stopping_since_;
+  std::uint64_t last_id_ = 0;
+  /// The `on_done` of each running or waiting job.
+  std::map<std::uint64_t, kj::Function<void()>> jobs_;
+  std::map<std::uint64_t, child> children_;
+  std::vector<node_watcher> node_watchers_;
+};
+
+}  // namespace understudy::detail

@@ -1,0 +1,243 @@
+#include "actors/application/plain/actor_transport.hpp"
+
+#include "actors/application/calls/actor_proxy.hpp"
+#include "actors/client/gateway_client.hpp"
+#include "actors/client/late_reply.hpp"
+#include "runtime/core/calls/actor_options.hpp"
+#include "runtime/core/calls/invocation.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/node/application_observer.hpp"
+
+#include <stdexcept>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// Passes the states of an entity to an actor. The actor shares the hub's thread, so the actor's
+/// mailbox cannot grow faster than the actor reads.
+class actor_subscription final : public subscription {
+ public:
+  actor_subscription(node_actor& host, std::shared_ptr<detail::watch_state> watch,
+                     std::weak_ptr<const bool> lifetime)
+      : host_(host.address()),
+        log_(host.node().ports.log),
+        watch_(std::move(watch)),
+        lifetime_(std::move(lifetime)) {}
+
+  /// The watch of a state shows the last known state while it is stale.
+  bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (!value->is_stale && !watch_->read.body) last_state_ = value;
+    post(caf::actor_cast<caf::actor>(host_),
+         task{[watch = watch_, shown = last_state_ ? last_state_ : value,
+               is_stale = value->is_stale] { watch->deliver(shown->bytes, is_stale); }});
+    return true;
+  }
+  void end(const call_outcome& rejection) override {
+    post(caf::actor_cast<caf::actor>(host_), task{[watch = watch_, log = log_, rejection] {
+           watch->end(rejection, [&](const std::string& line) {
+             log->write(severity::warning, "watch_ended", {{"reason", line}});
+           });
+         }});
+  }
+  bool is_closed() const override { return watch_->is_cancelled || lifetime_.expired(); }
+
+ private:
+  caf::actor_addr host_;
+  std::shared_ptr<log_sink> log_;
+  std::shared_ptr<detail::watch_state> watch_;
+  std::weak_ptr<const bool> lifetime_;
+  std::shared_ptr<const watched_value> last_state_;
+};
+
+/// Returns the receiver of `to`. Throws `rejected` if the class is unknown or the key is invalid.
+entities::located_receiver locate_receiver(const node_context& node,
+                                           const detail::call_address& to) {
+  if (!node.entity_host) throw rejected{"the node runs no program with entities or plain actors"};
+  const auto found = node.entity_host->locate(to.receiver_class);
+  const auto& info = *found.info;
+  if (found.service != nullptr)
+    detail::check_entity_key(to.key);
+  else if (info.is_singleton != to.key.empty())
+    throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
+  return found;
+}
+
+/// Throws `rejected` if the name in a service_ref belongs to a plain actor.
+void check_service_name(const node_context& node, const std::string& name) {
+  if (const auto* found = node.entity_host ? node.entity_host->find_actor(name) : nullptr)
+    throw rejected{detail::actor_address_error(name, found->class_id, found->is_singleton)};
+}
+
+/// Removes the end user from `options`, and returns that user. Requests with different options
+/// cannot share a batch, so the caller travels in the Invoke.
+/// Throws `rejected` if the end user is invalid.
+principal take_caller(submit_options& options) {
+  if (options.on_behalf_of)
+    if (const auto problem = validate_principal(*options.on_behalf_of); !problem.empty())
+      throw rejected{problem};
+  return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
+}
+
+/// Gives the idempotency key of a public request the scope that it has over HTTP without a login,
+/// so that a retry may take either way. The key of a private message gets another scope, because a
+/// client could otherwise block the message by using its key first.
+void scope_idempotency_key(execute_request& call, const principal& caller, bool is_public) {
+  auto& key = call.options.idempotency_key;
+  if (key == 0) return;
+  // No user has this name.
+  key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
+  if (is_public) call.flow.user = request_flow::user_of("");
+  call.flow.end_user = request_flow::end_user_of("", caller.name);
+}
+
+/// Posts `msg` to the node's actor `receiver`, which may still be starting.
+template <class Message>
+void post_when_running(node_actor& host, actor_key receiver, Message msg) {
+  if (const auto found = host.node().registry->find(receiver)) return post(found, std::move(msg));
+  host.after(std::chrono::milliseconds{10},
+             [&host, receiver, msg] { post_when_running(host, receiver, msg); });
+}
+
+/// Like deliver_in(), for a function that is certain to be called once.
+outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
+  return [to = host.address(), handler = std::move(handler)](call_outcome&& result) mutable {
+    post(caf::actor_cast<caf::actor>(to),
+         task{[handler = std::move(handler), owned = std::make_shared<call_outcome>(std::move(
+                                                 result))] { handler(std::move(*owned)); }});
+  };
+}
+
+/// Passes `request` to the node's actor proxy, which may still be starting.
+void call_plain_actor(node_actor& host, const std::string& actor, execute_request&& request) {
+  if (const auto proxy = host.node().registry->find(actor_proxy_key()))
+    return start_actor_call(proxy, actor, std::move(request));
+  host.after(std::chrono::milliseconds{10}, [&host, actor, request]() mutable {
+    call_plain_actor(host, actor, std::move(request));
+  });
+}
+
+std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
+                                                 const detail::receiver_info& entity,
+                                                 const principal& caller) {
+  entities::invoke_parts parts{.entity = entity.name, .key = request.to.key, .caller = &caller};
+  if (request.body) {
+    parts.type = request.type.getProto().getId();
+    parts.body = request.body->getRoot<capnp::AnyPointer>().asReader();
+  }
+  return make_invoke(parts);
+}
+
+/// Makes `call`, for a handler with a responder, wait for the reply until its timeout.
+void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
+                      const std::string& resumed) {
+  const auto timeout = detail::timeout_or(call.options.timeout, host.node().timing.request_timeout);
+  const late_reply late{host.node(), service, call, resumed};
+  call.callback = [&host, late, callback = std::move(call.callback),
+                   deadline = host.now() + timeout](call_outcome first) {
+    const auto result = late.unwrap(std::move(first));
+    if (result.kind != outcome_kind::accepted) return callback(result);
+    // The timer ends the wait even if the hub or the gateway has stopped.
+    const auto finish = [pending = std::make_shared<outcome_handler>(callback)](call_outcome last) {
+      if (*pending) std::exchange(*pending, nullptr)(std::move(last));
+    };
+    host.after(std::max<duration>(deadline - host.now(), {}), [finish, result] { finish(result); });
+    const auto on_end = [finish, waiter = host.address()](const call_outcome& last) {
+      post(caf::actor_cast<caf::actor>(waiter), task{[finish, last] { finish(last); }});
+    };
+    post_when_running(host, watch_hub_key(),
+                      late.wait(result.id, on_end, [clock = host.node().ports.clock, deadline] {
+                        return clock->now() >= deadline;
+                      }));
+  };
+}
+
+}  // namespace
+
+actor_transport::actor_transport(node_actor& host, std::function<void(detail::call_state&)> waiter)
+    : host_(host), waiter_(std::move(waiter)), gateways_(std::make_unique<gateway_client>(host)) {}
+
+actor_transport::~actor_transport() = default;
+
+std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
+  auto state = std::make_shared<detail::call_state>(waiter_);
+  // If the actor terminates first, a coroutine that awaits the call must be released.
+  std::shared_ptr<detail::call_state> guarded{state.get(),
+                                              [state](auto*) { state->drop_callback(); }};
+  outcome_handler callback = [guarded = std::move(guarded)](call_outcome&& result) {
+    guarded->complete(std::move(result));
+  };
+  if (const auto& observer = host_.node().observer)
+    callback = observer->trace_call(host_.name(), request, std::move(callback));
+  submit(std::move(request), std::move(callback));
+  return state;
+}
+
+void actor_transport::submit(detail::call_request&& request,
+                             std::function<void(call_outcome)> callback) try {
+  route(request, callback);
+} catch (const rejected& e) {
+  // Complete later, so that a callback never runs inside the function that made the call.
+  host_.defer([callback, text = std::string{e.what()}] {
+    callback({outcome_kind::rejected, message::Reason::MALFORMED, text});
+  });
+}
+
+void actor_transport::route(detail::call_request& request,
+                            std::function<void(call_outcome)>& callback) {
+  const auto type = request.body ? request.type.getProto().getId() : 0;
+  if (request.options.on_behalf_of &&
+      (request.to.receiver_class == nullptr ||
+       locate_receiver(host_.node(), request.to).service == nullptr))
+    throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
+  const auto timeout = request.options.timeout;
+  detail::check_timeout(timeout);
+  const auto caller = take_caller(request.options);
+  if (request.to.receiver_class == nullptr) {
+    check_service_name(host_.node(), request.to.key);
+    execute_request call{type, request.body, std::move(callback), request.options, type};
+    scope_idempotency_key(call, caller, /*is_public=*/true);
+    return gateways_->submit(request.to.key, std::move(call));
+  }
+  const auto to = locate_receiver(host_.node(), request.to);
+  if (to.service == nullptr) {
+    detail::check_actor_options(request.options);
+    return call_plain_actor(
+        host_, to.info->name,
+        {.type = type,
+         .body = std::move(request.body),
+         .callback = post_outcome_to(host_, std::move(callback)),
+         .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
+         .counted_as = type,
+         .node = std::move(request.to.key)});
+  }
+  if (request.resume) detail::check_request_id(*request.resume);
+  const auto* handler = to.info->find(type);
+  if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
+  execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
+                       std::move(callback), request.options, entity_call_type(to.info->name, type)};
+  scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
+  if (request.resume || (handler != nullptr && handler->has_responder))
+    await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
+  gateways_->submit(to.service->name(), std::move(call));
+}
+
+void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, lifetime_));
+}
+
+void actor_transport::subscribe(detail::call_request read,
+                                std::shared_ptr<subscription> watcher) try {
+  const auto of = locate_receiver(host_.node(), read.to);
+  post_when_running(host_, watch_hub_key(),
+                    understudy::start_watch{of.service->name(),
+                                            invoke_of(read, *of.info, take_caller(read.options)),
+                                            std::move(watcher)});
+} catch (const rejected& e) {
+  throw std::invalid_argument{e.what()};
+}
+
+}  // namespace understudy

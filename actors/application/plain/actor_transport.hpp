@@ -1,0 +1,43 @@
+#pragma once
+/// Carries the calls and watches of an understudy::caller that lives inside an actor. Calls to
+/// entities and services go to the node's gateways, calls to plain actors go to the node's actor
+/// proxy, and watches go to the node's watch hub. Callbacks run in the host's context.
+
+#include "runtime/core/calls/call_transport.hpp"
+
+#include <memory>
+#include <vector>
+
+namespace understudy {
+
+class gateway_client;
+class node_actor;
+class subscription;
+
+class actor_transport final : public detail::call_transport {
+ public:
+  /// `host` must own this object, and must run tasks. `waiter` implements call_result::wait().
+  explicit actor_transport(node_actor& host, std::function<void(detail::call_state&)> waiter = {});
+  /// Ends the watches.
+  ~actor_transport() override;
+
+  std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
+  void start_watch(std::shared_ptr<detail::watch_state> watch) override;
+
+  /// Like start_call(), but passes the outcome to `callback`, in the host's context.
+  void submit(detail::call_request&& request, std::function<void(call_outcome)> callback);
+  /// Like start_watch(), but passes the results of `read` to `watcher`.
+  void subscribe(detail::call_request read, std::shared_ptr<subscription> watcher);
+
+ private:
+  /// Takes `callback`, unless it throws `rejected`.
+  void route(detail::call_request& request, std::function<void(call_outcome)>& callback);
+
+  node_actor& host_;
+  std::function<void(detail::call_state&)> waiter_;
+  std::unique_ptr<gateway_client> gateways_;
+  /// The subscriptions hold weak references, and close when this object is destroyed.
+  std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();
+};
+
+}  // namespace understudy

@@ -1,0 +1,137 @@
+#include "actors/application/plain/job_runner.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <utility>
+
+namespace understudy::detail {
+
+namespace {
+
+/// Runs on the job's thread, which also destroys the job's inputs.
+void run_job_body(job_body& body) {
+  auto work = std::move(body.work);
+  body.has_run = true;
+  try {
+    work(body.stop);
+  } catch (...) {
+    body.thrown = std::current_exception();
+  }
+}
+
+class job_runner final : public node_actor {
+ public:
+  job_runner(caf::actor_config& config, node_ptr context, duration drain_timeout)
+      : node_actor(config, std::move(context)), drain_timeout_(drain_timeout) {
+    register_as(job_runner_key());
+    set_stop_handler([this] { await_running_jobs(); });
+  }
+
+  const char* name() const override { return "job runner"; }
+
+  caf::behavior make_behavior() override {
+    return serve({}, {[this](const submit_job& job) {
+                        auto& pool = pools_[job.actor];
+                        pool.waiting.push_back(job);
+                        start_waiting(pool);
+                      },
+                      [this](const drop_stopped_jobs& drop) { drop_stopped(drop); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    pools_.clear();
+  }
+
+ private:
+  struct job_pool {
+    unsigned running = 0;
+    std::deque<submit_job> waiting;
+    time_point stopping_since;  ///< Of the last object that has left jobs behind.
+  };
+
+  static bool is_stopped(const submit_job& job) { return job.body->stop.stop_requested(); }
+
+  void drop_stopped(const drop_stopped_jobs& drop) {
+    auto& pool = pools_[drop.actor];
+    pool.stopping_since = drop.stopping_since;
+    std::erase_if(pool.waiting, is_stopped);
+    if (mutant(bug::ended_actor_frees_job_slots)) pool.running = 0;
+  }
+
+  void start_waiting(job_pool& pool) {
+    while (!pool.waiting.empty() && pool.running < pool.waiting.front().concurrency) {
+      const auto job = std::move(pool.waiting.front());
+      pool.waiting.pop_front();
+      if (is_stopped(job)) continue;
+      if (job.may_start() || mutant(bug::job_starts_without_lease))
+        start(pool, job);
+      else
+        post(caf::actor_cast<caf::actor>(job.owner), job.on_end);
+    }
+  }
+
+  void start(job_pool& pool, const submit_job& job) {
+    ++pool.running;
+    node().ports.executor->run_job(
+        {.work = [body = job.body] { run_job_body(*body); },
+         .actor = job.actor,
+         .stop = job.body->observes_stop ? job.body->stop : std::stop_token{}},
+        handle(), task{[this, &pool, owner = job.owner, on_end = job.on_end] {
+          --pool.running;
+          post(caf::actor_cast<caf::actor>(owner), on_end);
+          if (is_stopping() && is_idle()) return quit();
+          start_waiting(pool);
+        }});
+  }
+
+  bool is_idle() const {
+    return std::ranges::all_of(pools_, [](const auto& each) { return each.second.running == 0; });
+  }
+
+  void await_running_jobs() {
+    if (is_idle()) return quit();
+    // A job that has only just been told to stop needs a moment to notice.
+    duration delay = node().timing.heartbeat_timeout;
+    for (const auto& [actor, pool] : pools_)
+      if (pool.running > 0) delay = std::max(delay, pool.stopping_since + drain_timeout_ - now());
+    after(delay, [this] { abandon_running_jobs(); });
+    report_progress();
+  }
+
+  /// The heartbeat monitor has already stopped, and without its ticks the event loop looks stalled.
+  void report_progress() {
+    node().ports.busy_heartbeat->on_loop_iteration();
+    after(node().timing.heartbeat, [this] { report_progress(); });
+  }
+
+  void abandon_running_jobs() {
+    for (const auto& [actor, pool] : pools_)
+      if (pool.running > 0)
+        node().ports.log->write(severity::event,
+                                node().name + " stops while jobs of " + actor +
+                                    " are still running; let them check their stop token");
+    quit();
+  }
+
+  duration drain_timeout_;
+  std::map<std::string, job_pool> pools_;  ///< By the name of the plain actor.
+};
+
+}  // namespace
+
+actor_key job_runner_key() {
+  return actor_key_of("job runner");
+}
+
+caf::actor spawn_job_runner(caf::actor_system& system, const node_ptr& node,
+                            duration drain_timeout) {
+  return system.spawn<job_runner>(node, drain_timeout);
+}
+
+}  // namespace understudy::detail

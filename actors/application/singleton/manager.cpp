@@ -1,0 +1,251 @@
+#include "actors/application/singleton/manager.hpp"
+
+#include <understudy/config.hpp>
+
+#include "actors/application/singleton/instance.hpp"
+#include "actors/application/singleton/keys.hpp"
+#include "actors/client/service_client.hpp"
+#include "actors/failover/active_passive/roles.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/printable.hpp"
+#include "runtime/node/application_observer.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/service/execute.hpp"
+#include "runtime/supervision/restart_report.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/send.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::singletons {
+
+namespace {
+
+using active_passive::workload_state;
+
+constexpr restart_policy instance_restarts{};
+
+/// Returns true if `node` has a higher priority than all other nodes.
+bool is_preferred(const node_context& node) {
+  const auto view = node.view();
+  const auto priority = [&](node_id each) {
+    const auto found = view->priorities.find(each);
+    return found == view->priorities.end() ? node_config{}.priority : found->second;
+  };
+  return view->nodes.size() > 1 && std::ranges::all_of(view->nodes, [&](const peer& other) {
+           return other.id == node.id || priority(other.id) < priority(node.id);
+         });
+}
+
+std::string warning_source(const std::string& singleton) {
+  return "preferred node of " + singleton;
+}
+
+/// Once the singleton works elsewhere, the cluster is healthy. The preferred node will try again,
+/// however, and so keeps a warning until then. A node that is no longer preferred never tries, so
+/// the warning also expires, after the longest backoff of a node that has given way.
+void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
+  if (!is_preferred(node)) return;
+  node.notices->replace(warning_source(next.child),
+                        {{finding_code::singleton_failed,
+                          {node.name},
+                          {next.child, cut_rejection_text(printable(next.reason))}}},
+                        node.ports.clock->now() + std::chrono::minutes{6});
+}
+
+void run_completion(const manager::completion& to, const status& result) {
+  if (to.receiver) post(to.receiver, task{[callback = to.callback, result] { callback(result); }});
+}
+
+}  // namespace
+
+manager::manager(caf::actor_config& config, node_ptr node, app_actor definition,
+                 singleton_config settings)
+    : node_actor(config, std::move(node)),
+      singleton_(std::move(definition)),
+      config_(std::move(settings)) {
+  set_down_handler([this](const caf::down_msg& down) { on_down(down); });
+}
+
+void manager::on_exit() {
+  node_actor::on_exit();
+  if (lease_) lease_->revoke();
+  if (instance_) caf::anon_send_exit(instance_, caf::exit_reason::kill);
+  instance_ = nullptr;
+  watch({}, {});
+  release_waiters_.clear();
+  pending_acquire_.reset();
+}
+
+caf::behavior manager::make_behavior() {
+  register_as(manager_key(singleton_.name));
+  return serve({});
+}
+
+void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
+  watcher_ = std::move(watcher);
+  watch_callback_ = std::move(f);
+}
+
+void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback) {
+  if (!lease->is_valid(now()))
+    return run_completion(callback, failure{errc::io_failed, "the lease has already expired"});
+  if (instance_) {
+    pending_acquire_.emplace(std::move(lease), std::move(callback));
+    return stop_instance(true);
+  }
+  lease_ = std::move(lease);
+  watch_lease(++generation_);
+  streak_ = {};
+  continues_crash_loop_ = activation_->has_previous_given_way;
+  const auto& previous = activation_->previous;
+  const auto reason = previous.node.is_none() ? start_reason::first
+                      : previous.graceful     ? start_reason::takeover
+                                              : start_reason::failover;
+  start_instance(reason, previous.node);
+  run_completion(callback, understudy::done{});
+}
+
+void manager::start_instance(start_reason reason, node_id from) {
+  started_at_ = now();
+  try {
+    instance_ = spawn_instance(system(), shared_node(), singleton_,
+                               {reason, from, activation_->epoch, lease_}, config_.heartbeat);
+  } catch (const std::exception& e) {
+    return on_construction_failed(e.what());
+  } catch (...) {
+    return on_construction_failed("unknown exception");
+  }
+  on_instance_started(reason, from);
+}
+
+void manager::on_construction_failed(const std::string& reason) {
+  if (node().observer) node().observer->on_exception("the actor " + singleton_.name, reason);
+  on_instance_crashed(reason);
+}
+
+void manager::on_instance_started(start_reason reason, node_id from) {
+  monitor(instance_);
+  registry_->show_only(singleton_.name);
+  if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
+  // The cause of earlier failures may be gone, and a move would cost a working instance its data.
+  report_to_group(workload_state::working);
+  node().notices->replace(warning_source(singleton_.name), {});
+  const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
+  node().ports.log->write(severity::event,
+                          singleton_.name + ": instance started on " + node().name + ", epoch " +
+                              to_string(activation_->epoch) + ": " + to_string(reason) +
+                              origin_suffix,
+                          {{"event", "singleton"}});
+  node()
+      .metrics
+      ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
+                     {{"singleton", singleton_.name}, {"reason", to_string(reason)}})
+      .add();
+  set_live_gauge(true);
+}
+
+void manager::stop_instance(bool force) {
+  stopping_ = true;
+  if (force) return caf::anon_send_exit(instance_, caf::exit_reason::kill);
+  caf::anon_send_exit(instance_, caf::exit_reason::user_shutdown);
+  after(config_.drain_timeout, [this, stopped = instance_.address()] {
+    if (instance_ && instance_.address() == stopped) stop_instance(true);
+  });
+}
+
+void manager::release(bool force, completion callback) {
+  if (pending_acquire_)
+    run_completion(std::exchange(pending_acquire_, std::nullopt)->second,
+                   failure{errc::io_failed, "released"});
+  if (!instance_) {
+    if (lease_) lease_->revoke();
+    lease_.reset();
+    ++generation_;
+    return run_completion(callback, understudy::done{});
+  }
+  release_waiters_.push_back(std::move(callback));
+  stop_instance(force);
+}
+
+void manager::on_down(const caf::down_msg& down) {
+  if (!instance_ || down.source != instance_.address()) return;
+  instance_ = nullptr;
+  registry_->show_only({});
+  const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
+  set_live_gauge(false);
+  if (expected_exit) return on_instance_stopped();
+  on_instance_crashed(exit_reason_text(system(), down.reason));
+}
+
+/// Cleans up after an intended stop or a lease expiry, and resumes the waiting release() and
+/// acquire() calls.
+void manager::on_instance_stopped() {
+  stopping_ = false;
+  if (lease_) lease_->revoke();
+  lease_.reset();
+  ++generation_;
+  for (const auto& each : std::exchange(release_waiters_, {}))
+    run_completion(each, understudy::done{});
+  if (auto next = std::exchange(pending_acquire_, std::nullopt))
+    acquire(std::move(next->first), std::move(next->second));
+}
+
+void manager::on_instance_crashed(const std::string& reason) {
+  const auto attempt = streak_.record_failure(instance_restarts, started_at_, now());
+  const supervision::planned_restart next{
+      "singleton " + singleton_.name, singleton_.name, reason, attempt,
+      supervision::backoff(instance_restarts, attempt, node().ports.random->next())};
+  supervision::log_restart(node(), next);
+  // Suppose that a bad request arrives every 4 s, and node a has given way to node b. The notice of
+  // node a expires after 10 s, before the third failure on node b.
+  if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
+  if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
+    supervision::report_crash_loop(node(), next, instance_restarts);
+  if (supervision::is_crash_loop(attempt) && !mutant(bug::failing_singleton_stays)) {
+    warn_on_preferred_node(node(), next);
+    report_to_group(workload_state::keeps_failing, "the instance keeps failing");
+  }
+  after(next.delay, [this, generation = generation_] {
+    if (generation == generation_ && lease_ && lease_->is_valid(now()) && !instance_)
+      start_instance(start_reason::restart, node().id);
+  });
+}
+
+void manager::report_to_group(workload_state state, std::string error) {
+  post(node().registry->find(replica_key(singleton_.name)),
+       active_passive::workload_changed{activation_->epoch, state, std::move(error)});
+}
+
+/// Checks the lease at its expiry time. Schedules another check if instance_adapter has extended
+/// the lease in the meantime.
+void manager::watch_lease(std::uint64_t generation) {
+  if (generation != generation_ || !lease_) return;
+  if (!lease_->is_valid(now())) return on_lease_expired();
+  after(lease_->expires_at() - now(), [this, generation] { watch_lease(generation); });
+}
+
+void manager::on_lease_expired() {
+  lease_->revoke();
+  if (instance_)
+    stop_instance(true);
+  else
+    on_instance_stopped();
+  if (watcher_)
+    post(watcher_, task{[f = watch_callback_] {
+           f({vip_event_kind::expired, "the lease expired before it was renewed", {}});
+         }});
+}
+
+void manager::set_live_gauge(bool is_live) {
+  node()
+      .metrics
+      ->make_gauge("understudy_singleton_live",
+                   "1 on the node that runs the singleton's instance, otherwise 0",
+                   {{"singleton", singleton_.name}})
+      .set(is_live ? 1 : 0);
+}
+
+}  // namespace understudy::singletons

@@ -1,0 +1,61 @@
+#include "actors/cluster/backup/acknowledged_writes.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy::backup {
+
+acknowledged_writes locate_acknowledged_writes(agent_client& agents,
+                                               const partition_set& partitions,
+                                               bool needs_all_replicas) {
+  acknowledged_writes found;
+  std::map<partition_name, std::uint32_t> answers;
+  std::map<partition_name, std::string> errors;
+  const auto add = [&](const step_results& results, const std::string& replica) {
+    for (const auto& [partition, outcome] : results)
+      if (const auto position = outcome ? replica_position::decode(*outcome) : std::nullopt) {
+        found.positions[partition].merge(*position);
+        if (replica.empty() || agents.is_current_replica(replica, partition)) ++answers[partition];
+      } else if (!outcome) {
+        errors[partition] = outcome.error().text;
+      }
+  };
+  const auto multi_writer = agents.with_several_writers(partitions);
+  auto with_leader = partitions;
+  std::erase_if(with_leader, [&](const auto& each) { return multi_writer.contains(each); });
+  add(agents.run_anywhere(step::LOCATE, with_leader), {});
+  for (const auto& node : agents.nodes())
+    add(agents.run(node, step::LOCATE, agents.stored_on(node, multi_writer)), node);
+
+  for (const auto& each : partitions) {
+    const auto& layout = agents.services().at(each.service);
+    const auto copies = needs_all_replicas ? 1 : layout.write_quorum;
+    const auto needed = layout.is_multi_writer ? layout.replicas - copies + 1 : 1;
+    if (answers[each] >= needed) continue;
+    auto cause = errors[each];
+    if (cause.empty() && !agents.unreachable().empty()) cause = agents.unreachable().front();
+    found.gap = !layout.is_multi_writer
+                    ? cause
+                    : fmt::format(
+                          "only {} of the {} replicas of {} have answered, and the others "
+                          "may have acknowledged writes ({})",
+                          answers[each], layout.replicas, each.text(), cause);
+    break;
+  }
+  return found;
+}
+
+status synchronize_replicas(agent_client& agents, const partition_set& partitions,
+                            bool needs_all_replicas) {
+  const auto multi_writer = agents.with_several_writers(partitions);
+  const auto writes = locate_acknowledged_writes(agents, multi_writer, needs_all_replicas);
+  if (!writes.gap.empty()) return failure{errc::unreachable, writes.gap};
+  for (const auto& node : agents.nodes()) {
+    const auto stored = agents.stored_on(node, multi_writer);
+    if (auto reached = first_error(agents.run(node, step::CATCH_UP, stored, writes.positions));
+        !reached)
+      return reached;
+  }
+  return done{};
+}
+
+}  // namespace understudy::backup

@@ -1,0 +1,546 @@
+#include "actors/cluster/backup/backup_agent.hpp"
+
+#include "actors/client/gateway_client.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
+#include "actors/replication/replica/change_feed.hpp"
+#include "actors/replication/replica/replica_position.hpp"
+#include "actors/replication/replica/snapshots/snapshot_export.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <map>
+
+#include "messages/snapshot.capnp.h"
+
+namespace understudy::backup {
+
+namespace {
+
+using namespace std::chrono_literals;
+using entities::serialize;
+using message::BackupReply;
+using message::BackupRequest;
+using message::ImportRecords;
+using responder = std::function<void(std::string)>;
+
+/// The silence after which the agent drops the state of a command.
+constexpr duration reservation_timeout = 60s;
+/// The silence after which another command may take over the node.
+constexpr duration reservation_takeover = 5s;
+constexpr duration catch_up_poll_interval = 10ms;
+/// The size at which the reply to `read` is full.
+constexpr std::size_t read_reply_bytes = 2u << 20;
+constexpr duration read_rest_max = 100ms;
+
+struct partition_ref {
+  const entities::hosted_service* owner = nullptr;
+  std::uint32_t index = 0;
+
+  partition_id id() const { return {index, owner->partitions}; }
+  std::string name() const { return group_name(owner->name(), id()); }
+};
+
+/// Receives the result of a step in one partition. The error `unreachable` is temporary.
+using step_callback = snapshot_callback;
+
+/// Collects the results of a step in several partitions, and responds after the last result.
+class result_collector {
+ public:
+  result_collector(std::size_t count, responder respond)
+      : results_(count), missing_(count), respond_(std::move(respond)) {}
+
+  void set(std::size_t position, result<std::string> outcome) {
+    results_[position] = std::move(outcome);
+    if (--missing_ > 0) return;
+    respond_(serialize<BackupReply>([this](auto reply) {
+      auto listed = reply.initResults(static_cast<unsigned>(results_.size()));
+      for (unsigned i = 0; i < listed.size(); ++i) fill(listed[i], *results_[i]);
+    }));
+  }
+
+ private:
+  static void fill(BackupReply::Result::Builder out, const result<std::string>& outcome) {
+    if (outcome) return out.setValue(data_of(*outcome));
+    out.setError(outcome.error().text);
+    out.setIsTemporary(outcome.error().code == errc::unreachable);
+    out.setIsFrozen(outcome.error().code == errc::frozen);
+  }
+
+  std::vector<std::optional<result<std::string>>> results_;
+  std::size_t missing_;
+  responder respond_;
+};
+
+struct pinned_snapshot {
+  partition_ref partition;
+  std::shared_ptr<snapshot_export> snapshot;
+};
+
+/// The state of the command that has reserved this node.
+struct reservation {
+  std::uint64_t attempt_id = 0;
+  time_point last_used{};
+  std::shared_ptr<export_budget> budget = std::make_shared<export_budget>();
+  std::map<std::string, pinned_snapshot> pins = {};  ///< Keyed by partition_ref::name().
+  std::uint64_t read_count = 0;
+  std::string staged_records = {};  ///< The parts of a write that have arrived so far.
+};
+
+/// The reply to one `read` while the agent collects chunks.
+struct pending_read {
+  std::uint64_t attempt_id = 0;
+  responder respond;
+  time_point started{};
+  std::vector<std::pair<partition_ref, std::string>> chunks = {};
+  std::size_t bytes = 0;
+};
+
+std::string error_reply(const std::string& text) {
+  return serialize<BackupReply>([&](auto reply) { reply.setError(text); });
+}
+
+failure failure_of(const call_outcome& outcome) {
+  using message::Reason;
+  if (outcome.reason == Reason::FROZEN) return {errc::frozen, outcome.text};
+  // Temporary, because a node frees the buffers of the previous writes after a moment.
+  if (outcome.reason == Reason::OUT_OF_MEMORY)
+    return {errc::unreachable,
+            "a node has reached its memory limit; restart the nodes with a higher memory_max"};
+  const bool is_permanent =
+      outcome.kind == outcome_kind::rejected &&
+      (outcome.reason == Reason::FAILED || outcome.reason == Reason::MALFORMED ||
+       outcome.reason == Reason::UNKNOWN_TYPE || outcome.reason == Reason::UNKNOWN_FIELD ||
+       outcome.reason == Reason::DISK_FULL || outcome.reason == Reason::INTERNAL_ERROR);
+  return {is_permanent ? errc::invalid_input : errc::unreachable, outcome.text};
+}
+
+class backup_agent final : public node_actor {
+ public:
+  backup_agent(caf::actor_config& actor_config, node_ptr context,
+               std::shared_ptr<const cluster_config> config,
+               std::shared_ptr<const schema_catalog> versions)
+      : node_actor(actor_config, std::move(context)),
+        config_(std::move(config)),
+        versions_(std::move(versions)) {}
+
+  const char* name() const override { return "backup agent"; }
+
+  caf::behavior make_behavior() override {
+    register_as(agent_key());
+    return serve(dispatch_table{}, {[this](const backup_call& call) { on_call(call); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    reserved_.reset();
+  }
+
+ private:
+  void on_call(const backup_call& call) try {
+    capnp::FlatArrayMessageReader reader{as_words(call.request)};
+    const auto request = reader.getRoot<BackupRequest>();
+    const auto step = request.getStep();
+    const bool is_reserved = touch_reservation(request.getAttemptId());
+    if (step == BackupRequest::Step::DESCRIBE) return call.respond(describe());
+    if (step == BackupRequest::Step::DESCRIBE_SCHEMAS) return call.respond(describe_schemas());
+    if (step == BackupRequest::Step::OPEN) return call.respond(open(request.getAttemptId()));
+    if (!is_reserved) return call.respond(lost_reservation_reply());
+    if (step == BackupRequest::Step::READ) return start_read(request, call.respond);
+    if (step == BackupRequest::Step::ADOPT_SCHEMAS) return adopt_schemas(request, call.respond);
+    if (step != BackupRequest::Step::CLOSE) return run_in_partitions(request, call.respond);
+    reserved_.reset();
+    call.respond(serialize<BackupReply>([](auto) {}));
+  } catch (const kj::Exception& e) {
+    call.respond(error_reply(std::string{"malformed request: "} + e.getDescription().cStr()));
+  }
+
+  std::string describe() const {
+    std::vector<const entities::hosted_service*> replicated;
+    for (const auto& each : node().entity_host->services())
+      if (is_replicated(each)) replicated.push_back(&each);
+    return serialize<BackupReply>([&](auto reply) {
+      reply.setWriteBytesMax(node().entity_host->batch_bytes());
+      auto listed = reply.initServices(static_cast<unsigned>(replicated.size()));
+      for (unsigned i = 0; i < listed.size(); ++i) describe(*replicated[i], listed[i]);
+    });
+  }
+
+  void describe(const entities::hosted_service& owner, BackupReply::Service::Builder out) const {
+    const auto view = node().view();
+    std::vector<std::uint32_t> local;
+    std::vector<std::uint64_t> versions;
+    std::vector<std::uint32_t> retiring;
+    for (std::uint32_t i = 0; i < owner.partitions; ++i) {
+      const auto* assigned = view->find_assignment(owner.name(), i);
+      if (assigned == nullptr || assigned->has_replica(node().id)) {
+        local.push_back(i);
+        versions.push_back(assigned ? assigned->version : 0);
+      } else if (std::ranges::count(assigned->retiring, node().id) > 0) {
+        retiring.push_back(i);
+      }
+    }
+    const auto replicas = static_cast<std::uint32_t>(view->replicas_of(owner.name(), 0).size());
+    const auto level = settings_of(*config_, owner.name()).acknowledge;
+    out.setName(owner.name());
+    out.setPartitions(owner.partitions);
+    out.setIsMultiWriter(owner.is_multi_writer);
+    out.setHasEntities(owner.has_entities());
+    out.setLocalPartitions(kj::ArrayPtr<const std::uint32_t>{local.data(), local.size()});
+    out.setLocalVersions(kj::ArrayPtr<const std::uint64_t>{versions.data(), versions.size()});
+    out.setRetiringPartitions(kj::ArrayPtr<const std::uint32_t>{retiring.data(), retiring.size()});
+    out.setReplicas(replicas);
+    // Even with `all`, a request may choose `quorum`, and must then be as safe as with that
+    // default.
+    out.setWriteQuorum(level == acknowledgement::async ? 1 : replicas / 2 + 1);
+  }
+
+  bool is_replicated(const entities::hosted_service& owner) const {
+    return settings_of(*config_, owner.name()).replication != replication_pattern::none;
+  }
+
+  // -- Schemas
+
+  std::string describe_schemas() const {
+    const auto view = node().view();
+    return serialize<BackupReply>([&](auto reply) {
+      auto out = reply.initSchemas();
+      out.setViewVersion(view->is_provisional ? 0 : view->version);
+      out.setCatalog(data_of(view->schemas.get()));
+      out.setVersions(data_of(encode_catalog(*versions_)));
+      out.setAcceptedChange(config_->accepted_schema_change);
+    });
+  }
+
+  /// Waits briefly until all nodes have stored the new view, so that they check their next start
+  /// against it even if they reach no peer.
+  void adopt_schemas(BackupRequest::Reader request, const responder& respond) {
+    if (const auto staged = stage_records(request); !staged)
+      return respond(error_reply(staged.error().text));
+    if (reserved_->staged_records.size() < request.getTotalBytes())
+      return respond(serialize<BackupReply>([](auto) {}));
+    const auto on_stored = [respond](const auto&) { respond(serialize<BackupReply>([](auto) {})); };
+    const auto update = std::exchange(reserved_->staged_records, {});
+    send_cluster_command(
+        node(), [&](auto command) { command.initAddSchemas().setCatalog(data_of(update)); },
+        [registry = node().registry, respond, on_stored](const auto& reply) {
+          const auto view = reply ? decode_view(text_of((*reply).getView())) : reply.error();
+          if (!view) return respond(error_reply(view.error().text));
+          post(registry->find(view_agent_key()), await_view{(*view).version, on_stored});
+        });
+  }
+
+  // -- The reservation
+
+  std::string open(std::uint64_t attempt_id) {
+    if (!touch_reservation(attempt_id)) {
+      if (reserved_ && now() < reserved_->last_used + reservation_takeover)
+        return error_reply(
+            "another backup or restore is running, or was killed less than 5 s ago; try again "
+            "later");
+      reserved_ = reservation{attempt_id, now()};
+      expire_reservation(attempt_id);
+    }
+    return serialize<BackupReply>([](auto) {});
+  }
+
+  /// Returns true if `attempt_id` has the reservation, and renews the reservation.
+  bool touch_reservation(std::uint64_t attempt_id) {
+    if (!reserved_ || reserved_->attempt_id != attempt_id) return false;
+    reserved_->last_used = now();
+    return true;
+  }
+
+  void expire_reservation(std::uint64_t attempt_id) {
+    if (!reserved_ || reserved_->attempt_id != attempt_id) return;
+    const auto remaining = reserved_->last_used + reservation_timeout - now();
+    if (remaining <= 0s) return reserved_.reset();
+    after(remaining, [this, attempt_id] { expire_reservation(attempt_id); });
+  }
+
+  static std::string lost_reservation_reply() {
+    return error_reply(
+        "the node has restarted, or has ended this attempt after a long silence; run the command "
+        "again");
+  }
+
+  // -- Steps in partitions
+
+  void run_in_partitions(BackupRequest::Reader request, const responder& respond) {
+    const auto listed = request.getPartitions();
+    if (listed.size() == 0) return respond(error_reply("the request names no partition"));
+    const auto collector = std::make_shared<result_collector>(listed.size(), respond);
+    for (unsigned i = 0; i < listed.size(); ++i) {
+      const step_callback on_result = [collector, i](result<std::string> outcome) {
+        collector->set(i, std::move(outcome));
+      };
+      const auto* owner = node().entity_host->find_service(listed[i].getService().cStr());
+      if (owner == nullptr || !is_replicated(*owner) || listed[i].getIndex() >= owner->partitions)
+        on_result(failure{errc::not_found, "this node has no such replicated partition"});
+      else
+        run_step(request, {owner, listed[i].getIndex()},
+                 std::string{text_of(listed[i].getPosition())}, on_result);
+    }
+  }
+
+  void run_step(BackupRequest::Reader request, const partition_ref& partition,
+                const std::string& position, const step_callback& on_result) {
+    using step = BackupRequest::Step;
+    switch (request.getStep()) {
+      case step::LOCATE: return locate(partition, on_result);
+      case step::CATCH_UP: return catch_up(partition, position, nullptr, on_result);
+      case step::PIN: return pin(partition, position, on_result);
+      case step::PAUSE:
+      case step::RESUME: return pause_or_resume(request, partition, on_result);
+      case step::WRITE:
+        if (const auto staged = stage_records(request); !staged) return on_result(staged.error());
+        if (reserved_->staged_records.size() < request.getTotalBytes())
+          return on_result(std::string{});
+        [[fallthrough]];
+      case step::INSPECT:
+      case step::BEGIN:
+      case step::SEAL:
+      case step::FREEZE:
+      case step::UNFREEZE:
+      case step::FINISH: return run_import_step(request, partition, on_result);
+      default:
+        on_result(
+            failure{errc::invalid_input, "this node does not know the step; upgrade the node"});
+    }
+  }
+
+  /// Runs `step` in the local replica, and then `on_result` in this actor.
+  void in_replica(const partition_ref& partition, export_step step, step_callback on_result) {
+    const auto completion = std::make_shared<snapshot_completion>(
+        [agent = address(), on_result = std::move(on_result)](result<std::string> outcome) {
+          post(caf::actor_cast<caf::actor>(agent),
+               task{[on_result, owned = std::move(outcome)]() mutable {
+                 on_result(std::move(owned));
+               }});
+        });
+    post(node().registry->find(replica_key(partition.owner->name(), partition.id())),
+         export_snapshot{std::move(step), completion});
+  }
+
+  /// Submits a built-in request, which waits for a quorum whatever the service's setting is.
+  template <class Request, class Fill>
+  void submit(const partition_ref& partition, bool read_only, Fill fill,
+              outcome_handler on_outcome) {
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+    auto request = body->initRoot<Request>();
+    request.setPartition(partition.index);
+    fill(request);
+    gateways_.submit(partition.owner->name(),
+                     {capnp::typeId<Request>(),
+                      std::move(body),
+                      std::move(on_outcome),
+                      {.acknowledge = acknowledgement::quorum, .read_only = read_only}});
+  }
+
+  // -- Backup
+
+  /// With one leader, a linearizable read finds a log index that covers all acknowledged writes.
+  /// With several writers, each replica knows only the writes that the replica has applied.
+  void locate(const partition_ref& partition, const step_callback& on_result) {
+    if (partition.owner->is_multi_writer)
+      return in_replica(
+          partition, [](change_feed&, const replica_position& at) { return at.encode(); },
+          on_result);
+    submit<ImportRecords>(
+        partition, /*read_only=*/true, [](auto request) { request.setInspect(); },
+        [partition, on_result](const call_outcome& outcome) {
+          if (outcome.kind != outcome_kind::done) return on_result(failure_of(outcome));
+          const bool is_token = !partition.id().is_sole();
+          on_result(
+              replica_position{is_token ? index_of_token(outcome.index) : outcome.index}.encode());
+        });
+  }
+
+  void pin(const partition_ref& partition, const std::string& position,
+           const step_callback& on_result) {
+    if (reserved_->read_count > 0)
+      return on_result(failure{errc::invalid_input, "the snapshots are already being read"});
+    const auto snapshot =
+        std::make_shared<snapshot_export>(reserved_->budget, node().ports.random->next());
+    reserved_->pins.erase(partition.name());
+    post(node().registry->find(partition_manager_key()),
+         hold_replica{partition.owner->name(), partition.index, snapshot});
+    catch_up(partition, position, snapshot,
+             [this, partition, snapshot, on_result,
+              attempt_id = reserved_->attempt_id](result<std::string> outcome) {
+               if (outcome && touch_reservation(attempt_id))
+                 reserved_->pins[partition.name()] = {partition, snapshot};
+               on_result(std::move(outcome));
+             });
+  }
+
+  /// Waits until the local replica has reached `position`. Starts `snapshot`, unless it is null.
+  void catch_up(const partition_ref& partition, const std::string& position,
+                const std::shared_ptr<snapshot_export>& snapshot, const step_callback& on_result) {
+    const auto required = replica_position::decode(position);
+    if (!required) return on_result(failure{errc::invalid_input, "the position is malformed"});
+    const auto step = [required, snapshot](change_feed& feed,
+                                           const replica_position& at) -> result<std::string> {
+      if (feed.is_suspended() ||
+          (!at.covers(*required) && !mutant(bug::backup_misses_acknowledged_write)))
+        return failure{errc::overloaded, "the replica lags behind the other replicas"};
+      if (snapshot) feed.start_export(snapshot);
+      return std::string{};
+    };
+    poll_replica(partition, step, now() + node().timing.request_timeout, on_result);
+  }
+
+  /// Repeats `step` while the step fails with `overloaded`, at most until `deadline`.
+  void poll_replica(const partition_ref& partition, const export_step& step, time_point deadline,
+                    const step_callback& on_result) {
+    const auto again = [this, partition, step, deadline, on_result] {
+      poll_replica(partition, step, deadline, on_result);
+    };
+    in_replica(partition, step, [this, again, deadline, on_result](result<std::string> outcome) {
+      if (outcome || outcome.error().code != errc::overloaded) return on_result(std::move(outcome));
+      if (now() >= deadline) return on_result(failure{errc::unreachable, outcome.error().text});
+      after(catch_up_poll_interval, again);
+    });
+  }
+
+  void pause_or_resume(BackupRequest::Reader request, const partition_ref& partition,
+                       const step_callback& on_result) {
+    const auto fill = [&](message::OutboxRequest::Builder out) {
+      if (request.getStep() == BackupRequest::Step::RESUME)
+        return out.setResumeDelivery(request.getAttemptId());
+      auto pause = out.initPauseDelivery();
+      pause.setBackupId(request.getAttemptId());
+      pause.setMillis(static_cast<std::uint32_t>(entities::delivery_pause_timeouts *
+                                                 node().timing.request_timeout / 1ms));
+    };
+    submit<message::OutboxRequest>(
+        partition, /*read_only=*/false, fill, [on_result](const call_outcome& outcome) {
+          if (outcome.kind != outcome_kind::done) return on_result(failure_of(outcome));
+          if (entities::outbox_reply { outcome.reply } -> getPauseEndedEarly())
+            return on_result(failure{errc::unreachable, "the pause of the messages has expired"});
+          on_result(std::string{});
+        });
+  }
+
+  /// A read is not repeatable, so a repeated or reordered request is an error.
+  void start_read(BackupRequest::Reader request, const responder& respond) {
+    if (request.getOffset() != reserved_->read_count)
+      return respond(error_reply("a part of the snapshot was lost; run the command again"));
+    ++reserved_->read_count;
+    continue_read(
+        std::make_shared<pending_read>(pending_read{request.getAttemptId(), respond, now()}));
+  }
+
+  /// Reads the snapshot that uses the most memory, and so bounds the memory of all snapshots.
+  void continue_read(const std::shared_ptr<pending_read>& read) {
+    if (!touch_reservation(read->attempt_id)) return read->respond(lost_reservation_reply());
+    auto& pins = reserved_->pins;
+    std::erase_if(pins, [](const auto& each) { return each.second.snapshot->is_complete(); });
+    if (pins.empty() || read->bytes >= read_reply_bytes) return finish_read(*read, pins.empty());
+    const auto next = std::ranges::max_element(pins, {}, [](const auto& each) {
+                        return each.second.snapshot->charged_bytes();
+                      })->second;
+    in_replica(
+        next.partition,
+        [next](change_feed& feed, const replica_position&) {
+          return feed.read_export(*next.snapshot);
+        },
+        [this, read, partition = next.partition](result<std::string> chunk) {
+          if (!chunk)
+            return read->respond(error_reply(partition.name() + ": " + chunk.error().text));
+          read->bytes += chunk->size() + 1024;  // Also bounds the number of empty chunks.
+          read->chunks.emplace_back(partition, std::move(*chunk));
+          continue_read(read);
+        });
+  }
+
+  /// Returns the pause that leaves most of the node's time to the clients. A read takes longer on a
+  /// busy node. There is no pause while old values pile up, because only reads free that memory.
+  duration rest_after(const pending_read& read) const {
+    const auto& budget = *reserved_->budget;
+    if (budget.bytes > budget.bytes_max / 4) return 0ms;
+    return std::min<duration>(3 * (now() - read.started), read_rest_max);
+  }
+
+  void finish_read(const pending_read& read, bool is_complete) const {
+    capnp::MallocMessageBuilder arena{static_cast<unsigned>(read.bytes / sizeof(capnp::word) + 16)};
+    auto reply = arena.initRoot<BackupReply>();
+    reply.setIsComplete(is_complete);
+    reply.setRestMillis(static_cast<std::uint16_t>(rest_after(read) / 1ms));
+    auto listed = reply.initRecords(static_cast<unsigned>(read.chunks.size()));
+    for (unsigned i = 0; i < listed.size(); ++i) {
+      const auto& [partition, encoded] = read.chunks[i];
+      listed[i].setService(partition.owner->name());
+      listed[i].setPartition(partition.index);
+      listed[i].setEncoded(data_of(encoded));
+    }
+    read.respond(to_bytes(arena));
+  }
+
+  // -- Restore
+
+  /// Appends one part of a write. A large record needs several requests, because HTTP bodies are
+  /// limited.
+  status stage_records(BackupRequest::Reader request) {
+    auto& staged = reserved_->staged_records;
+    if (request.getOffset() == 0) staged.clear();
+    if (request.getTotalBytes() > config_->link.max_frame / 2)
+      return failure{errc::invalid_input, "a record of " + std::to_string(request.getTotalBytes()) +
+                                              " bytes is too large; raise link.max_frame"};
+    if (request.getOffset() != staged.size() ||
+        staged.size() + request.getBytes().size() > request.getTotalBytes())
+      return failure{errc::unreachable, "a part of the records was lost"};
+    staged.append(text_of(request.getBytes()));
+    return understudy::done{};
+  }
+
+  void run_import_step(BackupRequest::Reader request, const partition_ref& partition,
+                       const step_callback& on_result) {
+    using step = BackupRequest::Step;
+    const auto fill = [&](ImportRecords::Builder out) {
+      out.setAttemptId(request.getAttemptId());
+      out.setBackupId(request.getBackupId());
+      switch (request.getStep()) {
+        case step::BEGIN: return out.setBegin();
+        case step::WRITE:
+          return out.setWrite(data_of(std::exchange(reserved_->staged_records, {})));
+        case step::SEAL: return out.setSeal();
+        case step::FINISH: return out.setFinish();
+        case step::FREEZE: return out.setFreeze();
+        case step::UNFREEZE: return out.setUnfreeze();
+        default: return out.setInspect();
+      }
+    };
+    submit<ImportRecords>(partition, request.getStep() == step::INSPECT, fill,
+                          [on_result](call_outcome outcome) {
+                            if (outcome.kind != outcome_kind::done)
+                              return on_result(failure_of(outcome));
+                            on_result(std::move(outcome.reply));
+                          });
+  }
+
+  std::shared_ptr<const cluster_config> config_;
+  std::shared_ptr<const schema_catalog> versions_;
+  gateway_client gateways_{*this};
+  std::optional<reservation> reserved_;
+};
+
+}  // namespace
+
+actor_key agent_key() {
+  return actor_key_of("backup agent");
+}
+
+caf::actor spawn_agent(caf::actor_system& system, const node_ptr& node,
+                       std::shared_ptr<const cluster_config> config,
+                       std::shared_ptr<const schema_catalog> versions) {
+  return system.spawn<backup_agent>(node, std::move(config), std::move(versions));
+}
+
+}  // namespace understudy::backup

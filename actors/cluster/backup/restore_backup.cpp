@@ -1,0 +1,312 @@
+#include "actors/cluster/backup/restore_backup.hpp"
+
+#include "actors/cluster/backup/acknowledged_writes.hpp"
+#include "actors/cluster/backup/backup_schemas.hpp"
+#include "actors/cluster/backup/repartitioner.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/service/execute.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "messages/snapshot.capnp.h"
+
+namespace understudy::backup {
+
+namespace {
+
+using namespace std::chrono_literals;
+using partition_state = message::ImportRecords::State;
+
+constexpr int write_attempts_max = 10;
+/// Bounds the records that wait in the command for their partitions' next writes.
+constexpr std::size_t batched_bytes_max = 32u << 20;
+/// How much of the file a survey reads between two renewals of the nodes' reservations.
+constexpr std::uint64_t survey_keep_alive_bytes = 16u << 20;
+
+/// Returns the error for a cluster whose `count` is no multiple of the backup's `saved` count.
+failure partition_count_error(const std::string& name, std::uint32_t saved, std::uint32_t count) {
+  constexpr std::uint32_t listed_max = 4;
+  const auto factor_max = partitions_max / std::max(saved, 1u);
+  auto counts = std::to_string(saved);
+  for (std::uint32_t factor = 2; factor <= std::min(factor_max, listed_max); ++factor)
+    counts += fmt::format(", {}", factor * saved);
+  if (factor_max > listed_max) counts += fmt::format(", ... {}", factor_max * saved);
+  return {errc::invalid_config,
+          fmt::format(
+              "{0} has {1} partitions in the backup, and {2} in this cluster, which is not "
+              "a multiple: create the cluster with `partitions` in [service.{0}] set to one of {3}",
+              name, saved, count, counts)};
+}
+
+/// Checks that the program assigns the keys of a block to the block's partition.
+status check_ownership(const std::vector<service>& services, const manifest& content,
+                       message::BackupRecords::Reader records) {
+  const std::string name = records.getService();
+  const auto found = std::ranges::find(services, name, &service::name);
+  if (found == services.end()) return done{};
+  const auto& owner = *found;
+  const partition_id partition{records.getPartition(), content.partitions.at(name)};
+  const auto encoded = text_of(records.getEncoded());
+  std::optional<std::string_view> foreign;
+  if (!partition.is_sole())
+    (void)decode_records(encoded, [&](std::string_view key, auto) {
+      if (!foreign && owner.owning_partition(key, partition.count) != partition.index)
+        foreign = key;
+    });
+  if (!foreign) return done{};
+  return failure{errc::invalid_input, "this program partitions " + owner.name() +
+                                          " differently than the backup: " +
+                                          foreign_key_message(owner, *foreign, partition)};
+}
+
+class restore_run {
+ public:
+  restore_run(const transport& nodes, const byte_source& file, const restore_options& options)
+      : file_(file), options_(options), agents_(nodes, options.attempt_id) {}
+
+  /// Verifies and writes each block in turn. The partitions reject requests from the manifest until
+  /// the end of the file has been verified.
+  result<restore_report> run() {
+    const auto size = read_file(file_, {std::bind_front(&restore_run::begin, this),
+                                        std::bind_front(&restore_run::on_records, this)});
+    auto outcome = size ? end() : size.error();
+    if (outcome) return restore_report{content_, *size, multiplied_};
+    return failure{outcome.error().code,
+                   has_begun_ ? "the restore was interrupted: " + outcome.error().text +
+                                    "; the cluster rejects requests until you run the restore again"
+                              : outcome.error().text + "; nothing was changed"};
+  }
+
+ private:
+  status begin(const manifest& content) {
+    content_ = content;
+    const auto is_loaded = check_cluster();
+    if (!is_loaded) return is_loaded.error();
+    if (auto prepared = *is_loaded ? done{} : prepare(); !prepared) return prepared;
+    has_begun_ = true;
+    is_loaded_ = *is_loaded;
+    if (is_loaded_) return done{};
+    const auto begun = run_step(step::BEGIN);
+    return begun ? synchronize() : begun;
+  }
+
+  /// The cluster remembers the backup's schemas before it has any of the records.
+  status prepare() {
+    if (auto prepared = prepare_repartitioner(); !prepared) return prepared;
+    return retry(
+        [this] { return adopt_catalog(agents_, content_, options_.accepted_schema_change); });
+  }
+
+  status on_records(message::BackupRecords::Reader records, const totals& progress) {
+    options_.on_progress(restore_phase::writing, progress);
+    const auto owned = check_ownership(options_.services, content_, records);
+    return owned && !is_loaded_ ? add_records(records) : owned;
+  }
+
+  status end() {
+    auto outcome = is_loaded_ ? status{done{}} : seal();
+    if (outcome) outcome = run_step(step::FINISH);
+    // The restore is complete even if a replica lags.
+    if (outcome) (void)synchronize_replicas(agents_, partitions_);
+    return outcome;
+  }
+
+  /// Returns true if an earlier attempt has already loaded this backup.
+  result<bool> check_cluster() {
+    if (auto connected = agents_.connect(); !connected) return connected.error();
+    if (!agents_.unreachable().empty())
+      return failure{errc::unreachable,
+                     "a restore needs all nodes: " + agents_.unreachable().front()};
+    for (const auto& [name, count] : content_.partitions) {
+      const auto found = agents_.services().find(name);
+      if (found == agents_.services().end())
+        return failure{errc::invalid_config,
+                       "the backup has the service " + name +
+                           ", which this cluster lacks or does not replicate"};
+      const auto new_count = found->second.partitions;
+      if (count == 0 || new_count % count != 0)
+        return partition_count_error(name, count, new_count);
+      if (new_count != count) multiplied_[name] = new_count;
+    }
+    partitions_ = agents_.partitions(
+        [this](const std::string& name, auto&) { return content_.partitions.contains(name); });
+    if (auto synchronized = synchronize(); !synchronized) return synchronized.error();
+    return inspect_partitions();
+  }
+
+  result<bool> inspect_partitions() {
+    std::optional<partition_name> occupied;
+    bool has_loaded = false;
+    bool needs_loading = false;
+    for (const auto& [partition, outcome] : agents_.run_anywhere(step::INSPECT, partitions_)) {
+      if (!outcome) return outcome.error();
+      const entities::stored_record<message::ImportRecords::Reply> reply{*outcome};
+      const auto state = reply->getState();
+      if (state == partition_state::OCCUPIED) occupied = occupied.value_or(partition);
+      if (state == partition_state::EMPTY || state == partition_state::OCCUPIED) continue;
+      const bool is_complete =
+          state == partition_state::LOADED && reply->getBackupId() == content_.backup_id;
+      (is_complete ? has_loaded : needs_loading) = true;
+    }
+    if (has_loaded && !needs_loading) return true;
+    if (!occupied) return false;
+    return failure{errc::invalid_input, "the cluster is not empty: " + occupied->text() +
+                                            " has records; restore into a new cluster"};
+  }
+
+  /// With several writers, a replica that lags could appear empty or lack the marker, and erasing
+  /// an earlier attempt at such a replica would spare some records.
+  status synchronize() {
+    return retry([this] {
+      const auto refreshed = agents_.refresh_placement();
+      return refreshed ? synchronize_replicas(agents_, partitions_) : refreshed;
+    });
+  }
+
+  status seal() {
+    auto outcome = repartitioner_ ? repartitioner_->write_positions(sink_) : done{};
+    if (outcome) outcome = flush_all();
+    if (outcome) outcome = synchronize();
+    if (outcome) outcome = run_step(step::SEAL);
+    return outcome ? synchronize() : outcome;
+  }
+
+  status run_step(step action) {
+    return retry(
+        [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
+  }
+
+  status prepare_repartitioner() {
+    if (multiplied_.empty()) return done{};
+    std::map<std::string, repartitioned_service> services;
+    for (const auto& [name, count] : content_.partitions) {
+      const auto definition = std::ranges::find(options_.services, name, &service::name);
+      if (definition == options_.services.end())
+        return failure{errc::invalid_config, "this program lacks the service " + name +
+                                                 "; run the restore with the program of the nodes"};
+      const auto& layout = agents_.services().at(name);
+      if (layout.has_entities && !file_.size) return needs_survey_error(name);
+      services[name] = {&*definition, count, layout.partitions};
+    }
+    repartitioner_.emplace(std::move(services));
+    return file_.size && repartitioner_->needs_survey() ? survey() : done{};
+  }
+
+  status survey() {
+    std::uint64_t renewed_at = 0;
+    const auto read =
+        read_file(file_, {[this](const manifest& found) {
+                            return found.backup_id == content_.backup_id ? status{done{}}
+                                                                         : changed_file_error();
+                          },
+                          [&](message::BackupRecords::Reader records, const totals& progress) {
+                            options_.on_progress(restore_phase::surveying, progress);
+                            if (progress.bytes >= renewed_at + survey_keep_alive_bytes) {
+                              renewed_at = progress.bytes;
+                              agents_.keep_alive();
+                            }
+                            return repartitioner_->survey(records);
+                          }});
+    if (!read) return read.error();
+    repartitioner_->finish_survey();
+    return done{};
+  }
+
+  status add_records(message::BackupRecords::Reader records) {
+    if (repartitioner_) return repartitioner_->rewrite(records, sink_);
+    const std::string name = records.getService();
+    status outcome = done{};
+    (void)decode_records(text_of(records.getEncoded()), [&](auto key, auto value) {
+      if (outcome) outcome = add_record(name, records.getPartition(), key, value);
+    });
+    return outcome;
+  }
+
+  /// Regroups the records into writes of the size that the nodes prefer.
+  status add_record(const std::string& service, std::uint32_t index, std::string_view key,
+                    std::string_view value) {
+    const partition_name target{service, {index, agents_.services().at(service).partitions}};
+    auto& batch = batches_[target];
+    if (batch.size() + key.size() + value.size() > agents_.write_bytes_max())
+      if (auto written = flush(target, batch); !written) return written;
+    const auto size_before = batch.size();
+    encode_record(key, value, batch);
+    batched_bytes_ += batch.size() - size_before;
+    return batched_bytes_ > batched_bytes_max ? flush_all() : done{};
+  }
+
+  status flush_all() {
+    for (auto& [target, batch] : batches_)
+      if (auto written = flush(target, batch); !written) return written;
+    batches_.clear();
+    return done{};
+  }
+
+  /// Sends the batch to a node with a replica, and after an error to the next node.
+  status flush(const partition_name& target, std::string& batch) {
+    const auto nodes = agents_.nodes();
+    auto next = static_cast<std::size_t>(
+        std::ranges::find_if(
+            nodes, [&](auto& node) { return !agents_.stored_on(node, {target}).empty(); }) -
+        nodes.begin());
+    const auto written =
+        retry([&] { return agents_.write(nodes[next++ % nodes.size()], target, batch); });
+    batched_bytes_ -= batch.size();
+    std::string{}.swap(batch);  // Also frees the capacity.
+    if (++flush_count_ % 16 == 0) agents_.keep_alive();
+    return written;
+  }
+
+  /// Repeats `action` after temporary errors, such as a failover or backpressure.
+  status retry(const std::function<status()>& action) const {
+    for (int attempt = 1;; ++attempt) {
+      auto outcome = action();
+      if (outcome || outcome.error().code != errc::unreachable || attempt == write_attempts_max)
+        return outcome;
+      agents_.wait(attempt * 50ms);
+    }
+  }
+
+  const byte_source& file_;
+  const restore_options& options_;
+  agent_client agents_;
+  manifest content_;
+  bool has_begun_ = false;
+  bool is_loaded_ = false;  ///< True if an earlier attempt has written all records.
+  partition_set partitions_;
+  std::map<std::string, std::uint32_t> multiplied_;  ///< See restore_report::multiplied.
+  std::optional<repartitioner> repartitioner_;
+  const record_sink sink_ = std::bind_front(&restore_run::add_record, this);
+  std::map<partition_name, std::string> batches_;  ///< The encoded records of the next writes.
+  std::size_t batched_bytes_ = 0;
+  std::uint64_t flush_count_ = 0;
+};
+
+}  // namespace
+
+result<restore_report> verify_backup(const byte_source& file, const restore_options& options) {
+  manifest content;
+  const auto size = read_file(
+      file, {[&](const manifest& found) -> status {
+               content = found;
+               return done{};
+             },
+             [&](message::BackupRecords::Reader records, const totals& progress) -> status {
+               options.on_progress(restore_phase::verifying, progress);
+               return check_ownership(options.services, content, records);
+             }});
+  if (!size) return size.error();
+  return restore_report{std::move(content), *size};
+}
+
+result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
+                                      const restore_options& options) {
+  if (const auto verified = file.size ? verify_backup(file, options) : restore_report{}; !verified)
+    return failure{verified.error().code, verified.error().text + "; nothing was changed"};
+  return restore_run{nodes, file, options}.run();
+}
+
+}  // namespace understudy::backup

@@ -1,0 +1,245 @@
+#include "actors/cluster/backup/take_backup.hpp"
+
+#include "actors/cluster/backup/acknowledged_writes.hpp"
+#include "actors/cluster/backup/backup_schemas.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/service/hidden_keys.hpp"
+#include "runtime/service/import_records.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include <algorithm>
+
+namespace understudy::backup {
+
+namespace {
+
+constexpr int cut_attempts_max = 3;
+
+/// Removes the records that have a meaning only in this cluster, such as the backup's own pause
+/// or freeze. Returns malformed input unchanged. Sets `is_frozen` if it finds the marker of a
+/// freeze.
+std::string without_transient_records(std::string_view encoded, bool& is_frozen) {
+  using entities::section;
+  std::string kept;
+  const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
+    if (key == restore_marker_key && is_freeze_marker(value)) {
+      is_frozen = true;
+      return;
+    }
+    const auto hidden = entities::hidden_key::parse(key);
+    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier &&
+                    hidden->section != section::log))
+      encode_record(key, value, kept);
+  });
+  return is_valid ? kept : std::string{encoded};
+}
+
+class backup_run {
+ public:
+  backup_run(const transport& nodes, const backup_options& options, byte_sink sink)
+      : options_(options), agents_(nodes, options.backup_id), file_(std::move(sink)) {}
+
+  result<backup_report> run() {
+    auto outcome = agents_.connect();
+    if (outcome) outcome = pin_snapshots();
+    if (outcome) outcome = write_manifest();
+    if (outcome) outcome = copy_records();
+    if (outcome) outcome = check_freeze();
+    if (outcome) outcome = file_.write_summary();
+    if (outcome) return backup_report{make_manifest(), file_.written()};
+    if (!relies_on_freeze_) return outcome.error();
+    return failure{outcome.error().code, outcome.error().text + "; " + frozen_cluster_advice};
+  }
+
+ private:
+  /// Pins all partitions once without a pause. That round finds the nodes that lag, so that
+  /// messages rarely wait for such a node.
+  status pin_snapshots() {
+    const auto all = agents_.partitions([](auto&, auto&) { return true; });
+    if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
+    if (auto frozen = options_.freezes ? freeze(all) : done{}; !frozen) return frozen;
+    if (auto selected = select_sources(all); !selected || options_.freezes) return selected;
+    const auto with_entities =
+        agents_.partitions([](auto&, const service_layout& each) { return each.has_entities; });
+    if (with_entities.size() <= 1) return done{};  // One snapshot is consistent with itself.
+    status cut = done{};
+    for (int attempt = 0; attempt < cut_attempts_max; ++attempt) {
+      if ((cut = pin_consistent_cut(with_entities))) return cut;
+      // A cluster that is already frozen rejects the pause, and needs none.
+      relies_on_freeze_ = !options_.best_effort && cut.error().code == errc::frozen;
+      if (relies_on_freeze_) return select_sources(with_entities);
+      if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
+    }
+    if (auto allowed =
+            tolerate("the messages between entities cannot be paused: " + cut.error().text);
+        !allowed)
+      return allowed;
+    return select_sources(with_entities);  // A failed attempt has released some snapshots.
+  }
+
+  /// With several writers, a replica executes requests until it has received the marker. The
+  /// marker must also follow, and not race with, the erasure of an earlier marker.
+  status freeze(const partition_set& partitions) {
+    if (!agents_.unreachable().empty())
+      return failure{errc::unreachable,
+                     "--freeze needs all nodes: " + agents_.unreachable().front()};
+    if (auto ready = synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true); !ready)
+      return ready;
+    relies_on_freeze_ = true;
+    const auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions));
+    return marked ? synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true) : marked;
+  }
+
+  /// Without a pause, the snapshots form a consistent cut only if each has the marker.
+  status check_freeze() const {
+    for (const auto& [partition, node] : source_of_)
+      if (relies_on_freeze_ && !frozen_.contains(partition))
+        return failure{errc::unreachable, partition.text() + " is not frozen on node " + node};
+    return done{};
+  }
+
+  /// Pins each partition at the first node whose replica has the acknowledged writes.
+  status select_sources(const partition_set& partitions) {
+    const auto writes = locate_acknowledged_writes(agents_, partitions, options_.freezes);
+    if (!writes.gap.empty())
+      if (auto allowed = tolerate(writes.gap); !allowed) return allowed;
+    auto remaining = partitions;
+    const auto pinned = pin_at_any_node(remaining, writes.positions);
+    if (pinned) return pinned;
+    if (auto allowed = tolerate(pinned.error().text); !allowed) return allowed;
+    return pin_at_any_node(remaining, {});
+  }
+
+  /// Removes the pinned partitions from `remaining`.
+  status pin_at_any_node(partition_set& remaining, const position_map& positions) {
+    std::map<partition_name, failure> errors;
+    for (const auto& node : agents_.nodes()) {
+      const auto candidates = agents_.stored_on(node, remaining);
+      for (const auto& [partition, outcome] : agents_.run(node, step::PIN, candidates, positions)) {
+        if (!outcome) errors.insert_or_assign(partition, outcome.error());
+        if (outcome) source_of_[partition] = node;
+        if (outcome) remaining.erase(partition);
+      }
+    }
+    if (remaining.empty()) return done{};
+    if (const auto found = errors.find(*remaining.begin()); found != errors.end())
+      return found->second;
+    return failure{errc::unreachable,
+                   "no replica of " + remaining.begin()->text() + " is reachable"};
+  }
+
+  status pin_consistent_cut(const partition_set& partitions) {
+    auto outcome = first_error(agents_.run_anywhere(step::PAUSE, partitions));
+    // With several writers, any replica that has not seen the pause could still handle a message.
+    if (outcome) outcome = synchronize_replicas(agents_, partitions);
+    if (outcome) {
+      const auto writes = locate_acknowledged_writes(agents_, partitions);
+      auto remaining = partitions;
+      outcome = writes.gap.empty() ? pin_at_any_node(remaining, writes.positions)
+                                   : failure{errc::unreachable, writes.gap};
+    }
+    const auto resumed = first_error(agents_.run_anywhere(step::RESUME, partitions));
+    return outcome ? resumed : outcome;
+  }
+
+  /// Turns a reason why the backup may be incomplete into a warning or an error.
+  status tolerate(const std::string& problem) {
+    if (options_.freezes) return failure{errc::unreachable, problem};
+    if (!options_.best_effort)
+      return failure{errc::unreachable,
+                     "cannot take a complete backup: " + problem +
+                         "; repair the cluster, or use --best-effort to save the available data"};
+    if (std::ranges::count(warnings_, problem) == 0) warnings_.push_back(problem);
+    return done{};
+  }
+
+  /// Reads from the nodes in turn, so that each node can hand over the old values that it saves.
+  status copy_records() {
+    std::set<std::string> sources;
+    for (const auto& [partition, node] : source_of_) sources.insert(node);
+    for (std::uint64_t round = 0; !sources.empty(); ++round)
+      for (const auto& node : std::set{sources}) {
+        const auto bytes =
+            agents_.call(node, step::READ, [round](auto request) { request.setOffset(round); });
+        if (!bytes) return bytes.error();
+        const entities::stored_record<message::BackupReply> reply{*bytes};
+        for (const auto records : reply->getRecords())
+          if (auto written = write_if_selected(node, records); !written) return written;
+        if (reply->getIsComplete()) sources.erase(node);
+        options_.on_progress(file_.written());
+        // A frozen cluster has no clients to spare, and each pause would add to the downtime.
+        if (!relies_on_freeze_) agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
+      }
+    for (const auto& [partition, node] : source_of_)
+      if (!copied_.contains(partition))
+        return failure{errc::unreachable,
+                       "node " + node + " has lost the snapshot of " + partition.text()};
+    return done{};
+  }
+
+  /// Skips the snapshots of earlier rounds that another node has replaced.
+  status write_if_selected(const std::string& node, message::BackupRecords::Reader records) {
+    const std::string service = records.getService();
+    const auto layout = agents_.services().find(service);
+    if (layout == agents_.services().end()) return done{};
+    const auto source =
+        source_of_.find({service, {records.getPartition(), layout->second.partitions}});
+    if (source == source_of_.end() || source->second != node) return done{};
+    copied_.insert(source->first);
+    bool is_frozen = false;
+    const auto kept = without_transient_records(text_of(records.getEncoded()), is_frozen);
+    if (is_frozen) frozen_.insert(source->first);
+    return file_.write_records(service, records.getPartition(), kept);
+  }
+
+  status write_manifest() {
+    auto catalog = collect_catalog(agents_);
+    if (!catalog) return catalog.error();
+    schemas_ = std::move(*catalog);
+    return file_.write_manifest(make_manifest());
+  }
+
+  manifest make_manifest() const {
+    manifest content{options_.backup_id, options_.cluster, options_.now_ms, {},
+                     warnings_,          options_.freezes, schemas_};
+    for (const auto& [name, layout] : agents_.services())
+      content.partitions[name] = layout.partitions;
+    return content;
+  }
+
+  const backup_options& options_;
+  agent_client agents_;
+  file_writer file_;
+  std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
+  partition_set copied_;
+  std::vector<std::string> warnings_;
+  std::string schemas_;  ///< See manifest::schemas.
+  bool relies_on_freeze_ = false;
+  partition_set frozen_;  ///< The partitions whose snapshots have the marker of a freeze.
+};
+
+}  // namespace
+
+result<backup_report> take_backup(const transport& nodes, const backup_options& options,
+                                  byte_sink sink) {
+  return backup_run{nodes, options, std::move(sink)}.run();
+}
+
+/// With several writers, a replica can only erase a marker that it has received. Suppose that an
+/// interrupted freeze has reached only node a, which is down. Its marker freezes b and c when it
+/// returns, so the operator must know that the command has to be repeated then.
+status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
+  agent_client agents{nodes, attempt_id};
+  if (auto connected = agents.connect(); !connected) return connected;
+  const auto all = agents.partitions([](auto&, auto&) { return true; });
+  const auto complete = synchronize_replicas(agents, all, /*needs_all_replicas=*/true);
+  const auto erased = first_error(agents.run_anywhere(step::UNFREEZE, all));
+  if (!complete)
+    return failure{
+        errc::unreachable,
+        "not every replica has answered; run the command again once all nodes are back: " +
+            complete.error().text};
+  return erased ? synchronize_replicas(agents, all) : erased;
+}
+
+}  // namespace understudy::backup

@@ -1,0 +1,473 @@
+#include "actors/cluster/metadata/controller.hpp"
+
+#include <understudy/record.hpp>
+
+#include "actors/client/service_client.hpp"
+#include "actors/cluster/metadata/controller_rules.hpp"
+#include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/metadata/placement/move_watchdog.hpp"
+#include "actors/cluster/metadata/placement/room_rules.hpp"
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "runtime/config/failure_domains.hpp"
+#include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// The interval between two steps while no command and no completed move calls for a step.
+constexpr duration idle_step_interval = std::chrono::milliseconds{500};
+/// The delay of a step that is called for. Reports that arrive meanwhile share one new view.
+constexpr duration step_delay = std::chrono::milliseconds{20};
+/// The maximum number of waiting commands, and of results that are kept for repeated commands.
+constexpr std::size_t controller_commands_max = 256;
+/// The interval between two requests for a node's room, and the longest wait for the first reply.
+constexpr duration room_poll_interval = std::chrono::seconds{1};
+constexpr std::size_t noticed_moves_max = 3;
+
+capnp::Data::Reader as_capnp_data(std::string_view bytes) {
+  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
+}
+
+/// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
+/// node of the view is unreachable then, so the verdict would have nothing to complain of.
+void add_missing_replicas(const cluster_view& view, std::vector<finding>& notices) {
+  const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
+  for (const auto& [name, group] : view.placements) {
+    const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
+      const auto count = std::ranges::count_if(row.replicas, is_member);
+      return std::cmp_less(count, wanted) &&
+             (row.recoveries > 0 || count < std::ssize(row.replicas));
+    };
+    if (group.kind != group_kind::lease && !view.is_dropped(name) &&
+        std::ranges::any_of(group.partitions, is_short))
+      notices.push_back(
+          {finding_code::replicas_missing, {}, {name, std::to_string(group.replication_factor)}});
+  }
+}
+
+/// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
+/// over, but a recovery may since have removed them.
+void add_blocked_departure(const cluster_view& view, std::vector<finding>& notices) {
+  const auto node = std::ranges::find_if(
+      view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
+  if (node == view.nodes.end()) return;
+  if (const auto problem = successor_problem(view))
+    notices.push_back(
+        {finding_code::departure_blocked, {node->name}, {problem->cause, problem->next_step}});
+}
+
+/// Warns of a service that would lose its majority with one of the cluster's zones.
+void add_zone_with_majority(const cluster_view& view, std::vector<finding>& notices) {
+  if (count_failure_domains(view.nodes).zones < 2) return;
+  for (const auto& [name, group] : view.placements) {
+    if (name == metadata_group_name || view.is_dropped(name)) continue;
+    for (const auto& row : group.partitions) {
+      if (row.is_moving() || row.replicas.size() < 2) continue;
+      std::map<std::string_view, std::size_t> counts;
+      for (const auto each : row.replicas)
+        if (const auto* node = view.find(each)) ++counts[node->zone];
+      for (const auto& [zone, count] : counts)
+        if (count > 1 && 2 * count >= row.replicas.size())
+          return notices.push_back({finding_code::zone_imbalance,
+                                    {},
+                                    {(zone.empty() ? "the nodes without a zone hold "
+                                                   : "zone " + std::string{zone} + " holds ") +
+                                         (2 * count > row.replicas.size() ? "a majority" : "half"),
+                                     name}});
+    }
+  }
+}
+
+class controller final : public node_actor {
+ public:
+  using node_actor::node_actor;
+
+  const char* name() const override { return "controller"; }
+
+  void on_exit() override {
+    client_.reset();
+    node().notices->replace(name(), {});
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    inspect_backlog("commands and reports of the controller",
+                    [this] { return waiting_.size() + reports_.size(); });
+    using from_type = const understudy::sender&;
+    // Each controller has a key of its own, so that it gets no replies of its predecessor.
+    register_as(actor_key_of("controller " + std::to_string(node().ports.random->next())));
+    post(node().registry->find(monitor_key()), watch_nodes{handle()});
+    client_ = service_client::make(shared_node(), handle(), key(),
+                                   {.service = std::string{metadata_group_name}},
+                                   [this](request_sequence, const outcome& result) {
+                                     std::exchange(on_outcome_, nullptr)(result);
+                                   });
+    dispatch_table table{client_->handlers()};
+    table.add(
+        on_frame<message::ControllerRequest>(std::bind_front(&controller::add_command, this)));
+    table.add(on<message::MoveReports>(
+        [this](auto batch, from_type from) { record_reports(batch, from.node); }));
+    tick();
+    request_room(node().id, true);
+    poll_rooms();
+    return serve(std::move(table),
+                 {[this](const node_status_changed& change) { on_node_status(change); }});
+  }
+
+ private:
+  struct command {
+    understudy::address from;  ///< Differs for each command, and stays the same in a repeat.
+    frame request = {};
+    result<std::string> outcome = std::string{};
+  };
+
+  void tick() {
+    step();
+    after(idle_step_interval, [this] { tick(); });
+  }
+
+  void schedule_step() {
+    if (std::exchange(step_scheduled_, true)) return;
+    after(step_delay, [this] {
+      step_scheduled_ = false;
+      step();
+    });
+  }
+
+  // -- Input
+
+  void on_node_status(const node_status_changed& change) {
+    room_.nodes->erase(change.node);
+    if (change.state != node_state::alive) return (void)alive_.erase(change.node);
+    alive_.insert(change.node);
+    absent_since_.erase(change.node);
+    request_room(change.node, true);
+  }
+
+  /// The steps wait for a node's first reply, because the planner would pass over the node.
+  void request_room(node_id of, bool is_first) {
+    awaited_rooms_ += is_first;
+    ask<message::RoomRequest, message::NodeRoom>(
+        {of, view_agent_key()}, room_poll_interval, [](auto) {},
+        [this, of, is_first](const auto& reply) {
+          if (reply) (*room_.nodes)[of] = read_room((*reply).body);
+          if (is_first && --awaited_rooms_ == 0) schedule_step();
+        });
+  }
+
+  void poll_rooms() {
+    after(room_poll_interval, [this] {
+      if (state_) loss_warning_ = loss_warning(state_->view, absent_nodes(state_->view), room_);
+      request_room(node().id, false);
+      for (const auto each : alive_) request_room(each, false);
+      poll_rooms();
+    });
+  }
+
+  void add_command(const frame& request, const understudy::sender& from) {
+    const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
+    if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
+      return reply(*known);
+    if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
+    if (waiting_.size() >= controller_commands_max) return;
+    auto& added = waiting_.emplace_back();
+    added.from = from.reply_address();
+    added.request = request;
+    schedule_step();
+  }
+
+  void record_reports(message::MoveReports::Reader batch, node_id from) {
+    for (const auto each : batch.getReports()) {
+      auto report = read_report(each);
+      report.node = from;
+      if (!state_ || state_->view.find(from) == nullptr) return;
+      if (state_->view.find_assignment(report.group, report.partition) == nullptr) continue;
+      auto& known = reports_[{report.group, report.partition, from}];
+      if (report.assignment_version < known.assignment_version) continue;
+      if (report.is_done && !known.is_done) schedule_step();
+      known = std::move(report);
+    }
+  }
+
+  /// Returns the nodes of `view` that the failure detector does not consider alive.
+  absences absent_nodes(const cluster_view& view) {
+    std::erase_if(absent_since_, [&](const auto& each) { return !view.find(each.first); });
+    absences absent;
+    for (const auto& each : view.nodes) {
+      if (each.id == node().id || alive_.contains(each.id)) continue;
+      const auto length = now() - absent_since_.try_emplace(each.id, now()).first->second;
+      absent[each.id] = static_cast<std::uint64_t>(length / std::chrono::milliseconds{1});
+    }
+    return absent;
+  }
+
+  // -- One step
+
+  void step() {
+    if (on_outcome_) return;  // The outcome of the pending request starts the next step.
+    if (!state_) return load();
+    if (const auto local = node().view(); local->version > state_->view.version)
+      return commit({*local, state_->authority, state_->join_attempts});
+    if (awaited_rooms_ > 0) return;
+    auto next = *state_;
+    ++next.view.version;
+    applied_ = std::exchange(waiting_, {});
+    for (auto& each : applied_) apply(each, next);
+    std::vector<move_report> reports;
+    for (const auto& each : reports_) reports.push_back(each.second);
+    const auto stuck =
+        watchdog_.update(next.view, reports, room_, node().move_budget->bytes_per_second(), now());
+    room_.stuck_moves.clear();
+    for (const auto& each : stuck) room_.stuck_moves.insert(each.replica);
+    const auto absent = absent_nodes(next.view);
+    publish_notices(reconcile(next.view, reports, absent, room_), stuck);
+    for (const auto& each : absent) log_abandoned_hand_overs(each.first, next.view);
+    --next.view.version;
+    if (next == *state_) return finish_step();
+    ++next.view.version;
+    commit(std::move(next));
+  }
+
+  void apply(command& pending, cluster_metadata& state) {
+    auto changed = state;
+    try {
+      opened_frame opened{pending.request};
+      pending.outcome =
+          apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
+                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
+                         pending.from.node, room_, node().certificates != nullptr});
+    } catch (const kj::Exception&) {
+      pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
+    }
+    pending.request = {};
+    if (pending.outcome) state = std::move(changed);
+  }
+
+  void finish_step() {
+    std::erase_if(reports_, [this](const auto& each) {
+      const auto& report = each.second;
+      const auto* row = state_->view.find_assignment(report.group, report.partition);
+      return row == nullptr || row->version != report.assignment_version ||
+             !row->involves(report.node) || state_->view.is_dropped(report.group);
+    });
+    for (auto& each : std::exchange(applied_, {})) {
+      reply(each);
+      finished_.push_back(std::move(each));
+      if (finished_.size() > controller_commands_max) finished_.pop_front();
+    }
+  }
+
+  // -- The metadata group
+
+  template <class Request, class Fill>
+  void submit(Fill fill, std::function<void(const outcome&)> on_outcome) {
+    on_outcome_ = std::move(on_outcome);
+    client_->submit(1, [&](std::size_t, message::Request::Builder request) {
+      request.setType(capnp::typeId<Request>());
+      fill(request.getBody().initAs<Request>());
+    });
+  }
+
+  void load() {
+    submit<message::ReadMetadata>([](auto) {}, std::bind_front(&controller::on_loaded, this));
+  }
+
+  void on_loaded(const outcome& read) {
+    if (read.kind != outcome_kind::done) return;
+    capnp::FlatArrayMessageReader reader{as_words(read.reply)};
+    const auto stored = reader.getRoot<message::ClusterMetadata>();
+    const auto bytes = stored.getView().asChars();
+    auto view = stored.getViewVersion() == 0 ? cluster_view{.version = 0}
+                                             : decode_view({bytes.begin(), bytes.size()});
+    if (!view)
+      return node().ports.log->write(severity::error, "view_rejected",
+                                     {{"reason", view.error().text}});
+    state_ = {std::move(*view), stored.getAuthority()};
+    const auto attempts = stored.getJoinAttempts();
+    for (unsigned i = 0; i + 1 < attempts.size(); i += 2)
+      state_->join_attempts[{attempts[i]}] = attempts[i + 1];
+    node().ports.log->write(severity::info, "controller_started",
+                            {{"view_version", state_->view.version}});
+    // The previous controller may have failed between its commit and its broadcast.
+    if (state_->view.version > node().view()->version) broadcast({});
+    schedule_step();
+  }
+
+  void commit(cluster_metadata next) {
+    const auto fill = [&](message::WriteMetadata::Builder request) {
+      request.setExpectedVersion(state_->view.version);
+      auto metadata = request.initMetadata();
+      metadata.setViewVersion(next.view.version);
+      metadata.setView(as_capnp_data(encode_view(next.view)));
+      metadata.setAuthority(next.authority);
+      auto attempts =
+          metadata.initJoinAttempts(2 * static_cast<unsigned>(next.join_attempts.size()));
+      for (unsigned i = 0; const auto& [joined, attempt] : next.join_attempts) {
+        attempts.set(i++, joined.value);
+        attempts.set(i++, attempt);
+      }
+    };
+    submit<message::WriteMetadata>(fill, [this, next](const outcome& written) {
+      if (written.kind == outcome_kind::done) return on_committed(next);
+      // The write may or may not have happened. The senders repeat their commands.
+      state_.reset();
+      applied_.clear();
+    });
+  }
+
+  void on_committed(const cluster_metadata& next) {
+    const auto previous = std::exchange(*state_, next);
+    broadcast(previous.view);
+    finish_step();
+    schedule_step();
+  }
+
+  // -- Output
+
+  /// Warns of each service in which `next` gives up the writes that only the node `absent` has. The
+  /// warning precedes the commit, whose outcome this controller may never learn.
+  void log_abandoned_hand_overs(node_id absent, const cluster_view& next) const {
+    if (const auto* entry = next.find(absent);
+        entry && entry->membership != node_membership::leaving)
+      return;
+    for (const auto& [service, group] : state_->view.placements) {
+      if (group.kind != group_kind::multi_writer) continue;
+      for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+        const auto& before = group.partitions[i];
+        const auto* row = next.find_assignment(service, i);
+        if (row == nullptr || row->involves(absent) ||
+            (!before.has_replica(absent) && std::ranges::count(before.retiring, absent) == 0))
+          continue;
+        node().ports.log->write(severity::warning, "hand_over_abandoned",
+                                {{"service", service}, {"peer", node().name_of(absent)}});
+        break;
+      }
+    }
+  }
+
+  void publish_notices(const plan& planned, const std::vector<stuck_move>& stuck) {
+    std::vector<finding> notices;
+    pause_reason_ = planned.pause_reason;
+    if (!planned.shortage.empty()) {
+      notices.push_back({finding_code::no_room, {}, {planned.shortage, more_room_advice}});
+      if (pause_reason_.empty()) pause_reason_ = planned.shortage + "; " + more_room_advice;
+    }
+    for (std::size_t i = 0; i < std::min(stuck.size(), noticed_moves_max); ++i)
+      notices.push_back({finding_code::move_stuck, {}, {stuck[i].description}});
+    add_missing_replicas(state_->view, notices);
+    add_blocked_departure(state_->view, notices);
+    add_zone_with_majority(state_->view, notices);
+    if (state_->view.are_moves_paused) notices.emplace_back(finding_code::moves_paused);
+    if (!loss_warning_.empty() && planned.shortage.empty())
+      notices.push_back({finding_code::no_spare_room, {}, {loss_warning_, more_room_advice}});
+    node().notices->replace(name(), std::move(notices));
+  }
+
+  /// Sends the view to its nodes, and to the nodes that it has removed from `previous`.
+  void broadcast(const cluster_view& previous) const {
+    const auto update = make_view_update(node(), encode_view(state_->view));
+    for (const auto& each : previous.nodes)
+      if (state_->view.find(each.id) == nullptr) (void)node().send(each.id, update);
+    for (const auto& each : state_->view.nodes) (void)node().send(each.id, update);
+  }
+
+  void reply(const command& finished) {
+    if (!state_) return;
+    (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
+      if (!finished.outcome) return write_rejection(finished.outcome.error(), out);
+      out.setText(*finished.outcome);
+      describe(out);
+    });
+  }
+
+  void describe(message::ClusterCommandReply::Builder out) {
+    out.setView(as_capnp_data(encode_view(state_->view)));
+    out.setPauseReason(pause_reason_);
+    auto reports = out.initReports(static_cast<unsigned>(reports_.size()));
+    for (unsigned i = 0; const auto& each : reports_) write_report(each.second, reports[i++]);
+    const auto absent = absent_nodes(state_->view);
+    auto unreachable = out.initUnreachable(static_cast<unsigned>(absent.size()));
+    for (unsigned i = 0; const auto& [absent_node, length_ms] : absent) {
+      unreachable[i].setNode(absent_node.value);
+      unreachable[i++].setMillis(length_ms);
+    }
+  }
+
+  std::shared_ptr<service_client> client_;
+  /// Receives the outcome of the request to the metadata group. Null if no request is pending.
+  std::function<void(const outcome&)> on_outcome_;
+  std::optional<cluster_metadata> state_;  ///< The committed state, or nullopt if it is unknown.
+  bool step_scheduled_ = false;
+  std::string pause_reason_;
+  cluster_room room_{.nodes = std::map<node_id, node_room>{}};
+  std::size_t awaited_rooms_ = 0;
+  std::string loss_warning_;
+  move_watchdog watchdog_;
+
+  std::vector<command> waiting_;
+  std::vector<command> applied_;  ///< The commands whose changes are being committed.
+  std::deque<command> finished_;
+  /// The newest report by group, partition and node.
+  std::map<std::tuple<std::string, std::uint32_t, node_id>, move_report> reports_;
+  std::set<node_id> alive_;
+  std::map<node_id, time_point> absent_since_;
+};
+
+}  // namespace
+
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node) {
+  return system.spawn<controller>(node);
+}
+
+frame make_view_update(const node_context& from, std::string_view view, cluster_id id) {
+  return make_frame<message::ViewUpdate>(
+      {0, {from.id, view_agent_key()}, view_agent_key(), {}},
+      [&](message::ViewUpdate::Builder update) {
+        update.setView(as_capnp_data(view));
+        update.setClusterId((id.is_none() ? from.identity->id() : id).value);
+      },
+      view.size() / 8 + 16);
+}
+
+void write_report(const move_report& report, message::MoveReport::Builder to) {
+  to.setGroup(report.group);
+  to.setPartition(report.partition);
+  to.setAssignmentVersion(report.assignment_version);
+  to.setNode(report.node.value);
+  to.setIsDone(report.is_done);
+  to.setDiskId(report.disk_id);
+  to.setPercent(report.percent);
+  to.setDetail(report.detail);
+  to.setProgress(report.progress);
+  to.setLastEpoch(report.last_epoch.value);
+}
+
+move_report read_report(message::MoveReport::Reader from) {
+  constexpr std::size_t detail_bytes_max = 256;
+  return {.group = from.getGroup(),
+          .partition = from.getPartition(),
+          .assignment_version = from.getAssignmentVersion(),
+          .node = {from.getNode()},
+          .is_done = from.getIsDone(),
+          .disk_id = from.getDiskId(),
+          .percent = from.getPercent(),
+          .detail = std::string{from.getDetail()}.substr(0, detail_bytes_max),
+          .progress = from.getProgress(),
+          .last_epoch = {from.getLastEpoch()}};
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,134 @@
+#include "actors/cluster/metadata/controller_rules.hpp"
+
+#include "actors/cluster/metadata/join_rules.hpp"
+#include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/cluster/metadata/recovery_rules.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/schema_rules.hpp"
+
+#include <algorithm>
+
+namespace understudy::metadata {
+
+namespace {
+
+void advance_moves(cluster_view& view, const std::vector<move_report>& reports) {
+  std::map<std::pair<std::string, std::uint32_t>, std::vector<move_report>> current_reports;
+  for (const auto& each : reports) {
+    const auto* row = view.find_assignment(each.group, each.partition);
+    if (row && (row->version == each.assignment_version || mutant(bug::stale_move_report_counted)))
+      current_reports[{each.group, each.partition}].push_back(each);
+  }
+  for (const auto& [key, found] : current_reports) {
+    auto& group = view.placements.at(key.first);
+    auto& row = group.partitions[key.second];
+    row = advance_move(group.kind, row, found, view.version).value_or(row);
+  }
+}
+
+/// Returns `row` with the replica `first` at the front of the order of preference.
+std::optional<assignment> with_preferred(assignment row, node_id first, std::uint64_t version) {
+  const auto found = std::ranges::find(row.replicas, first);
+  if (row.is_moving() || found == row.replicas.end()) return std::nullopt;
+  std::rotate(row.replicas.begin(), found, found + 1);
+  row.version = version;
+  return row;
+}
+
+std::optional<assignment> apply_move(const planned_move& move, group_kind kind,
+                                     const assignment& row, std::uint64_t version) {
+  using action = planned_move::action;
+  switch (move.what) {
+    case action::move: return begin_move(kind, row, move.add, move.remove, version);
+    case action::cancel: return cancel_move(kind, row, version);
+    case action::drop: return drop_joining_node(row, move.remove, version);
+    case action::retarget: return retarget_move(row, move.remove, version);
+    case action::prefer: break;
+  }
+  return with_preferred(row, move.add, version);
+}
+
+void start_move(cluster_view& view, const planned_move& move) {
+  auto& group = view.placements.at(move.group);
+  auto& row = group.partitions.at(move.partition);
+  const auto next = apply_move(move, group.kind, row, view.version);
+  if (next) row = *next;
+  if (next && !move.add.is_none() && move.what == planned_move::action::move)
+    row.joining_memory = move.memory;
+}
+
+/// Pauses or resumes all moves. With `cancels`, also gives up the copies in progress.
+std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
+  view.are_moves_paused = is_paused;
+  for (auto& [name, group] : view.placements)
+    for (auto& row : group.partitions)
+      if (cancels && name != metadata_group_name && is_still_copying(group.kind, row))
+        row = cancel_move(group.kind, row, view.version).value_or(row);
+  return {};
+}
+
+result<std::string> store_schemas(cluster_view& view,
+                                  message::ClusterCommand::AddSchemas::Reader command) {
+  const auto bytes = command.getCatalog().asChars();
+  const auto sent = decode_catalog_update({bytes.begin(), bytes.size()});
+  if (!sent || (*sent).versions.empty())
+    return failure{errc::invalid_input, "the command does not contain the schemas of a program"};
+  auto next = (*sent).restored_services.empty() ? add_versions(view.schemas.get(), (*sent).versions,
+                                                               command.getAcceptedChange().cStr())
+                                                : adopt_restored_catalog(view.schemas.get(), *sent);
+  if (!next) return next;
+  view.schemas = shared_bytes{std::move(*next)};
+  return std::string{};
+}
+
+}  // namespace
+
+result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
+                                  const command_context& context) {
+  using kind = message::ClusterCommand;
+  const auto change_membership = [&](const std::string& name, node_membership next) {
+    return set_membership(state.view, name, next, context);
+  };
+  switch (command.which()) {
+    case kind::DESCRIBE: return std::string{};
+    case kind::JOIN: return join_node(state, command.getJoin(), context);
+    case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
+    case kind::UPDATE_SHARED: return update_shared(state.view, command.getUpdateShared());
+    case kind::UPDATE_MISSING_GROUPS:
+      return update_missing_groups(state.view, context.sender,
+                                   read_names(command.getUpdateMissingGroups()));
+    case kind::NAME_DIRECTORY:
+      return name_directory(state.view, context.sender, command.getNameDirectory());
+    case kind::ADD_SCHEMAS: return store_schemas(state.view, command.getAddSchemas());
+    case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
+    case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
+    case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);
+    case kind::ADD_TOKEN: return add_token(state, command.getAddToken(), context);
+    case kind::REVOKE_TOKEN: return revoke_token(state.view, command.getRevokeToken());
+    case kind::REVOKE_NODE: return revoke_node(state.view, command.getRevokeNode(), context);
+    case kind::PAUSE_MOVES: return set_paused(state.view, true);
+    case kind::RESUME_MOVES: return set_paused(state.view, false);
+    case kind::CANCEL_MOVES: return set_paused(state.view, true, /*cancels=*/true);
+    case kind::RECOVER:
+      return apply_recovery(state.view, read_order(command.getRecover()), context);
+    case kind::RENEW_CERTIFICATE:
+      return renew_certificate(state, command.getRenewCertificate(), context);
+  }
+  return failure{errc::invalid_config,
+                 "the controller runs an older version that does not support this command; "
+                 "upgrade all nodes first"};
+}
+
+plan reconcile(cluster_view& view, const std::vector<move_report>& reports, const absences& absent,
+               const cluster_room& room) {
+  advance_moves(view, reports);
+  auto planned = plan_moves(view, absent, room);
+  for (const auto& each : planned.moves) start_move(view, each);
+  remove_departed_nodes(view, absent);
+  return planned;
+}
+
+}  // namespace understudy::metadata

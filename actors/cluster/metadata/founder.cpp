@@ -1,0 +1,304 @@
+#include "actors/cluster/metadata/founder.hpp"
+
+#include "actors/cluster/metadata/controller.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <deque>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// The nodes of a new cluster start within moments, which is no reason for a line in the log.
+constexpr duration auto_init_log_delay = std::chrono::seconds{3};
+
+actor_key founder_key() {
+  return actor_key_of("founder");
+}
+
+/// A command `init` that waits for the first view.
+struct init_command {
+  init_callback on_done;
+  time_point deadline = {};
+};
+
+/// The contents of a FoundingReply.
+struct founding_vote {
+  std::string refusal;
+  cluster_id id;
+  cluster_id proposed_id;
+};
+
+/// The coordinator's state.
+struct founding_attempt {
+  std::uint64_t round = 0;
+  cluster_id id = {};  ///< None in the first phase.
+  std::map<node_id, founding_vote> votes = {};
+};
+
+/// Returns the id that a node has already, or else the id of an interrupted attempt, or else
+/// `fresh`. The coordinator may have committed that attempt, and then lost its disk.
+cluster_id choose_cluster_id(const std::map<node_id, founding_vote>& votes, cluster_id fresh) {
+  for (const auto field : {&founding_vote::id, &founding_vote::proposed_id})
+    for (const auto& [node, vote] : votes)
+      if (!(vote.*field).is_none() && !mutant(bug::interrupted_init_forgotten)) return vote.*field;
+  return fresh;
+}
+
+class founder final : public node_actor {
+ public:
+  founder(caf::actor_config& config, node_ptr context, bool auto_init)
+      : node_actor(config, std::move(context)), auto_init_(auto_init) {
+    for (const auto& each : node().nodes()) names_.push_back(each.name);
+    register_as(founder_key());
+    report_waiting();
+  }
+
+  const char* name() const override { return "founder"; }
+
+  void on_exit() override {
+    commands_.clear();
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    if (is_waiting()) post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    tick();
+    dispatch_table table{{
+        on<message::InitRequest>(std::bind_front(&founder::on_init_request, this)),
+        on<message::InitReply>([this](auto reply, auto&) { obstacle_ = reply.getObstacle(); }),
+        on<message::FoundingRequest>(std::bind_front(&founder::vote, this)),
+        on<message::FoundingReply>(std::bind_front(&founder::count_vote, this)),
+    }};
+    return serve(std::move(table), {[this](const init_command& command) { add_command(command); },
+                                    [this](const view_changed&) { finish_waiting(); }});
+  }
+
+ private:
+  using from_type = const understudy::sender&;
+
+  bool is_waiting() const { return node().view()->is_provisional; }
+  bool is_coordinator() const { return names_.front() == node().name; }
+  bool is_requested() const { return now() < requested_until_; }
+  bool is_founding() const {
+    return is_waiting() && is_coordinator() && (auto_init_ || is_requested());
+  }
+
+  void tick() {
+    if (!is_waiting()) return finish_waiting();
+    if (is_founding())
+      poll();
+    else
+      attempt_ = {};
+    repeat_commands();
+    report_waiting();
+    after(node().timing.heartbeat, [this] { tick(); });
+  }
+
+  void report_waiting() {
+    if (!is_waiting()) return node().notices->replace(name(), {});
+    const finding waiting{finding_code::not_initialized, {node().name}, {find_obstacle()}};
+    node().notices->replace(name(), {waiting});
+    if (now() >= logs_from_ && std::exchange(logged_, waiting.reason) != waiting.reason)
+      node().ports.log->write(severity::event, waiting.reason + "; " + waiting.next_step);
+  }
+
+  // -- The node that has received the command
+
+  void add_command(const init_command& command) {
+    if (!is_waiting()) return finish(command, false);
+    commands_.push_back({command.on_done, now() + node().timing.request_timeout});
+    repeat_commands();
+  }
+
+  void repeat_commands() {
+    const auto obstacle = obstacle_.empty() ? describe_silence({names_.front()}) : obstacle_;
+    for (; !commands_.empty() && now() >= commands_.front().deadline; commands_.pop_front())
+      commands_.front().on_done(
+          failure{errc::unreachable, "the cluster was not created: " + obstacle});
+    if (commands_.empty()) return obstacle_.clear();
+    const auto left = commands_.back().deadline - now();
+    (void)send_frame<message::InitRequest>({node_id_of(names_.front()), key()}, {}, [&](auto out) {
+      out.setMillis(static_cast<std::uint32_t>(left / std::chrono::milliseconds{1}));
+    });
+  }
+
+  void finish_waiting() {
+    if (is_waiting()) return;
+    report_waiting();
+    if (!std::exchange(attempt_, {}).id.is_none()) {
+      const auto update = make_view_update(node(), encode_view(*node().view()));
+      for (const auto& each : names_) (void)node().send(node_id_of(each), update);
+    }
+    for (const auto& each : std::exchange(commands_, {}))
+      finish(each, node().identity->origin().found_groups.empty());
+  }
+
+  /// The first view may still be on one disk only, and each group needs all its replicas for its
+  /// first start. Only a controller's reply, or a later view, shows that a node may stop.
+  void finish(const init_command& command, bool is_new) const {
+    const auto text = "the cluster " + node().cluster +
+                      (is_new ? " has been created" : " exists already; nothing was changed");
+    if (node().view()->version > first_view_version(1)) return command.on_done(text);
+    send_cluster_command(
+        node(), [](auto out) { out.setDescribe(); },
+        [command, text](const auto& reply) {
+          if (reply) return command.on_done(text);
+          command.on_done(
+              failure{errc::unreachable,
+                      "the cluster is not complete; check that all nodes run, and repeat init"});
+        });
+  }
+
+  // -- The coordinator
+
+  void on_init_request(message::InitRequest::Reader request, from_type from) {
+    const bool was_requested = is_requested();
+    const auto left =
+        std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
+    requested_until_ = std::max(requested_until_, now() + left);
+    if (!was_requested && is_founding()) return poll();
+    const auto obstacle = !is_waiting()      ? describe_member()
+                          : is_coordinator() ? find_obstacle()
+                                             : describe_other_file(node().name_of(from.node));
+    (void)send_frame<message::InitReply>(from.reply_address(), {},
+                                         [&](auto reply) { reply.setObstacle(obstacle); });
+  }
+
+  void poll() {
+    if (attempt_.round == 0) attempt_.round = node().ports.random->next() | 1;
+    for (const auto& each : names_)
+      (void)send_frame<message::FoundingRequest>({node_id_of(each), key()}, {}, [this](auto out) {
+        out.setRound(attempt_.round);
+        write_names(names_, out.initNodes(static_cast<unsigned>(names_.size())));
+        out.setIsRequested(is_requested());
+        out.setProposedId(attempt_.id.value);
+        out.setSettings(node().view()->settings.text);
+      });
+  }
+
+  void count_vote(message::FoundingReply::Reader reply, from_type from) {
+    if (!is_founding() || reply.getRound() != attempt_.round || !node().has_node(from.node)) return;
+    attempt_.votes[from.node] = {
+        reply.getRefusal(), {reply.getClusterId()}, {reply.getProposedId()}};
+    if (!find_obstacle().empty()) return;
+    if (attempt_.id.is_none()) {
+      attempt_.id = choose_cluster_id(attempt_.votes, {node().ports.random->next() | 1});
+      return poll();
+    }
+    auto first = *node().view();
+    first.version = first_view_version(1);
+    (void)node().send(node().id, make_view_update(node(), encode_view(first), attempt_.id));
+  }
+
+  /// Returns why the current phase is not complete, or an empty string.
+  std::string find_obstacle() const {
+    if (!is_founding()) return {};
+    std::vector<std::string> silent;
+    for (const auto& each : names_) {
+      const auto vote = attempt_.votes.find(node_id_of(each));
+      const bool has_voted = vote != attempt_.votes.end();
+      if (has_voted && !vote->second.refusal.empty()) return vote->second.refusal;
+      if (!has_voted || (!attempt_.id.is_none() && vote->second.proposed_id != attempt_.id))
+        silent.push_back(each);
+    }
+    return silent.empty() ? "" : describe_silence(silent);
+  }
+
+  // -- Every node
+
+  void vote(message::FoundingRequest::Reader request, from_type from) {
+    const auto origin = node().identity->origin();
+    const auto proposed_id = origin.proposed_nodes == names_ ? origin.proposed_id : cluster_id{};
+    const cluster_id wanted{request.getProposedId()};
+    const auto refusal = find_refusal(request, origin, node().name_of(from.node));
+    const auto reply = [this, to = from.reply_address(), round = request.getRound()](
+                           const std::string& problem, cluster_id prepared) {
+      (void)send_frame<message::FoundingReply>(to, {}, [&](auto out) {
+        out.setRound(round);
+        out.setRefusal(problem);
+        out.setClusterId(node().identity->id().value);
+        out.setProposedId(prepared.value);
+      });
+    };
+    if (!refusal.empty() || wanted.is_none() || wanted == proposed_id)
+      return reply(refusal, proposed_id);
+    if (std::exchange(is_storing_, true)) return;
+    // The view agent stores the first view in the same lane, and so reads the final proposal.
+    run_job(
+        lane::sync,
+        [disk = node().ports.disk, identity = node().identity,
+         next = directory_origin{wanted, names_}] { return store_origin(*disk, *identity, next); },
+        [this, reply, wanted](const status& stored) {
+          is_storing_ = false;
+          reply(stored ? "" : node().name + " cannot store the cluster id: " + stored.error().text,
+                wanted);
+        });
+  }
+
+  std::string find_refusal(message::FoundingRequest::Reader request, const directory_origin& origin,
+                           const std::string& coordinator) const {
+    const auto own = node().identity->id();
+    const cluster_id wanted{request.getProposedId()};
+    const bool is_storing_view = own != first_id_ && !is_coordinator();
+    // A member that has lost only its view needs the command if no other node has a view.
+    const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
+    if (!is_waiting() || is_storing_view || was_member ||
+        (!own.is_none() && !wanted.is_none() && own != wanted))
+      return describe_member();
+    if (read_names(request.getNodes()) != names_ || coordinator != names_.front())
+      return describe_other_file(coordinator);
+    if (const auto differences =
+            compare_settings(request.getSettings(), node().view()->settings.text);
+        !differences.empty() && !mutant(bug::init_ignores_settings))
+      return "the files of " + coordinator + " and " + node().name + " differ in " +
+             differences.front().key + "; correct the wrong file, and restart its node";
+    if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
+                                                   bound.front() != node().name &&
+                                                   !mutant(bug::init_proposal_not_binding))
+      return node().name + " has taken part in an interrupted init of " + join_names(bound) +
+             "; list these nodes in its file again, or empty its data directory";
+    if (!auto_init_ && !request.getIsRequested()) return "auto_init is off on " + node().name;
+    return {};
+  }
+
+  std::string describe_member() const {
+    return node().name + " already belongs to a cluster; add new nodes with `run --join`";
+  }
+  std::string describe_other_file(const std::string& other) const {
+    return "the files of " + other + " and " + node().name + " list different nodes";
+  }
+  static std::string describe_silence(const std::vector<std::string>& names) {
+    return "no reply from " + join_names(names) + ", but all nodes of the file must run";
+  }
+
+  const bool auto_init_;
+  const cluster_id first_id_ = node().identity->id();
+  std::vector<std::string> names_;  ///< The nodes of the file, sorted, if the node is waiting.
+  const time_point logs_from_ = now() + (auto_init_ ? auto_init_log_delay : duration{0});
+  std::string logged_;
+  std::deque<init_command> commands_;
+  std::string obstacle_;        ///< The coordinator's last reply to `commands_`.
+  time_point requested_until_;  ///< Until then, a command at some node waits for this coordinator.
+  founding_attempt attempt_;
+  bool is_storing_ = false;
+};
+
+}  // namespace
+
+caf::actor spawn_founder(caf::actor_system& system, const node_ptr& node, bool auto_init) {
+  return system.spawn<founder>(node, auto_init);
+}
+
+void init_cluster(const node_context& node, init_callback on_done) {
+  post(node.registry->find(founder_key()), init_command{std::move(on_done)});
+}
+
+}  // namespace understudy::metadata

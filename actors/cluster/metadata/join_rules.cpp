@@ -1,0 +1,358 @@
+#include "actors/cluster/metadata/join_rules.hpp"
+
+#include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/metadata/placement/room_rules.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "messages/text.hpp"
+#include "runtime/config/failure_domains.hpp"
+#include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <algorithm>
+
+namespace understudy::metadata {
+
+namespace {
+
+constexpr std::size_t join_tokens_max = 64;
+/// Covers four years of certificates that are renewed every three months.
+constexpr std::size_t file_keys_max = 16;
+constexpr std::size_t node_text_bytes_max = 260;
+constexpr std::int64_t issued_certificate_seconds = 90 * 86'400;
+
+failure join_rejection(std::string text) {
+  return {errc::invalid_config, std::move(text)};
+}
+
+bool has_loopback_address(const peer& node) {
+  const auto address = parse_endpoint(node.address);
+  return address && (*address).is_loopback();
+}
+
+/// Checks the values that a node reports about itself.
+status check_description(const peer& node, unsigned priority) {
+  const auto is_short = [](const std::string& text) { return text.size() <= node_text_bytes_max; };
+  if (is_valid_node_name(node.name) && node.weight <= 1000 && priority <= 100 &&
+      (node.address.empty() || parse_endpoint(node.address)) &&
+      std::ranges::all_of(node.file_keys, is_short) &&
+      std::ranges::all_of(
+          node.frontends,
+          [&](const auto& each) { return is_short(each.first) && is_short(each.second); }) &&
+      std::ranges::all_of(
+          std::array{node.address, node.admin, node.zone, node.host, node.certificate_name},
+          is_short))
+    return done{};
+  return join_rejection(
+      "the node's description is invalid; use at most 260 characters for zone and host, and run "
+      "the same version on all nodes");
+}
+
+/// Checks that the other nodes can tell `node` apart from each other, and can reach `node`.
+status check_beside_other_nodes(const cluster_view& view, const peer& node,
+                                const absences& absent) {
+  for (const auto& other : view.nodes) {
+    if (other.name == node.name) continue;
+    if (other.id == node.id)
+      return join_rejection("the name " + node.name + " has the same id as " + other.name +
+                            "; choose another name");
+    if (node.address.empty() || absent.contains(other.id)) continue;
+    if (other.address == node.address)
+      return join_rejection("the address " + node.address + " belongs to node " + other.name +
+                            "; choose another --address");
+    if (has_loopback_address(node) && !has_loopback_address(other))
+      return join_rejection("node " + other.name + " at " + other.address +
+                            " cannot reach the loopback address " + node.address +
+                            "; pass an --address that all nodes can reach");
+  }
+  if (view.find(node.id) != nullptr || view.nodes.size() < cluster_nodes_max) return done{};
+  return join_rejection("the cluster has the maximum of " + std::to_string(cluster_nodes_max) +
+                        " nodes; remove a node first");
+}
+
+/// Checks that a new process may take the name of the node `name`.
+status check_replacement(const std::string& name, bool is_allowed, bool uses_token,
+                         const absences& absent) {
+  if (!absent.contains(node_id_of(name)))
+    return join_rejection("the name " + name +
+                          " belongs to a running node; choose another name, or stop that node and "
+                          "join with --replace");
+  if (is_allowed) return done{};
+  return join_rejection("the name " + name +
+                        " belongs to a node that is unreachable; choose another name, or if that "
+                        "node has lost its data, join with " +
+                        (uses_token ? "a token from `nodes token --replace " + name + "`"
+                                    : std::string{"--replace"}));
+}
+
+/// Checks the witnesses of `view`, to which `node` has just been added.
+status check_witnesses(const cluster_view& view, const peer& node) {
+  if (!node.is_witness) return done{};
+  if (!node.host.empty())
+    return join_rejection("a witness needs a machine of its own; omit --host");
+  if (auto problem = witness_problem(view); !problem.empty()) return join_rejection(problem);
+  auto active = view.nodes;
+  std::erase_if(active,
+                [](const peer& each) { return each.membership != node_membership::active; });
+  const auto witnesses = static_cast<std::size_t>(std::ranges::count_if(active, &peer::is_witness));
+  if (2 * witnesses <= count_failure_domains(active).hosts) return done{};
+  return join_rejection(
+      "most nodes would be witnesses, which store no records; join a node without --witness, or "
+      "remove a witness first");
+}
+
+/// Adds `node` to `view`, or replaces the node of the same name.
+void put_node(cluster_view& view, const peer& node, unsigned priority) {
+  std::erase_if(view.nodes, [&](const peer& each) { return each.id == node.id; });
+  view.nodes.insert(std::ranges::upper_bound(view.nodes, node.name, {}, &peer::name), node);
+  std::erase(view.removed_nodes, node.name);
+  view.priorities.erase(node.id);
+  if (priority > raft::rules::default_priority) view.priorities[node.id] = priority;
+}
+
+std::string lower_case_host(std::string host) {
+  for (auto& c : host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return without_final_dot(host);
+}
+
+/// Returns the hosts that the cluster may sign for `node`. A browser that trusts the root would
+/// believe any other name, such as login.example.com.
+std::vector<std::string> permitted_hosts(const cluster_view& view, const peer& node) {
+  auto hosts = node.certified_hosts;
+  hosts.insert(hosts.end(), {"localhost", "127.0.0.1", "::1"});
+  if (auto settings = parse_shared_settings(view.settings.text)) {
+    const auto names = node_certificate_names(*settings, settings->nodes.front());
+    hosts.insert(hosts.end(), names.begin(), names.end());
+  }
+  std::ranges::transform(hosts, hosts.begin(), lower_case_host);
+  return hosts;
+}
+
+/// Signs a certificate for `node`, with those of `hosts` that are permitted and could not identify
+/// another node or a user.
+result<std::string> issue_node_certificate(const cluster_metadata& state, const peer& node,
+                                           const std::string& signing_request,
+                                           std::vector<std::string> hosts,
+                                           const command_context& context) {
+  if (state.authority.empty())
+    return join_rejection(
+        "the cluster has lost its certificate authority; run `nodes token --authority DIR`");
+  const auto now = context.time_ms / 1000;
+  certificate_request request{
+      certificate_kind::node,
+      {node_certificate_name(context.cluster, node.name), pinned_key_marker},
+      {now - 3600, now + issued_certificate_seconds}};
+  const auto permitted = permitted_hosts(state.view, node);
+  hosts.insert(hosts.end(), node.certified_hosts.begin(), node.certified_hosts.end());
+  for (const auto& each : hosts) {
+    const auto host = lower_case_host(each);
+    if (std::ranges::count(permitted, host) > 0 && std::ranges::count(request.names, host) == 0 &&
+        !host.ends_with(node_certificate_name(context.cluster, "")) &&
+        !host.ends_with(user_certificate_name(context.cluster, "")) &&
+        host.find('*') == std::string::npos &&
+        std::ranges::count(state.view.nodes, host, &peer::certificate_name) == 0)
+      request.names.push_back(host);
+  }
+  return sign_request(state.authority, signing_request, request);
+}
+
+/// Checks the certificate or the token of a join, and records the key in `node` and in the token.
+/// @returns true if the node may replace a node of the same name.
+result<bool> admit_credentials(cluster_view& view, peer& node,
+                               message::ClusterCommand::Join::Reader command,
+                               const command_context& context) {
+  node.key_hash.clear();
+  node.certified_hosts.clear();
+  if (command.getSigningRequest().size() == 0) {
+    for (const auto& key : node.file_keys)
+      if (!view.accepts_key(key, false) && !mutant(bug::revoked_key_accepted))
+        return join_rejection(revoked_key_text(node.name));
+    if (const auto* known = view.find(node.id); known != nullptr && !known->key_hash.empty())
+      return join_rejection("node " + node.name +
+                            " has joined with a token; choose another name, or " +
+                            "join with a token from `nodes token --replace " + node.name + "`");
+    return command.getReplaces();
+  }
+  const auto key_hash = requested_key_hash(command.getSigningRequest());
+  const auto found = key_hash ? find_join_token(view, text_of(command.getTokenSecret()), node.name,
+                                                *key_hash, context.time_ms)
+                              : key_hash.error();
+  if (!found) return found.error();
+  // A token counts keys, so one key must not serve several nodes.
+  if (!view.accepts_key(*key_hash, false) || std::ranges::any_of(view.nodes, [&](const peer& each) {
+        return each.key_hash == *key_hash && each.id != node.id;
+      }))
+    return join_rejection(
+        "the key of node " + node.name +
+        " is revoked or belongs to another node; join with an empty data directory");
+  auto& token = *std::ranges::find(view.tokens, *found);
+  if (std::ranges::count(token.admitted_keys, *key_hash) == 0)
+    token.admitted_keys.push_back(*key_hash);
+  node.key_hash = *key_hash;
+  node.file_keys.clear();
+  node.certificate_name.clear();
+  node.certified_hosts = token.hosts;
+  // The seed has dialed this address.
+  if (const auto address = parse_endpoint(node.address))
+    node.certified_hosts.push_back((*address).host);
+  return token.replaces == node.name;
+}
+
+}  // namespace
+
+result<std::string> join_node(cluster_metadata& state,
+                              message::ClusterCommand::Join::Reader command,
+                              const command_context& context) {
+  auto node = read_node(command.getNode());
+  const auto priority = command.getNode().getPriority();
+  if (const auto valid = check_description(node, priority); !valid) return valid.error();
+  // A new node that seemed to run a dropped group would start moves that cannot end.
+  node.missing_groups.clear();
+  for (const auto& [name, group] : state.view.placements)
+    if (state.view.is_dropped(name)) node.missing_groups.push_back(name);
+  const auto may_replace = admit_credentials(state.view, node, command, context);
+  if (!may_replace) return may_replace.error();
+  const bool uses_token = !node.key_hash.empty();
+
+  const auto* known = state.view.find(node.id);
+  node.membership = known != nullptr ? known->membership : node_membership::active;
+  node.joined_at = state.view.version;
+  node.directory_id = known != nullptr ? known->directory_id : 0;
+  if (known != nullptr && known->name == node.name) {
+    const auto attempt = state.join_attempts.find(node.id);
+    const bool is_repeated = attempt != state.join_attempts.end() &&
+                             attempt->second == command.getAttemptId() &&
+                             known->key_hash == node.key_hash;
+    const auto allowed = check_replacement(node.name, *may_replace, uses_token, context.absent);
+    if (!is_repeated && !allowed) return allowed.error();
+    if (is_repeated) node.joined_at = known->joined_at;
+    if (known->is_witness != node.is_witness)
+      return join_rejection("node " + node.name +
+                            (known->is_witness ? " is a witness; pass --witness"
+                                               : " is not a witness; omit --witness") +
+                            ", or run `nodes remove " + node.name + "` first");
+  }
+  if (const auto fits = check_beside_other_nodes(state.view, node, context.absent); !fits)
+    return fits.error();
+  const auto replaced = known != nullptr ? *known : peer{};
+  put_node(state.view, node, priority);
+  if (!replaced.name.empty() && replaced.joined_at != node.joined_at)
+    revoke_unannounced_keys(state.view, replaced, context);
+  if (replaced.key_hash != node.key_hash || !uses_token) revoke_keys_of(state.view, replaced);
+  if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
+  if (command.hasRoom() && node.joined_at == state.view.version)
+    if (auto shortage =
+            join_shortage(state.view, context.room, node.id, read_room(command.getRoom()));
+        !shortage.empty())
+      return join_rejection("node " + node.name + " is too small: " + shortage +
+                            "; give it more memory or a larger disk");
+  std::erase_if(state.join_attempts,
+                [&](const auto& each) { return !state.view.find(each.first); });
+  state.join_attempts[node.id] = command.getAttemptId();
+  if (!uses_token) return std::string{};
+  return issue_node_certificate(state, node, command.getSigningRequest(),
+                                read_names(command.getHosts()), context);
+}
+
+result<std::string> update_node(cluster_metadata& state, message::ClusterNode::Reader node,
+                                const command_context& context) {
+  auto next = read_node(node);
+  if (const auto valid = check_description(next, node.getPriority()); !valid) return valid.error();
+  const auto* known = state.view.find(next.id);
+  if (known == nullptr || next.id != context.sender)
+    return join_rejection("only node " + next.name +
+                          " can change its own entry in the cluster view");
+  // Two nodes may have swapped their addresses, so the address of another node is no conflict.
+  next.membership = known->membership;
+  next.key_hash = known->key_hash;
+  next.missing_groups = known->missing_groups;
+  next.is_witness = known->is_witness;
+  next.joined_at = known->joined_at;
+  next.directory_id = known->directory_id;
+  next.certified_hosts = known->certified_hosts;
+  if (next.is_witness) next.host.clear();
+  // The sender's current key is the last one. Its earlier keys stay valid until its removal.
+  const auto sent_keys = std::exchange(next.file_keys, known->file_keys);
+  if (!sent_keys.empty() && std::ranges::count(next.file_keys, sent_keys.back()) == 0)
+    next.file_keys.push_back(sent_keys.back());
+  peer dropped;
+  if (next.file_keys.size() > file_keys_max) {
+    dropped.file_keys = {next.file_keys.front()};
+    next.file_keys.erase(next.file_keys.begin());
+  }
+  put_node(state.view, next, node.getPriority());
+  revoke_keys_of(state.view, dropped);
+  return std::string{};
+}
+
+result<std::string> add_token(cluster_metadata& state,
+                              message::ClusterCommand::AddToken::Reader command,
+                              const command_context& context) {
+  const auto token = read_token(command.getToken());
+  if (!token.replaces.empty() && state.view.find(node_id_of(token.replaces)) == nullptr)
+    return join_rejection("the cluster has no node " + token.replaces +
+                          " to replace; `nodes list` shows the names");
+  auto& tokens = state.view.tokens;
+  // A repeated command must restore neither a revoked token nor an earlier authority.
+  if (std::ranges::count(tokens, token.secret_hash, &join_token::secret_hash) > 0)
+    return root_hash(state.authority);
+  // The sender has checked the creator against its own users, which may be older.
+  if (auto users = user_table::parse(state.view.users.text, "the users");
+      users && !token.creator.empty())
+    if (const auto* creator = users->find({token.creator});
+        creator == nullptr || creator->role != user_role::operate)
+      return join_rejection(token.creator + " no longer has the role operate");
+  if (const std::string next = command.getAuthority(); !next.empty()) {
+    const auto root = root_hash(next);
+    if (!root) return root;
+    if (const auto previous = root_hash(state.authority); !previous || *previous != *root)
+      for (auto& each : tokens) each.is_revoked = true;  // A token names its root.
+    state.authority = next;
+    state.view.authority_id = hash_secret(next.substr(next.find("-----BEGIN CERTIFICATE")));
+  }
+  if (state.authority.empty())
+    return join_rejection(
+        "the cluster cannot issue certificates yet; pass the directory from `certs init` with "
+        "--authority, which gives the cluster an intermediate authority");
+  // A token that has ended stays while there is room, so that its holder gets the exact reason.
+  if (tokens.size() >= join_tokens_max) {
+    const auto ended = std::ranges::find_if(
+        tokens, [&](const join_token& each) { return !each.is_usable(context.time_ms); });
+    if (ended == tokens.end())
+      return join_rejection("the cluster has " + std::to_string(join_tokens_max) +
+                            " valid join tokens; revoke one with `nodes token --revoke ID`");
+    tokens.erase(ended);
+  }
+  tokens.push_back(token);
+  return root_hash(state.authority);
+}
+
+result<std::string> revoke_token(cluster_view& view, const std::string& id) {
+  if (!id.empty() && std::ranges::count(view.tokens, id, &join_token::id) == 0)
+    return join_rejection("the cluster has no token " + id +
+                          "; `nodes token --list` shows the ids");
+  for (auto& each : view.tokens) each.is_revoked |= id.empty() || each.id() == id;
+  return std::string{};
+}
+
+result<std::string> renew_certificate(cluster_metadata& state,
+                                      message::ClusterCommand::Renewal::Reader command,
+                                      const command_context& context) {
+  const auto key_hash = requested_key_hash(command.getSigningRequest());
+  if (!key_hash) return key_hash.error();
+  const auto* node = state.view.find(context.sender);
+  if (node == nullptr || node->name != command.getNode().cStr() || node->key_hash != *key_hash)
+    return join_rejection(
+        "the cluster renews only the certificate of a node that has joined with a token and still "
+        "has its key; join again with a token from `nodes token --replace`");
+  return issue_node_certificate(state, *node, command.getSigningRequest(),
+                                read_names(command.getHosts()), context);
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,326 @@
+#include "actors/cluster/metadata/node_announcer.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/shared_changes.hpp"
+#include "runtime/node/telemetry/audit.hpp"
+
+#include <caf/actor_system.hpp>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// How long the actor waits before it repeats a command that the controller has answered.
+constexpr duration announcement_pause = std::chrono::minutes{1};
+
+class node_announcer final : public node_actor {
+ public:
+  node_announcer(caf::actor_config& config, node_ptr context,
+                 std::shared_ptr<const cluster_config> cluster)
+      : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {
+    if (node().settings) local_ = *cluster_->find_node(node().name);
+  }
+
+  const char* name() const override { return "node announcer"; }
+
+ protected:
+  caf::behavior make_behavior() override {
+    post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    tick();
+    return serve({}, {[this](const view_changed&) { check(); }});
+  }
+
+ private:
+  using command_writer = std::function<void(message::ClusterCommand::Builder)>;
+  using reply_handler = std::function<void(const result<std::string>&)>;
+
+  void tick() {
+    check();
+    after(std::chrono::seconds{1}, [this] { tick(); });
+  }
+
+  void check() {
+    const auto view = node().view();
+    const auto* known = view->find(node().id);
+    if (view->is_provisional || known == nullptr) return;
+    // A node that a test has configured without a file has only its groups to announce.
+    if (!node().settings) return add_groups(*view);
+    if (!std::exchange(has_compared_files_, true)) report_file_differences();
+    announce_node(*view, *known);
+    submit_repair(*view);
+    add_groups(*view);
+    if (!known->key_hash.empty() && node().certificates) check_certificate(*view);
+  }
+
+  /// Sends a command, unless a command is pending or the controller has recently answered a command
+  /// with the same `topic`. Without a controller, the next check() tries again.
+  void send(const std::string& topic, const command_writer& fill, const reply_handler& on_reply) {
+    std::erase_if(answered_, [this](const auto& each) { return now() >= each.second; });
+    if (answered_.contains(topic) || std::exchange(is_sending_, true)) return;
+    send_cluster_command(node(), fill,
+                         [this, self = handle(), topic,
+                          on_reply](result<message::ClusterCommandReply::Reader> reply) {
+                           const auto text =
+                               reply ? result<std::string>{reply->getText()} : reply.error();
+                           post(self, task{[this, topic, on_reply, text] {
+                                  is_sending_ = false;
+                                  if (!text && !is_command_rejection(text.error())) return;
+                                  answered_[topic] = now() + announcement_pause;
+                                  on_reply(text);
+                                }});
+                         });
+  }
+
+  void report(const std::string& text) const {
+    node().ports.log->write(severity::event, node().name + " " + text);
+  }
+
+  void report_file_differences() const {
+    const auto shared = node().settings->current();
+    const auto& own = cluster_->file_settings;
+    // A file for `run --join` needs only the cluster's name.
+    if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(cluster_->shared_settings))
+      if (const auto keys = keys_of(compare_settings(
+              cluster_->shared_settings, with_removed_services(own, cluster_->shared_settings)));
+          !keys.empty()) {
+        const auto change = check_settings_change(cluster_->shared_settings, own);
+        report(fmt::format(
+            "uses the cluster's settings, from which {} differs in {}; {}", cluster_->file,
+            fmt::join(keys, ", "),
+            change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
+                   : change.error().text));
+      }
+    if (!cluster_->file_users.empty() && cluster_->file_users != shared->users.text)
+      report("uses the cluster's users, and ignores " + cluster_->users +
+             ", which differs; change users with the command `users`");
+  }
+
+  void announce_node(const cluster_view& view, const peer& known) {
+    auto own = configured_peer(local_);
+    own.membership = known.membership;
+    own.key_hash = known.key_hash;
+    own.missing_groups = known.missing_groups;
+    own.is_witness = known.is_witness;
+    own.certified_hosts = known.certified_hosts;
+    own.file_keys = known.file_keys;
+    own.joined_at = known.joined_at;
+    own.directory_id = known.directory_id;
+    if (own.is_witness) own.host.clear();
+    const bool has_moved =
+        own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);
+    const auto key = node().certificates && known.key_hash.empty()
+                         ? node().certificates->current()->key_hash()
+                         : "";
+    if (!key.empty() && std::ranges::count(own.file_keys, key) == 0) own.file_keys.push_back(key);
+    if (!has_moved && own == known) return;
+    send(
+        "node " + key,
+        [&](auto command) { write_node(own, local_.priority, command.initUpdateNode()); },
+        [this, has_moved](const result<std::string>& reply) {
+          if (!reply) report("cannot update its entry in the cluster view: " + reply.error().text);
+          if (reply && has_moved) report("has updated its entry in the cluster view");
+        });
+  }
+
+  void submit_repair(const cluster_view& view) {
+    const auto& stored = node().settings->repair();
+    if (stored.is_empty() || has_finished_repair_) return;
+    const auto pending = stored.pending_in(view);
+    audit_repair(users_repair_action_, stored.users, view.users, describe_users_change);
+    audit_repair(settings_repair_action_, stored.settings, view.settings, describe_settings_change);
+    if (pending.is_empty()) return finish_repair(view);
+    // The users go first and alone, so that refused settings cannot lock the operator out.
+    const bool is_users = !pending.users.text.empty();
+    send(
+        is_users ? "repair users" : "repair settings",
+        [&](message::ClusterCommand::Builder command) {
+          auto shared = command.initUpdateShared();
+          if (is_users) return write_text(pending.users, shared.initUsers());
+          write_text(pending.settings, shared.initSettings());
+        },
+        [this](const result<std::string>& reply) {
+          // After a concurrent change, the next view ends the repair.
+          if (!reply && reply.error().code != errc::conflict)
+            drop_refused_repair(reply.error().text);
+        });
+  }
+
+  /// Audits the repair of one text: as `unknown` when only this node uses it, and again when the
+  /// cluster has decided. `action` is not empty between the two lines.
+  void audit_repair(std::string& action, const versioned_text& own, const versioned_text& current,
+                    decltype(describe_users_change)* describe) const {
+    if (own.text.empty()) return;
+    if (own.text == current.text)
+      return audit(std::exchange(action, {}), audit_record::outcome::ok);
+    if (own.version != current.version)
+      return audit(std::exchange(action, {}), audit_record::outcome::failed);
+    if (!action.empty()) return;
+    action = "repair " + describe(current.text, own.text);
+    audit(action, audit_record::outcome::unknown);
+  }
+
+  void audit(const std::string& action, audit_record::outcome outcome) const {
+    if (!action.empty()) audit_record{node(), "offline", "local", action}.finish(outcome);
+  }
+
+  /// Deletes the repair and starts the node again, because some settings change only at a start.
+  void drop_refused_repair(const std::string& reason) {
+    has_finished_repair_ = true;
+    audit(users_repair_action_, audit_record::outcome::failed);
+    audit(settings_repair_action_, audit_record::outcome::failed);
+    report("has dropped its offline repair, which the cluster refuses: " + reason);
+    run_job(
+        lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
+        [this](const status& removed) {
+          if (removed && node().settings->start_again) return node().settings->start_again();
+          report(
+              "still uses the refused repair; stop the node, delete any file `repair` in its data "
+              "directory, and start it");
+        });
+  }
+
+  void finish_repair(const cluster_view& view) {
+    has_finished_repair_ = true;
+    const auto& stored = node().settings->repair();
+    const auto is_adopted = [](const versioned_text& own, const versioned_text& current) {
+      return own.text.empty() || own.text == current.text;
+    };
+    report(is_adopted(stored.settings, view.settings) && is_adopted(stored.users, view.users)
+               ? "has passed its offline repair to the cluster"
+               : "has dropped its offline repair, because the cluster has newer settings or users; "
+                 "stop the node and repeat the command if necessary");
+    run_job(
+        lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
+        [](const status&) {});
+  }
+
+  void add_groups(const cluster_view& view) {
+    if (node().settings && node().settings->current()->needs_new_start) return;
+    if (groups_checked_in_ == view.version) return;
+    if (wanted_.placements.empty()) wanted_ = configured_view({.nodes = view.nodes}, *cluster_);
+    std::vector<std::string> services, groups;
+    for (const auto& [name, group] : wanted_.placements)
+      if (!view.placements.contains(name)) groups.push_back(name);
+    for (const auto& each : cluster_->services) services.push_back(each.name);
+    const auto& own = cluster_->shared_settings;
+    const auto text =
+        with_missing_tables(with_missing_tables(view.settings.text, own, "service", services), own,
+                            "singleton", groups);
+    if (groups.empty() && text == view.settings.text) {
+      groups_checked_in_ = view.version;
+      node().notices->replace(name(), {});
+      return;
+    }
+    const auto fill = [&](message::ClusterCommand::Builder command) {
+      auto shared = command.initUpdateShared();
+      write_text({text, view.settings.version}, shared.initSettings());
+      auto placements = shared.initPlacements(static_cast<unsigned>(groups.size()));
+      for (unsigned i = 0; i < placements.size(); ++i)
+        write_placement(groups[i], wanted_.placements.at(groups[i]), placements[i]);
+    };
+    send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
+      if (reply || reply.error().code == errc::conflict) return;
+      const finding problem{finding_code::services_not_added, {node().name}, {reply.error().text}};
+      node().ports.log->write(severity::event, problem.reason);
+      node().notices->replace(name(), {problem});
+    });
+  }
+
+  void check_certificate(const cluster_view& view) {
+    const auto current = node().certificates->current();
+    const auto [not_before, not_after] = current->validity();
+    const auto age = node().cluster_time_ms() / 1000 - not_before;
+    const bool is_old = age < 0 || 3 * age >= not_after - not_before;
+    const auto basis = view.authority_id + " " + std::to_string(view.settings.version);
+    if (basis == certificate_basis_ && !(is_old && now() >= next_renewal_at_)) return;
+    if (!signing_request_) return load_signing_request();
+    const auto hosts = node_certificate_names(node().settings->current()->parsed, local_);
+    const auto fill = [&](message::ClusterCommand::Builder command) {
+      auto renewal = command.initRenewCertificate();
+      renewal.setNode(node().name);
+      renewal.setSigningRequest(*signing_request_);
+      write_names(hosts, renewal.initHosts(static_cast<unsigned>(hosts.size())));
+    };
+    send("certificate " + basis, fill, [this, basis, hosts](const result<std::string>& reply) {
+      certificate_basis_ = basis;
+      next_renewal_at_ = now() + std::chrono::hours{1};
+      if (!reply) return report("cannot renew its certificate: " + reply.error().text);
+      install_certificate(*reply, hosts);
+    });
+  }
+
+  void load_signing_request() {
+    if (now() < next_key_read_at_) return;
+    next_key_read_at_ = now() + announcement_pause;
+    run_job(
+        lane::bulk,
+        [path = local_.tls + "/tls.key"] {
+          const auto key = read_pem_file(path);
+          return key ? make_signing_request(*key) : key.error();
+        },
+        [this](const result<std::string>& request) {
+          if (!request) return report("cannot renew its certificate: " + request.error().text);
+          signing_request_ = *request;
+          check();
+        });
+  }
+
+  /// The certificate monitor loads the new files, and reports the success.
+  void install_certificate(const std::string& text, std::vector<std::string> hosts) {
+    if (const auto issued = parse_certificates({"the new certificate", text}))
+      for (const auto& name : alternative_names((*issued).front().get())) std::erase(hosts, name);
+    if (!hosts.empty())
+      report(fmt::format(
+          "has no certificate for {}, because the cluster has not checked these hosts; add them to "
+          "http_hosts, or replace the node with a token from `nodes token --host`",
+          fmt::join(hosts, ", ")));
+    run_job(
+        lane::bulk,
+        [directory = local_.tls, text] { return install_renewed_certificate(directory, text); },
+        [this](const status& written) {
+          if (written) return;
+          certificate_basis_.clear();
+          report("cannot renew its certificate: " + written.error().text);
+        });
+  }
+
+  std::shared_ptr<const cluster_config> cluster_;
+  node_config local_;
+  bool has_compared_files_ = false;
+  std::string users_repair_action_;  ///< See audit_repair().
+  std::string settings_repair_action_;
+  bool has_finished_repair_ = false;
+  bool is_sending_ = false;
+  std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
+  cluster_view wanted_;                         ///< The initial placements of the node's groups.
+  std::uint64_t groups_checked_in_ = 0;         ///< A view version that has all of these groups.
+  /// The authority and the version of the settings at the last renewal.
+  std::string certificate_basis_;
+  std::optional<std::string> signing_request_;
+  time_point next_renewal_at_{};
+  time_point next_key_read_at_{};
+};
+
+}  // namespace
+
+caf::actor spawn_node_announcer(caf::actor_system& system, const node_ptr& node,
+                                const std::shared_ptr<const cluster_config>& config) {
+  return system.spawn<node_announcer>(node, config);
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,261 @@
+#include "actors/cluster/metadata/node_rules.hpp"
+
+#include "actors/cluster/metadata/placement/room_rules.hpp"
+#include "runtime/config/failure_domains.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <algorithm>
+#include <functional>
+
+namespace understudy::metadata {
+
+namespace {
+
+constexpr std::size_t revoked_keys_max = 1024;  ///< Also bounds the revoked names.
+
+failure unknown_node(const std::string& name) {
+  return {errc::not_found,
+          "the cluster has no node \"" + name + "\"; `nodes list` shows the names"};
+}
+
+void revoke_name(cluster_view& view, const std::string& name, std::int64_t time_ms) {
+  auto& revoked = view.revoked_names;
+  revoked[name] = std::max(revoked[name], time_ms);
+  if (revoked.size() > revoked_keys_max)
+    revoked.erase(
+        std::ranges::min_element(revoked, {}, [](const auto& each) { return each.second; }));
+}
+
+/// How long a leaving node must be unreachable before the cluster stops waiting for its entries.
+constexpr std::uint64_t hand_over_absence_ms_max = 5'000;
+
+std::vector<peer> active_nodes_without(const cluster_view& view, node_id excluded) {
+  auto nodes = view.nodes;
+  std::erase_if(nodes, [excluded](const peer& each) {
+    return each.membership != node_membership::active || each.id == excluded;
+  });
+  return nodes;
+}
+
+std::string describe_factor(const std::string& name, std::uint32_t replicas) {
+  return "\"" + name + "\" has replicas = " + std::to_string(replicas);
+}
+
+std::string describe_hosts(const failure_domains& count) {
+  return std::to_string(count.hosts) + (count.hosts == count.nodes ? " node" : " host") +
+         (count.hosts == 1 ? "" : "s");
+}
+
+/// Returns why the active nodes `remaining` could not run every group, or nullopt.
+std::optional<missing_successor> successor_problem(const cluster_view& view,
+                                                   const std::vector<peer>& remaining) {
+  if (remaining.empty())
+    return missing_successor{"it is the last active node", "join another node first"};
+  const auto count = count_failure_domains(remaining);
+  for (const auto& [name, group] : view.placements) {
+    if (view.is_dropped(name)) continue;
+    if (count.hosts < group.replication_factor)
+      return missing_successor{describe_factor(name, group.replication_factor) + ", but only " +
+                                   describe_hosts(count) + " would remain",
+                               "join another node first"};
+    if (!group.follows.empty() && std::ranges::none_of(remaining, &peer::can_hold_addresses))
+      return missing_successor{
+          "no other node can hold the virtual addresses of \"" + group.follows + "\"",
+          "join a node with an `interface` first"};
+    if (group.kind != group_kind::raft || name == metadata_group_name) continue;
+    if (2 * std::ranges::count_if(remaining, &peer::is_witness) >= std::ptrdiff_t(count.hosts))
+      return missing_successor{
+          "half of the remaining replicas of \"" + name + "\" would be witnesses",
+          "join another node or remove a witness first"};
+  }
+  return {};
+}
+
+/// Returns why the cluster cannot do without the active node `node`, or an empty string.
+std::string departure_problem(const cluster_view& view, const peer& node,
+                              const command_context& context) {
+  const auto remaining = active_nodes_without(view, node.id);
+  if (const auto problem = successor_problem(view, remaining))
+    return problem->cause + "; " + problem->next_step;
+  const auto before = count_failure_domains(active_nodes_without(view, {}));
+  const auto after = count_failure_domains(remaining);
+  for (const auto& [name, group] : view.placements) {
+    const auto replicas = group.replication_factor;
+    // The zone of an unreachable node is lost already, and the operator must be able to go on.
+    if (!view.is_dropped(name) && after.zones < before.zones &&
+        after.zones < zones_required(replicas) && before.zones >= zones_required(replicas) &&
+        !context.absent.contains(node.id))
+      return describe_factor(name, replicas) + ", which requires " +
+             std::to_string(zones_required(replicas)) +
+             " zones, and the node is the last one of its zone; join another node in zone \"" +
+             node.zone + "\" first";
+  }
+  const auto shortage = departure_shortage(view, context.absent, context.room, node.id);
+  return shortage.empty() ? shortage : shortage + "; " + more_room_advice;
+}
+
+bool depends_on(const assignment& current, node_id node) {
+  return current.involves(node) || std::ranges::count(current.previous, node) > 0;
+}
+
+/// Stops waiting for the multi-writer entries of the retiring nodes that `is_gone` selects.
+void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& is_gone) {
+  for (auto& [name, group] : view.placements) {
+    if (group.kind != group_kind::multi_writer) continue;
+    for (auto& each : group.partitions) {
+      if (each.is_moving() || std::erase_if(each.retiring, is_gone) == 0) continue;
+      std::erase_if(each.added_at, [&](const auto& added) { return !each.involves(added.first); });
+      each.version = view.version;
+    }
+  }
+}
+
+}  // namespace
+
+std::optional<missing_successor> successor_problem(const cluster_view& view) {
+  return successor_problem(view, active_nodes_without(view, {}));
+}
+
+std::string witness_problem(const cluster_view& view) {
+  const auto witness = std::ranges::find_if(view.nodes, &peer::is_witness);
+  if (witness == view.nodes.end()) return {};
+  for (const auto& [name, group] : view.placements)
+    if (!view.is_dropped(name) &&
+        (group.kind == group_kind::multi_writer || group.replication_factor != 0))
+      return witness->name + " cannot be a witness of \"" + name +
+             "\": in a cluster with a witness, every replicated service must be leader-follower, "
+             "without the key `replicas`";
+  return {};
+}
+
+result<std::string> set_membership(cluster_view& view, const std::string& name,
+                                   node_membership next, const command_context& context) {
+  const auto node = std::ranges::find(view.nodes, name, &peer::name);
+  if (node == view.nodes.end()) {
+    if (next == node_membership::leaving && std::ranges::count(view.removed_nodes, name) > 0)
+      return std::string{};
+    return unknown_node(name);
+  }
+  if (next != node_membership::active && node->membership == node_membership::active)
+    if (const auto problem = departure_problem(view, *node, context); !problem.empty())
+      return failure{
+          errc::invalid_config,
+          (next == node_membership::leaving ? "cannot remove node " : "cannot drain node ") + name +
+              ": " + problem};
+  // A removal includes the drain, so a late drain must not undo the removal.
+  if (next != node_membership::draining || node->membership != node_membership::leaving)
+    node->membership = next;
+  // A node that runs needs its key to hand over its replicas. A silent node may be in other hands.
+  if (next == node_membership::leaving && context.absent.contains(node->id))
+    return revoke_node(view, name, context);
+  if (next == node_membership::leaving) revoke_unannounced_keys(view, *node, context);
+  return std::string{};
+}
+
+status set_replication_factor(const cluster_view& view, const std::string& name,
+                              cluster_view::placement& group, std::uint32_t replicas) {
+  const auto count = count_failure_domains(active_nodes_without(view, {}));
+  if (replicas > count.hosts)
+    return failure{errc::invalid_config, describe_factor(name, replicas) +
+                                             ", but the cluster has only " + describe_hosts(count) +
+                                             "; join more nodes first, or lower `replicas`"};
+  std::size_t current = group.replication_factor;
+  if (current == 0)
+    for (const auto& each : group.partitions) current = std::max(current, each.replicas.size());
+  if (group.kind == group_kind::multi_writer && replicas != 0 && replicas < current)
+    return failure{
+        errc::invalid_config,
+        "\"" + name + "\" has " + std::to_string(current) +
+            " replicas, and fewer replicas could lose acknowledged writes; keep `replicas`, or "
+            "restore a backup into a new cluster"};
+  group.replication_factor = replicas;
+  return done{};
+}
+
+void revoke_keys_of(cluster_view& view, const peer& node) {
+  for (auto& token : view.tokens)
+    token.is_revoked |= std::ranges::count(token.admitted_keys, node.key_hash) > 0;
+  auto keys = node.file_keys;
+  if (!node.key_hash.empty()) keys.push_back(node.key_hash);
+  for (const auto& key : keys) {
+    const bool is_in_use = std::ranges::any_of(view.nodes, [&key](const peer& each) {
+      return std::ranges::count(each.file_keys, key) > 0;
+    });
+    if (!is_in_use && view.accepts_key(key, false)) view.revoked_keys.push_back(key);
+  }
+  while (view.revoked_keys.size() > revoked_keys_max)
+    view.revoked_keys.erase(view.revoked_keys.begin());
+}
+
+void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context) {
+  if (!context.uses_tls) return;
+  revoke_name(view, node_certificate_name(context.cluster, node.name), context.time_ms);
+  if (!node.certificate_name.empty()) revoke_name(view, node.certificate_name, context.time_ms);
+}
+
+result<std::string> revoke_node(cluster_view& view, const std::string& name,
+                                const command_context& context) {
+  const auto node = std::ranges::find(view.nodes, name, &peer::name);
+  const bool is_member = node != view.nodes.end();
+  if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return unknown_node(name);
+  const auto revoked = is_member ? *node : peer{node_id_of(name), name};
+  revoke_unannounced_keys(view, revoked, context);
+  if (is_member) node->file_keys.clear();
+  revoke_keys_of(view, revoked);
+  return std::string{};
+}
+
+result<std::string> update_missing_groups(cluster_view& view, node_id node,
+                                          const std::vector<std::string>& names) {
+  const auto entry = std::ranges::find(view.nodes, node, &peer::id);
+  if (entry == view.nodes.end())
+    return failure{errc::invalid_config, "the sender is not a node of the cluster"};
+  entry->missing_groups.clear();
+  for (const auto& [name, group] : view.placements)
+    if (name != metadata_group_name && std::ranges::count(names, name) > 0)
+      entry->missing_groups.push_back(name);
+  return std::string{};
+}
+
+result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id) {
+  for (auto& each : view.nodes)
+    if (each.id == node && directory_generation(id) > directory_generation(each.directory_id))
+      each.directory_id = id;
+  return std::string{};
+}
+
+void remove_departed_nodes(cluster_view& view, const absences& absent) {
+  const auto absence_ms_max =
+      std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
+  abandon_hand_overs(view, [&](node_id id) {
+    const auto* node = view.find(id);
+    return node == nullptr || (node->membership == node_membership::leaving &&
+                               absent.contains(id) && absent.at(id) >= absence_ms_max);
+  });
+  for (const auto& node : std::vector{view.nodes}) {
+    const auto needs_node = [&view, &node](const auto& group) {
+      return (!view.is_dropped(group.first) || mutant(bug::dropped_group_delays_removal)) &&
+             std::ranges::any_of(group.second.partitions, [&node](const assignment& each) {
+               return depends_on(each, node.id);
+             });
+    };
+    if (node.membership == node_membership::leaving &&
+        std::ranges::none_of(view.placements, needs_node))
+      erase_node(view, node);
+  }
+}
+
+void erase_node(cluster_view& view, peer node) {
+  std::erase(view.removed_nodes, node.name);
+  view.removed_nodes.push_back(node.name);
+  if (view.removed_nodes.size() > cluster_nodes_max)
+    view.removed_nodes.erase(view.removed_nodes.begin());
+  view.priorities.erase(node.id);
+  std::erase_if(view.nodes, [&node](const peer& each) { return each.id == node.id; });
+  revoke_keys_of(view, node);
+}
+
+}  // namespace understudy::metadata

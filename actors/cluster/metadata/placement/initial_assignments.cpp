@@ -1,0 +1,101 @@
+#include "actors/cluster/metadata/placement/group_layout.hpp"
+#include "actors/cluster/metadata/placement/planner.hpp"
+
+#include <algorithm>
+#include <deque>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// Returns true if the rotation satisfies the placement rules and suits the weights.
+bool are_interchangeable(const node_table& nodes, unsigned priority_needed) {
+  for (node_index node = 0; node < nodes.size(); ++node)
+    if (nodes[node].weight != nodes[0].weight || nodes[node].is_witness ||
+        nodes[node].priority < priority_needed)
+      return false;
+  return nodes.is_flat();
+}
+
+/// Starts partition i at the active node i, and continues with the next active nodes.
+std::vector<assignment> rotated_assignments(const cluster_view& view, std::size_t size,
+                                            std::uint32_t partitions) {
+  std::vector<node_id> active;
+  for (const auto& each : view.nodes)
+    if (each.membership == node_membership::active) active.push_back(each.id);
+  std::vector<assignment> all(partitions);
+  for (std::uint32_t partition = 0; partition < partitions; ++partition)
+    for (std::size_t i = 0; i < size; ++i)
+      all[partition].replicas.push_back(active[(partition + i) % active.size()]);
+  return all;
+}
+
+/// Applies all changes that the planner would otherwise propose after the start.
+void settle_layout(group_layout& layout, std::uint32_t partitions) {
+  for (bool has_changed = true; has_changed;) {
+    while (const auto change = layout.find_balancing_change()) layout.apply(*change);
+    has_changed = false;
+    for (std::uint32_t partition = 0; partition < partitions; ++partition)
+      if (const auto change = layout.find_rule_repair(partition)) {
+        layout.apply(*change);
+        has_changed = true;
+      }
+  }
+  for (bool has_changed = true; has_changed;) {
+    has_changed = false;
+    for (std::uint32_t partition = 0; partition < partitions; ++partition)
+      if (const auto change = layout.find_better_leader(partition)) {
+        layout.prefer(*change);
+        has_changed = true;
+      }
+  }
+}
+
+}  // namespace
+
+std::size_t group_size(std::string_view name, const cluster_view::placement& group,
+                       std::size_t hosts) {
+  if (name == metadata_group_name) return hosts < 3 ? 1 : hosts < 7 ? 3 : 5;
+  if (group.kind == group_kind::lease) return std::min<std::size_t>(hosts, 5);
+  return group.replication_factor == 0 ? hosts : group.replication_factor;
+}
+
+std::vector<node_id> address_holders(const cluster_view& view, std::string_view service) {
+  auto holders = view.replicas_of(service, 0);
+  std::erase_if(holders, [&view](node_id node) {
+    const auto* found = view.find(node);
+    return found == nullptr || !found->can_hold_addresses;
+  });
+  return holders;
+}
+
+std::vector<assignment> initial_assignments(const cluster_view& view, std::string_view name,
+                                            const cluster_view::placement& group,
+                                            std::uint32_t partitions) {
+  if (!group.follows.empty())
+    if (const auto holders = address_holders(view, group.follows); !holders.empty())
+      return std::vector<assignment>(partitions, {.replicas = holders});
+  node_table nodes{view, {}};
+  const auto size = std::min(group_size(name, group, nodes.active_hosts()), nodes.active_hosts());
+  const bool is_on_all_nodes = size == nodes.size();
+  if (is_on_all_nodes || are_interchangeable(nodes, priority_needed_by(group, nodes)))
+    return rotated_assignments(view, size, partitions);
+  std::deque<group_layout> others;  // Counts the replicas of the other groups in `nodes`.
+  for (const auto& [other_name, other] : view.placements)
+    if (other_name != name && !view.is_dropped(other_name))
+      others.emplace_back(nodes, other_name, other);
+  const cluster_view::placement empty{
+      group.kind, group.replication_factor, {}, std::vector<assignment>(partitions)};
+  group_layout layout{nodes, name, empty};
+  for (std::uint32_t partition = 0; partition < partitions; ++partition)
+    for (std::size_t i = 0; i < size; ++i)
+      layout.apply({partition, layout.best_addition(partition, no_node)});
+  settle_layout(layout, partitions);
+  auto all = empty.partitions;
+  for (std::uint32_t partition = 0; partition < partitions; ++partition)
+    for (const auto node : layout.replicas(partition))
+      all[partition].replicas.push_back(nodes[node].id);
+  return all;
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,122 @@
+#include "actors/cluster/metadata/placement/room_rules.hpp"
+
+#include "actors/cluster/metadata/placement/group_layout.hpp"
+
+#include <algorithm>
+#include <deque>
+
+namespace understudy::metadata {
+
+namespace {
+
+bool stores_user_data(const cluster_view& view, const std::string& name) {
+  return name != metadata_group_name && view.placements.at(name).kind != group_kind::lease &&
+         !view.is_dropped(name);
+}
+
+/// Moves the replicas of `source` within `layout` as the planner would, and adds those that do not
+/// fit to `shortage`.
+void place_elsewhere(group_layout& layout, const cluster_view::placement& group, node_id source,
+                     node_index index, room_shortage& shortage) {
+  for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+    // A move to a departing node is cancelled.
+    if (std::ranges::count(layout.replicas(i), index) == 0 ||
+        std::ranges::count(group.partitions[i].joining, source) > 0)
+      continue;
+    if (const auto add = layout.best_addition(i, index); add != no_node)
+      layout.apply({i, add, index});
+    else if (layout.best_addition(i, index, room_demand::ignored) != no_node)
+      shortage.add(layout.size_of(i));
+  }
+}
+
+/// Returns true if every node could take all replicas of any other node.
+bool has_plenty_of_room(const cluster_view& view, const cluster_room& room) {
+  room_shortage largest;
+  for (const auto& [node, report] : *room.nodes) {
+    room_shortage stored;
+    for (const auto& [key, size] : report.replicas) stored.add(size);
+    largest.size = {std::max(largest.size.data, stored.size.data),
+                    std::max(largest.size.memory, stored.size.memory),
+                    std::max(largest.size.disk, stored.size.disk)};
+  }
+  const room_table table{view, room};
+  for (node_index i = 0; i < view.nodes.size(); ++i)
+    if (room.nodes->contains(view.nodes[i].id) && !table.fits(i, largest.size, room_demand::enough))
+      return false;
+  return true;
+}
+
+}  // namespace
+
+std::string departure_shortage(cluster_view view, const absences& absent, const cluster_room& room,
+                               node_id node) {
+  std::ranges::find(view.nodes, node, &peer::id)->membership = node_membership::draining;
+  node_table nodes{view, absent, room};
+  std::deque<std::pair<const cluster_view::placement*, group_layout>> groups;
+  for (const auto& [name, group] : view.placements)
+    if (stores_user_data(view, name) && group.replication_factor != 0)
+      groups.emplace_back(&group, group_layout{nodes, name, group});
+  room_shortage of_others;
+  for (node_index i = 0; i < nodes.size(); ++i)
+    if (nodes[i].id != node && (!nodes[i].is_active() || nodes[i].is_lost))
+      for (auto& [group, layout] : groups)
+        place_elsewhere(layout, *group, nodes[i].id, i, of_others);
+  room_shortage own;
+  for (auto& [group, layout] : groups)
+    place_elsewhere(layout, *group, node, nodes.index_of(node), own);
+  return own.replicas == 0 ? std::string{} : nodes.describe(own);
+}
+
+std::string join_shortage(const cluster_view& view, cluster_room room, node_id node,
+                          node_room own) {
+  if (!room.nodes) return {};
+  const auto index = static_cast<node_index>(view.find(node) - view.nodes.data());
+  const room_table sizes{view, room};
+  room_shortage needed;
+  std::optional<replica_size> smallest;
+  for (const auto& [name, group] : view.placements) {
+    if (!stores_user_data(view, name)) continue;
+    const bool is_on_all_nodes = group.replication_factor == 0 && view.nodes[index].host.empty();
+    for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+      const auto size = sizes.size_of(name, i);
+      if (is_on_all_nodes || group.partitions[i].has_replica(node)) {
+        needed.add(size);
+        own.disk.largest_replica = std::max(own.disk.largest_replica, size.data);
+      } else if (!smallest || size.data < smallest->data) {
+        smallest = size;
+      }
+    }
+  }
+  if (needed.replicas == 0 && smallest) needed.add(*smallest);
+  own.disk.largest_replica =
+      std::max(own.disk.largest_replica, needed.replicas == 1 ? needed.size.data : 0);
+  needed.size.data = 0;
+  const cluster_view alone{.nodes = {view.nodes[index]}};
+  room.nodes = std::map<node_id, node_room>{{node, std::move(own)}};
+  const room_table table{alone, room};
+  return table.fits(0, needed.size, room_demand::enough) ? std::string{}
+                                                         : table.describe(needed, {0});
+}
+
+std::string loss_warning(const cluster_view& view, const absences& absent,
+                         const cluster_room& room) {
+  if (!room.nodes || has_plenty_of_room(view, room)) return {};
+  // Each check plans all partitions on the event loop, so only the largest nodes are checked.
+  constexpr std::size_t checked_nodes_max = 8;
+  std::multimap<std::int64_t, const peer*, std::greater<>> by_size;
+  for (const auto& each : view.nodes) {
+    if (each.membership != node_membership::active) continue;
+    std::int64_t bytes = 0;
+    if (const auto report = room.nodes->find(each.id); report != room.nodes->end())
+      for (const auto& [key, size] : report->second.replicas) bytes += size.data;
+    by_size.emplace(bytes, &each);
+    if (by_size.size() > checked_nodes_max) by_size.erase(std::prev(by_size.end()));
+  }
+  for (const auto& [bytes, node] : by_size)
+    if (auto shortage = departure_shortage(view, absent, room, node->id); !shortage.empty())
+      return "the loss of " + node->name + " could not be repaired: " + shortage;
+  return {};
+}
+
+}  // namespace understudy::metadata

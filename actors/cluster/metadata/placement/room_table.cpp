@@ -1,0 +1,149 @@
+#include "actors/cluster/metadata/placement/room_table.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/partition.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace understudy::metadata {
+
+namespace {
+
+constexpr std::size_t described_nodes_max = 3;
+
+void add_size(replica_size& sum, const replica_size& more) {
+  sum = {sum.data + more.data, sum.memory + more.memory, sum.disk + more.disk};
+}
+
+replica_size reported_size(const cluster_room& room, node_id node, actor_key replica) {
+  const auto report = room.nodes->find(node);
+  if (report == room.nodes->end()) return {};
+  const auto found = report->second.replicas.find(replica);
+  return found == report->second.replicas.end() ? replica_size{} : found->second;
+}
+
+}  // namespace
+
+void room_shortage::add(const replica_size& more) {
+  ++replicas;
+  add_size(size, more);
+}
+
+void room_table::account::receive(const replica_size& size, double missing_share) {
+  memory_room -= static_cast<std::int64_t>(missing_share * static_cast<double>(size.memory));
+  incoming_disk += static_cast<std::int64_t>(missing_share * static_cast<double>(size.disk));
+  disk.largest_replica = std::max(disk.largest_replica, size.data);
+  add_size(stored, size);
+}
+
+room_table::room_table(const cluster_view& view, const cluster_room& room)
+    : view_(view), accounts_(view.nodes.size() + 1, account{.has_report = !room.nodes}) {
+  if (!room.nodes) return;
+  for (node_index i = 0; i < view.nodes.size(); ++i)
+    if (const auto report = room.nodes->find(view.nodes[i].id); report != room.nodes->end())
+      accounts_[i] = {true, report->second.memory, report->second.disk};
+  for (const auto& [name, group] : view.placements) {
+    if (name == metadata_group_name || group.kind == group_kind::lease) continue;
+    const auto count = static_cast<std::uint32_t>(group.partitions.size());
+    for (std::uint32_t i = 0; i < count; ++i)
+      sizes_[name].push_back(
+          book_assignment(group.partitions[i], replica_key(name, {i, count}), room));
+  }
+}
+
+/// Returns the size of the partition.
+replica_size room_table::book_assignment(const assignment& row, actor_key replica,
+                                         const cluster_room& room) {
+  const auto nodes = row.involved_nodes();
+  replica_size size;
+  for (const auto each : nodes)
+    if (const auto own = reported_size(room, each, replica); own.data > size.data) size = own;
+  for (const auto each : nodes) {
+    const auto* known = view_.find(each);
+    if (known == nullptr || known->is_witness || size.data == 0) continue;
+    auto& holder = accounts_[static_cast<node_index>(known - view_.nodes.data())];
+    const bool is_leaving = each == row.leaving || std::ranges::count(row.retiring, each) > 0;
+    const auto missing = size.data - reported_size(room, each, replica).data;
+    holder.receive(size,
+                   is_leaving ? 0 : static_cast<double>(missing) / static_cast<double>(size.data));
+    if (is_leaving) add_size(holder.outgoing, size);
+  }
+  return size;
+}
+
+replica_size room_table::size_of(std::string_view group, std::uint32_t partition) const {
+  const auto found = sizes_.find(group);
+  return found == sizes_.end() ? replica_size{} : found->second[partition];
+}
+
+bool room_table::fits(node_index node, const replica_size& size, room_demand demand) const {
+  if (demand == room_demand::ignored || view_.nodes[node].is_witness ||
+      mutant(bug::move_ignores_room))
+    return true;
+  auto after = accounts_[node];
+  after.receive(size, 1);
+  const auto spare = [demand](std::int64_t stored) {
+    return demand == room_demand::ample ? stored / 4 : 0;
+  };
+  // A new copy also preallocates segments, and may hold a received snapshot beside its log. If that
+  // made the node nearly full, the replica would move back and forth.
+  if (demand == room_demand::ample) after.incoming_disk += size.data + after.disk.for_logs() / 2;
+  return after.has_report && after.memory_room > spare(after.stored.memory) &&
+         after.disk_room() > spare(after.stored.disk);
+}
+
+bool room_table::is_overbooked(node_index node) const {
+  return accounts_[node].memory_room <= 0 || accounts_[node].disk_room() <= 0;
+}
+
+bool room_table::is_nearly_full(node_index node) const {
+  const auto& own = accounts_[node];
+  const auto is_tight = [](std::int64_t room, std::int64_t stored, std::int64_t outgoing) {
+    return stored > outgoing && room + outgoing < (stored - outgoing) / 16;
+  };
+  return is_tight(own.memory_room, own.stored.memory, own.outgoing.memory) ||
+         is_tight(own.disk_room(), own.stored.disk, own.outgoing.disk);
+}
+
+void room_table::book(const replica_size& size, node_index from, node_index to) {
+  if (from != no_node) add_size(accounts_[from].outgoing, size);
+  if (to != no_node && !view_.nodes[to].is_witness) accounts_[to].receive(size, 1);
+}
+
+std::string room_table::describe(const room_shortage& shortage,
+                                 std::vector<node_index> candidates) const {
+  // A node with much room is no help if it stores the partitions already.
+  std::ranges::stable_sort(candidates, {}, [this](node_index node) {
+    return std::min(accounts_[node].memory_room, accounts_[node].disk_room());
+  });
+  candidates.resize(std::min(candidates.size(), described_nodes_max));
+  std::vector<std::string> rooms;
+  for (const auto node : candidates) {
+    const auto& own = accounts_[node];
+    const bool is_excluded =
+        !view_.nodes[node].is_witness && fits(node, shortage.size, room_demand::enough);
+    rooms.push_back(view_.nodes[node].name + " has " +
+                    (!own.has_report ? "not reported its room"
+                     : is_excluded   ? "room, but its machine stores the same partitions"
+                                     : room_text(own.memory_room, own.disk_room()) + " left"));
+  }
+  return fmt::format("{} {} with {} would not fit ({})", shortage.replicas,
+                     shortage.replicas == 1 ? "replica" : "replicas",
+                     room_text(shortage.size.memory, shortage.size.disk), fmt::join(rooms, "; "));
+}
+
+std::string room_text(std::int64_t memory, std::int64_t disk) {
+  const auto text = [](std::int64_t bytes) -> std::string {
+    const auto kibibytes = static_cast<double>(std::max<std::int64_t>(bytes, 0)) / 1024;
+    if (bytes >= unlimited_room >> 8) return "any amount";
+    return kibibytes < 1024        ? fmt::format("{:.0f} KiB", kibibytes)
+           : kibibytes < (1 << 20) ? fmt::format("{:.1f} MiB", kibibytes / 1024)
+                                   : fmt::format("{:.1f} GiB", kibibytes / (1 << 20));
+  };
+  return text(memory) + " of memory and " + text(disk) + " of disk";
+}
+
+}  // namespace understudy::metadata

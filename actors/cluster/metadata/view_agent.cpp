@@ -1,0 +1,486 @@
+#include "actors/cluster/metadata/view_agent.hpp"
+
+#include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/cluster/metadata/controller.hpp"
+#include "actors/cluster/metadata/metadata_group.hpp"
+#include "actors/cluster/metadata/placement/move_steps.hpp"
+#include "actors/cluster/metadata/placement/room_reporter.hpp"
+#include "actors/cluster/metadata/recovery_rules.hpp"
+#include "actors/cluster/partitions/partition_manager.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_discovered.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/former_member.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/schema_rules.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <utility>
+
+#include "messages/leader_follower.capnp.h"
+
+namespace understudy::metadata {
+
+namespace {
+
+/// The maximum number of commands that wait for a reply on one node.
+constexpr std::size_t agent_commands_max = 256;
+constexpr duration view_wait_max = std::chrono::seconds{2};
+
+/// The file has the format of a view, for the sake of its checksum.
+constexpr auto pending_versions_file = "pending-versions";
+
+/// Returns no versions if the file is missing or damaged.
+std::vector<program_schemas> load_pending_versions(disk& storage) {
+  const auto stored = load_view(storage, pending_versions_file);
+  if (!stored) return {};
+  auto versions = decode_catalog((*stored).schemas.get());
+  if (!versions) return {};
+  return std::move(*versions);
+}
+
+/// Only warns of a failure, because a node with a full disk must still start.
+void store_pending_versions(const node_context& node,
+                            const std::vector<program_schemas>& versions) {
+  const auto stored = store_view(
+      *node.ports.disk, {.schemas = shared_bytes{encode_catalog(versions)}}, pending_versions_file);
+  if (!stored)
+    node.ports.log->write(severity::warning, "version_not_stored",
+                          {{"reason", stored.error().text}});
+}
+
+status remove_pending_versions(disk& storage) {
+  const auto removed = storage.remove(pending_versions_file);
+  return removed ? storage.sync_directory("") : removed;
+}
+
+class view_agent final : public node_actor {
+ public:
+  view_agent(caf::actor_config& config, node_ptr context,
+             std::shared_ptr<const cluster_config> cluster,
+             std::shared_ptr<const node_status_table> peers,
+             std::shared_ptr<const std::vector<program_schemas>> versions)
+      : node_actor(config, std::move(context)),
+        cluster_(std::move(cluster)),
+        peers_(std::move(peers)),
+        versions_(std::move(versions)) {}
+
+  const char* name() const override { return "view agent"; }
+
+  void on_exit() override {
+    stop_controller();
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    using from_type = const understudy::sender&;
+    register_as(view_agent_key());
+    set_down_handler([this](const caf::down_msg& down) {
+      if (controller_ && down.source == controller_.address()) quit(down.reason);
+    });
+    // Store the view again, because the data directory may have been deleted since the node
+    // started.
+    if (!node().view()->is_provisional) store(node().view());
+    node().leaders->subscribe(replica_key(metadata_group_name), handle());
+    tick();
+    dispatch_table table{{
+        on<message::ViewRequest>(std::bind_front(&view_agent::on_view_request, this)),
+        on<message::ViewUpdate>([this](auto update, from_type) { on_view_update(update); }),
+        on<message::RoomRequest>([this](auto, from_type from) { report_room(from); }),
+        on_frame<message::MoveReports>(std::bind_front(&view_agent::on_move_reports, this)),
+        on_frame<message::ControllerRequest>(std::bind_front(&view_agent::on_command, this)),
+    }};
+    return serve(std::move(table),
+                 {[this](const newer_view_seen& seen) { request_view(seen.node); },
+                  [this](const partition_leader& current) { on_leader_changed(current); },
+                  [this](const move_report& report) { add_report(report); },
+                  [this](const await_view& wait) { poll_versions(wait, now() + view_wait_max); },
+                  [this](const std::shared_ptr<pending_command>& command) { submit(command); }});
+  }
+
+ private:
+  /// Whether the view's schema catalog has the program's stored types.
+  enum class schema_state : std::uint8_t { unchecked, missing, covered };
+
+  duration interval() const { return node().timing.heartbeat_timeout / 4; }
+
+  void tick() {
+    announce_missing_groups();
+    announce_schemas();
+    set_memory_aside(node());
+    after(interval(), [this] { tick(); });
+  }
+
+  void send_to_metadata_group(const frame& f) const {
+    const auto view = node().view();
+    if (const auto* members = view->find_assignment(metadata_group_name, 0))
+      for (const auto member : members->involved_nodes()) (void)node().send(member, f);
+  }
+
+  void report_room(const understudy::sender& to) {
+    (void)send_frame<message::NodeRoom>(
+        to.reply_address(), {}, [this](auto out) { write_room(measure_room(node()), out); });
+  }
+
+  // -- Views
+
+  void request_view(node_id from) {
+    if (now() < next_request_at_) return;
+    next_request_at_ = now() + interval();
+    (void)send_frame<message::ViewRequest>({from, key()}, {}, [this](auto request) {
+      request.setKnownVersion(std::max(received_version_, node().view()->version));
+    });
+  }
+
+  void on_view_request(message::ViewRequest::Reader request, const understudy::sender& from) {
+    const auto view = node().view();
+    if (!view->is_provisional && view->version > request.getKnownVersion())
+      (void)node().send(from.node, make_view_update(node(), encode_view(*view)));
+  }
+
+  void on_view_update(message::ViewUpdate::Reader update) {
+    const auto bytes = update.getView().asChars();
+    auto view = decode_view({bytes.begin(), bytes.size()});
+    if (!view)
+      return node().ports.log->write(severity::error, "view_rejected",
+                                     {{"reason", view.error().text}});
+    const cluster_id id{update.getClusterId()}, own = node().identity->id();
+    // The link may be older than the id of either node.
+    if (view->generation() == 0 || (!id.is_none() && !own.is_none() && id != own)) return;
+    if (own.is_none() && !id.is_none() && node().view()->is_provisional) {
+      node().identity->set_id(id);
+      node().ports.log->write(severity::info, "cluster_id", {{"id", format_cluster_id(id)}});
+      post(node().registry->find(links_key()), cluster_id_known{});
+    }
+    accept_view(std::move(*view));
+  }
+
+  void accept_view(cluster_view view) {
+    const auto own = node().view();
+    if (view.version <= std::max(received_version_, own->version)) return;
+    // The view is not stored, because it could make the node delete replicas.
+    if (names_newer_directory(view, node().id, node().identity->directory_id()) &&
+        !is_replaced_in(view, *own, node().id))
+      return stop_as_former_member(node(), exclusion::directory);
+    received_version_ = view.version;
+    // A full disk must not delay the removal of a user, so the settings do not wait for the file.
+    if (node().settings) node().settings->follow(view);
+    if (view.find(node().id) != nullptr && !is_replaced_in(view, *own, node().id))
+      return store(std::make_shared<const cluster_view>(std::move(view)));
+    // A node with a provisional view has never been a member, and must join with `run --join`.
+    if (!own->is_provisional) stop_as_former_member(node());
+  }
+
+  /// Stores one view at a time. Of the views that arrive meanwhile, only the newest is stored.
+  void store(view_ptr view) {
+    if (is_storing_) {
+      next_to_store_ = std::move(view);
+      return;
+    }
+    if (mutant(bug::view_used_before_stored)) change_view(node(), *view);
+    is_storing_ = true;
+    const auto job = [view, disk = node().ports.disk, identity = node().identity,
+                      is_first = node().view()->is_provisional] {
+      return is_first ? store_first_view(*disk, *identity, *view) : store_view(*disk, *view);
+    };
+    run_job(lane::sync, job, [this, view](const status& stored) { on_stored(*view, stored); });
+  }
+
+  void on_stored(const cluster_view& view, const status& stored) {
+    is_storing_ = false;
+    if (const auto& settings = node().settings;
+        stored && settings && settings->current()->needs_new_start) {
+      if (settings->start_again) return settings->start_again();
+    }
+    if (stored && !accept_schemas(view)) return;
+    if (stored) change_view(node(), view);
+    if (stored) node().notices->replace(name(), {});
+    if (!stored && view.version > node().view()->version) on_store_failed(view, stored.error());
+    if (next_to_store_) store(std::exchange(next_to_store_, nullptr));
+  }
+
+  void on_store_failed(const cluster_view& view, const failure& error) {
+    // No peer may have this view, for example if this node is the only one.
+    after(std::chrono::seconds{1}, [this, failed = std::make_shared<const cluster_view>(view)] {
+      if (failed->version == received_version_) store(failed);
+    });
+    node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
+    node().notices->replace(name(), {{finding_code::view_not_stored, {node().name}, {error.text}}});
+    if (!controller_) return;
+    // A controller with an old view does not hear the nodes that have joined since.
+    const auto members = node().view()->replicas_of(metadata_group_name, 0);
+    const auto next = members[node().ports.random->next() % members.size()];
+    ask<message::TransferRequest, message::TransferReply>(
+        {node().id, replica_key(metadata_group_name)}, interval(),
+        [next](auto request) { request.setNode(next.value); }, [](const auto&) {});
+  }
+
+  void poll_versions(const await_view& wait, time_point deadline) {
+    const auto behind = node().views->nodes_behind(wait.version, node().id);
+    if (behind.empty() || now() >= deadline) return wait.on_done(behind);
+    after(std::chrono::milliseconds{10}, [this, wait, deadline] { poll_versions(wait, deadline); });
+  }
+
+  // -- Reports
+
+  void add_report(const move_report& report) {
+    if (reports_.empty()) defer([this] { send_reports(); });
+    reports_.push_back(report);
+  }
+
+  void send_reports() {
+    send_to_metadata_group(make_frame<message::MoveReports>(
+        {0, {node().id, key()}, key(), {}}, [this](message::MoveReports::Builder batch) {
+          auto list = batch.initReports(static_cast<unsigned>(reports_.size()));
+          for (unsigned i = 0; i < list.size(); ++i) write_report(reports_[i], list[i]);
+        }));
+    reports_.clear();
+  }
+
+  /// While the metadata group is frozen, its first replica takes the controller's next step.
+  void on_move_reports(const frame& f, const understudy::sender& from) {
+    post(controller_, f);
+    const auto view = node().view();
+    const auto* row = view->find_assignment(metadata_group_name, 0);
+    if (row == nullptr || row->step != move_step::frozen || row->replicas.front() != node().id)
+      return;
+    opened_frame opened{f};
+    for (const auto each : opened.body<message::MoveReports>().getReports()) {
+      auto report = read_report(each);
+      report.node = from.node;
+      if (report.group != metadata_group_name || report.assignment_version != row->version ||
+          !row->has_replica(from.node))
+        continue;
+      std::erase_if(frozen_logs_, [&](const move_report& old) {
+        return old.node == from.node || old.assignment_version != row->version;
+      });
+      frozen_logs_.push_back(std::move(report));
+      if (auto thawed = advance_move(group_kind::raft, *row, frozen_logs_, view->version + 1)) {
+        auto next = *view;
+        ++next.version;
+        next.placements.find(metadata_group_name)->second.partitions.front() = std::move(*thawed);
+        return accept_view(std::move(next));
+      }
+    }
+  }
+
+  /// Corrects the node's entry in the view if an upgrade or a rollback has changed the groups that
+  /// this node runs, or if another node has added a group.
+  void announce_missing_groups() {
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    if (view->is_provisional || own == nullptr || !announcement_.expired()) return;
+    const auto missing = missing_groups_of(*view, *cluster_);
+    if (missing == own->missing_groups) return;
+    const auto command = std::make_shared<pending_command>([](auto) {});
+    write_names(missing,
+                command->message().getRoot<message::ClusterCommand>().initUpdateMissingGroups(
+                    static_cast<unsigned>(missing.size())));
+    announcement_ = command;
+    submit(command);
+  }
+
+  // -- Schemas
+
+  /// Compares the program with the stored `view`. Returns false if the node stops for that reason.
+  /// Once a view has covered the program, the node keeps running: a change that an operator accepts
+  /// on one node must not stop all other nodes at once.
+  bool accept_schemas(const cluster_view& view) {
+    if (schema_state_ == schema_state::covered) return true;
+    const auto next =
+        add_versions(view.schemas.get(), *versions_, cluster_->accepted_schema_change);
+    if (!next) {
+      // The next start finds the stored view, and ends with the exit code of a wrong configuration.
+      if (node().settings && node().settings->start_again)
+        node().settings->start_again();
+      else
+        quit(permanent_failure(next.error().text));
+      return false;
+    }
+    schema_state_ = *next == view.schemas.get() ? schema_state::covered : schema_state::missing;
+    if (schema_state_ == schema_state::covered && versions_->size() > 1)
+      run_job(
+          lane::bulk, [disk = node().ports.disk] { return remove_pending_versions(*disk); },
+          [](const status&) {});
+    announce_schemas();
+    return true;
+  }
+
+  void announce_schemas() {
+    if (schema_state_ != schema_state::missing || !schema_announcement_.expired()) return;
+    const auto command = std::make_shared<pending_command>([](auto) {});
+    auto body = command->message().getRoot<message::ClusterCommand>().initAddSchemas();
+    body.setCatalog(data_of(encode_catalog(*versions_)));
+    body.setAcceptedChange(cluster_->accepted_schema_change);
+    schema_announcement_ = command;
+    submit(command);
+  }
+
+  // -- Commands
+
+  void on_command(const frame& f, const understudy::sender& from) {
+    opened_frame opened{f};
+    const auto command = opened.body<message::ControllerRequest>().getCommand();
+    const auto order = command.isRecover() ? read_order(command.getRecover()) : recovery_order{};
+    if (!order.includes_metadata_group()) return post(controller_, f);
+    if (recovery_coordinator(*node().view(), order) != node().id) return;
+    const auto rejection = begin_generation(order);
+    // The sender repeats its request until the new view is stored.
+    if (rejection.empty() && node().view()->version == order.view_version) return;
+    (void)send_frame<message::ClusterCommandReply>(from.reply_address(), {}, [&](auto out) {
+      out.setRejection(rejection);
+      out.setView(data_of(encode_view(*node().view())));
+    });
+  }
+
+  /// Starts to store the view that carries out `order`. Returns the reason for a rejection, or an
+  /// empty string.
+  std::string begin_generation(const recovery_order& order) {
+    auto next = *node().view();
+    const auto generation = cluster_view{.version = order.view_version}.generation() + 1;
+    if (next.generation() == generation && recovered_version_ == order.view_version) return {};
+    if (next.version != order.view_version ||
+        (received_version_ > next.version && received_version_ != first_view_version(generation)))
+      return "nothing was changed: the cluster view has changed since the plan; repeat the command";
+    absences absent;
+    for (const auto& each : peers_->snapshot())
+      if (each.state != node_state::alive) absent[each.node] = 0;
+    next.version = first_view_version(generation);
+    command_context context{node().cluster, absent, node().cluster_time_ms(), node().id};
+    context.uses_tls = node().certificates != nullptr;
+    if (const auto applied = apply_recovery(next, order, context); !applied)
+      return applied.error().text;
+    recovered_version_ = order.view_version;
+    accept_view(std::move(next));
+    return {};
+  }
+
+  /// Asks this node's own agent, which may run the controller, and repeats the request to all
+  /// members of the metadata group until the controller replies.
+  void submit(const std::shared_ptr<pending_command>& command) {
+    if (pending_asks() >= agent_commands_max)
+      return command->finish(failure{errc::overloaded, "too many cluster commands are waiting"});
+    const auto body = command->message().getRoot<message::ClusterCommand>().asReader();
+    const auto request = ask<message::ControllerRequest, message::ClusterCommandReply>(
+        {node().id, key()}, node().timing.request_timeout, [&](auto out) { out.setCommand(body); },
+        [this, command](const auto& reply) {
+          if (!reply) {
+            // Heartbeats miss this fault if, for example, the network drops only large packets.
+            node().failures->record_failure(std::string{metadata_group_name},
+                                            "the cluster command has timed out", false, now());
+            return command->finish(failure{errc::unreachable, describe_missing_controller()});
+          }
+          if ((*reply).body.getRejection().size() > 0)
+            return command->finish(read_rejection((*reply).body));
+          command->finish((*reply).body);
+        });
+    const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};
+    repeat(
+        request, command,
+        order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{},
+        node().view()->is_provisional ? std::optional{node().withdrawal_count()} : std::nullopt);
+  }
+
+  /// Sends `request` to `coordinator` or, if that is none, to the metadata group.
+  ///
+  /// `withdrawals` is set if the node had no committed view when it accepted the command. The right
+  /// to send the command then came from the node's file, which the cluster may overrule.
+  void repeat(const frame& request, const std::weak_ptr<pending_command>& command,
+              node_id coordinator, std::optional<std::uint64_t> withdrawals) {
+    if (command.expired()) return;
+    if (withdrawals && *withdrawals != node().withdrawal_count())
+      return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
+    coordinator.is_none() ? send_to_metadata_group(request)
+                          : (void)node().send(coordinator, request);
+    after(interval(), [this, request, command, coordinator, withdrawals] {
+      repeat(request, command, coordinator, withdrawals);
+    });
+  }
+
+  std::string describe_missing_controller() const {
+    if (node().view()->is_provisional) return node().name + " waits for a cluster; see `status`";
+    std::string names;
+    for (const auto member : node().view()->replicas_of(metadata_group_name, 0))
+      names += (names.empty() ? "" : ", ") + node().name_of(member);
+    return "the metadata group (" + names +
+           ") has no leader, so nodes cannot join or leave: start a majority of these nodes, or "
+           "see docs/operate/recovery.md if they are lost";
+  }
+
+  // -- The controller
+
+  void on_leader_changed(const partition_leader& current) {
+    if (current.leader != node().id || current.epoch != controller_epoch_) stop_controller();
+    if (current.leader != node().id || controller_) return;
+    controller_epoch_ = current.epoch;
+    controller_ = spawn_controller(system(), shared_node());
+    monitor(controller_);
+  }
+
+  void stop_controller() {
+    if (controller_) kill_now(std::exchange(controller_, nullptr));
+  }
+
+  std::shared_ptr<const cluster_config> cluster_;
+  std::shared_ptr<const node_status_table> peers_;
+  std::shared_ptr<const std::vector<program_schemas>> versions_;
+  schema_state schema_state_ = schema_state::unchecked;
+  std::weak_ptr<pending_command> schema_announcement_;
+  std::uint64_t recovered_version_ = 0;   ///< The view from which this node has begun a generation.
+  std::vector<move_report> frozen_logs_;  ///< The reports of the frozen metadata group.
+  std::uint64_t received_version_ = 0;    ///< The newest view that has arrived, stored or not.
+  time_point next_request_at_{};
+  bool is_storing_ = false;
+  view_ptr next_to_store_;
+  std::vector<move_report> reports_;             ///< The reports that are not sent yet.
+  std::weak_ptr<pending_command> announcement_;  ///< Expires when the command has ended.
+  caf::actor controller_;
+  understudy::epoch controller_epoch_;
+};
+
+}  // namespace
+
+result<std::vector<program_schemas>> load_first_view(const node_context& node,
+                                                     const cluster_config& config,
+                                                     const program_schemas& own) {
+  const auto& accepted = config.accepted_schema_change;
+  auto versions = load_pending_versions(*node.ports.disk);
+  const bool is_pending =
+      std::ranges::count(versions, own.fingerprint, &program_schemas::fingerprint) > 0;
+  versions.push_back(own);
+  while (versions.size() > 1 && encode_catalog(versions).size() > catalog_bytes_max)
+    versions.erase(versions.begin());
+  const auto seed = add_versions({}, versions, accepted);
+  if (auto published = publish_first_view(node, config, shared_bytes{seed ? *seed : std::string{}});
+      !published)
+    return published.error();
+  const auto view = node.view();
+  const auto next =
+      view->is_provisional ? seed : add_versions(view->schemas.get(), versions, accepted);
+  if (!next) return next.error();
+  const auto is_listed = check_schemas(view->schemas.get(), own);
+  if (!is_pending && (view->is_provisional || !is_listed || !*is_listed)) {
+    store_pending_versions(node, versions);
+    versions.push_back(own);
+  }
+  return versions;
+}
+
+caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
+                            const std::shared_ptr<const cluster_config>& cluster,
+                            std::shared_ptr<const node_status_table> peers,
+                            std::shared_ptr<const std::vector<program_schemas>> versions) {
+  return system.spawn<view_agent>(node, cluster, std::move(peers), std::move(versions));
+}
+
+}  // namespace understudy::metadata

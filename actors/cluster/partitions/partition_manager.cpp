@@ -1,0 +1,357 @@
+#include "actors/cluster/partitions/partition_manager.hpp"
+
+#include "actors/cluster/partitions/partition_proxy.hpp"
+#include "actors/cluster/partitions/replica_directory.hpp"
+#include "actors/replication/replica/change_feed.hpp"
+#include "actors/replication/replica/partition_files.hpp"
+#include "actors/replication/replica/scheduling/progress_watch.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/node_discovered.hpp"
+#include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/limits/disk_limit.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr duration directory_retry_delay = std::chrono::seconds{1};
+/// After so many failures, a deletion no longer waits for the loss journal. A log with a bad
+/// sector, or one that fills the disk, would otherwise stay forever.
+constexpr unsigned loss_journal_attempts_max = 30;
+constexpr duration hold_poll_interval = std::chrono::seconds{1};
+
+/// Describes the actor that represents a partition on this node.
+struct partition_actor {
+  enum class kind : std::uint8_t {
+    replica,
+    proxy,
+    awaits_view,       ///< No committed view has an assignment for the partition.
+    awaits_directory,  ///< The node is involved, but its directory is not up to date yet.
+  };
+  kind type = kind::proxy;
+  std::uint64_t since = 0;  ///< For a replica, the assignment version that created the replica.
+
+  friend bool operator==(const partition_actor&, const partition_actor&) = default;
+};
+
+/// One partition of one service. The position in the list is the position of the supervised child.
+struct managed_partition {
+  const service* definition = nullptr;
+  partition_id id;
+  replication_pattern pattern = replication_pattern::none;
+  std::string directory = {};  ///< Empty for a stateless service.
+  /// Unset while a job works on the directory, and after a disk error.
+  std::optional<directory_state> stored = {};
+  bool is_job_pending = false;
+  unsigned failed_jobs = 0;                     ///< The number of jobs that have failed in a row.
+  std::optional<partition_actor> started = {};  ///< The actor that was started last.
+  std::weak_ptr<const void> holder = {};        ///< See hold_replica.
+
+  bool runs_replica() const { return started && started->type == partition_actor::kind::replica; }
+  /// Returns true if the actor is a replica or a proxy of a pattern with several writers.
+  bool runs_multi_writer() const {
+    return started && started->type != partition_actor::kind::awaits_view &&
+           (pattern == replication_pattern::leaderless ||
+            pattern == replication_pattern::leader_leader);
+  }
+};
+
+std::vector<managed_partition> list_partitions(const replica_environment& environment,
+                                               disk& storage) {
+  std::vector<managed_partition> partitions;
+  for (const auto& definition : environment.services) {
+    const auto settings = settings_of(*environment.config, definition.name());
+    const auto& traits = traits_of(settings.replication);
+    for (std::uint32_t i = 0; i < settings.partitions; ++i) {
+      auto& added = partitions.emplace_back(
+          managed_partition{&definition, {i, settings.partitions}, settings.replication});
+      if (!traits.directory_suffix) continue;
+      added.directory = parent_of(log_directory_of(traits.directory(definition.name()), added.id));
+      if (const auto state = inspect_replica_directory(storage, added.directory))
+        added.stored = *state;
+    }
+  }
+  return partitions;
+}
+
+class partition_manager final : public supervisor {
+ public:
+  partition_manager(caf::actor_config& config, node_ptr context,
+                    std::shared_ptr<const replica_environment> environment,
+                    std::vector<managed_partition> partitions)
+      : supervisor(config, std::move(context), make_spec(this, partitions),
+                   std::make_shared<child_registry>()),
+        environment_(std::move(environment)),
+        partitions_(std::move(partitions)) {
+    register_as(partition_manager_key());
+  }
+
+  const char* name() const override { return "partition manager"; }
+
+ private:
+  using kind = partition_actor::kind;
+
+  static supervisor_spec make_spec(partition_manager* self,
+                                   const std::vector<managed_partition>& partitions) {
+    supervisor_spec spec;
+    spec.name = "partitions";
+    for (const auto& each : partitions)
+      spec.children.push_back(
+          {.name = "replica " + group_name(each.definition->name(), each.id),
+           .start = [self, index = spec.children.size()](
+                        caf::actor_system&) { return self->spawn_actor(index); },
+           .restart = restart::managed});
+    return spec;
+  }
+
+  local_handlers make_handlers() override {
+    return {[this](const cluster_view& next) { adopt(next); },
+            [this](const conditions_changed&) { wake_replicas(); },
+            [this](const hold_replica& request) { hold(request); },
+            [this](const replica_stalled& report) { replace_stalled(report); },
+            [this](const watch_view& request) { add_watcher(request.watcher); }};
+  }
+
+  // -- Views
+
+  void add_watcher(const caf::actor& watcher) {
+    std::erase_if(watchers_, [](const caf::weak_actor_ptr& each) { return !each.lock(); });
+    watchers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(watcher));
+    post(watcher, view_changed{node().view()});
+  }
+
+  /// Makes idle Raft replicas check whether another replica should lead, and free what space they
+  /// can. Makes the actors of multi-writer partitions select their executors again.
+  void wake_replicas() {
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const auto& each = partitions_[i];
+      if (each.runs_multi_writer())
+        post(child_actor(i), conditions_changed{});
+      else if (each.runs_replica() && each.pattern == replication_pattern::leader_follower)
+        post(child_actor(i), view_changed{node().view()});
+    }
+  }
+
+  void adopt(const cluster_view& next) {
+    const auto misplaced = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
+      const auto found = next.placements.find(each.definition->name());
+      return found != next.placements.end() && found->second.partitions.size() != each.id.count;
+    });
+    if (misplaced != partitions_.end())
+      return node().ports.log->write(severity::error, "view_rejected",
+                                     {{"version", next.version},
+                                      {"service", misplaced->definition->name()},
+                                      {"reason", "the placement has another partition count"}});
+    const auto previous = node().view();
+    if (!node().views->publish(next)) return;
+    node().ports.log->write(severity::info, "view_changed", {{"version", next.version}});
+    for (const auto& each : next.nodes)
+      if (const auto* known = previous->find(each.id); !known || known->address != each.address)
+        announce(each);
+    const local_message changed{view_changed{node().view()}};
+    const bool concerns_all = next.nodes != previous->nodes ||
+                              next.priorities != previous->priorities ||
+                              next.is_provisional != previous->is_provisional;
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const auto* before = assignment_in(*previous, partitions_[i]);
+      const auto* now_assigned = assignment_in(next, partitions_[i]);
+      const bool is_same =
+          before && now_assigned ? *before == *now_assigned : before == now_assigned;
+      if ((concerns_all || !is_same) && reconcile(i)) post(child_actor(i), changed);
+    }
+    for (const auto& each : watchers_) post(caf::actor_cast<caf::actor>(each), changed);
+  }
+
+  /// Makes the links and the heartbeat monitor contact a node that is new or has a new address.
+  void announce(const peer& other) const {
+    for (const auto recipient : {links_key(), monitor_key()})
+      post(node().registry->find(recipient), node_discovered{other.id, other.name, other.address});
+  }
+
+  static const assignment* assignment_in(const cluster_view& view,
+                                         const managed_partition& partition) {
+    return view.find_assignment(partition.definition->name(), partition.id.index);
+  }
+
+  // -- Actors
+
+  partition_actor wanted_actor(const managed_partition& partition) const {
+    const auto view = node().view();
+    if (view->is_provisional && !mutant(bug::provisional_view_bootstraps))
+      return {kind::awaits_view};
+    if (partition.directory.empty()) return {kind::replica, 1};
+    // A service that an upgrade has added gets its placement at the request of the node announcer.
+    if (assignment_in(*view, partition) == nullptr) return {kind::awaits_view};
+    const auto target = target_of(partition);
+    if (target.since == 0) return {kind::proxy};
+    if (!partition.stored || !is_up_to_date(*partition.stored, target))
+      return {kind::awaits_directory};
+    return {kind::replica, partition.stored->since};
+  }
+
+  /// Replaces the partition's actor and updates the directory, as far as the view demands. Returns
+  /// true if the running actor is the wanted actor.
+  bool reconcile(std::size_t index) {
+    const auto& partition = partitions_[index];
+    if (!partition.started) return false;
+    const auto wanted = wanted_actor(partition);
+    // A proxy keeps serving until the replica can start.
+    const bool waits =
+        wanted.type == kind::awaits_directory && partition.started->type == kind::proxy;
+    const bool is_held =
+        wanted.type == kind::proxy && partition.runs_replica() && !partition.holder.expired();
+    if (wanted != *partition.started && !waits && !is_held) restart_child(index);
+    update_directory(index);
+    return wanted == *partition.started;
+  }
+
+  /// The backoff starts at about one election timeout. A replica needs a whole
+  /// stall timeout to stall again, so a streak of stalls ends only after several such timeouts.
+  void replace_stalled(const replica_stalled& report) {
+    const auto found = std::ranges::find(partitions_, report.replica, [](const auto& each) {
+      return replica_key(each.definition->name(), each.id);
+    });
+    if (found == partitions_.end()) return;
+    node().ports.log->write(
+        severity::error, "replica_stalled",
+        {{"service", group_name(found->definition->name(), found->id)}, {"work", report.work}});
+    const auto& timeouts = node().timing;
+    replace_child(
+        static_cast<std::size_t>(found - partitions_.begin()),
+        "the replica has finished none of its " + report.work + " within stall_timeout_ms",
+        {.window = 10 * timeouts.stall_timeout,
+         .backoff_min = 2 * timeouts.election_timeout_min,
+         .backoff_max = timeouts.stall_timeout});
+  }
+
+  void hold(const hold_replica& request) {
+    const auto first = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
+      return each.definition->name() == request.service;
+    });
+    if (first == partitions_.end() || request.partition >= first->id.count) return;
+    const auto index = static_cast<std::size_t>(first - partitions_.begin()) + request.partition;
+    partitions_[index].holder = request.holder;
+    await_release(index, request.holder);
+  }
+
+  void await_release(std::size_t index, const std::weak_ptr<const void>& holder) {
+    if (holder.expired()) return (void)reconcile(index);
+    after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
+  }
+
+  /// Runs for each start of a child, after the partition's previous actor has exited.
+  caf::actor spawn_actor(std::size_t index) {
+    auto& partition = partitions_[index];
+    const auto& definition = *partition.definition;
+    const auto wanted = wanted_actor(partition);
+    // The view may have changed between the failure of an earlier manager and the start of this
+    // one.
+    const bool ends_replica =
+        partition.started
+            ? partition.runs_replica() && wanted != *partition.started
+            : wanted.type != kind::replica && (!partition.stored || partition.stored->has_files);
+    partition.started = wanted;
+    update_directory(index);
+    if (ends_replica && node().disk_space)
+      node().disk_space->erase_replica(replica_key(definition.name(), partition.id));
+    if (ends_replica && definition.name() != metadata_group_name)
+      report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
+    if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;
+    if (partition.runs_replica() || partition.runs_multi_writer())
+      return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
+                             wanted.since);
+    std::string reason;
+    if (const finding waiting{finding_code::not_initialized, {node().name}, {""}};
+        node().view()->is_provisional)
+      reason = waiting.reason + "; " + waiting.next_step;
+    else if (wanted.type == kind::awaits_view)
+      reason = node().name + " is waiting for the cluster view: start a majority of the nodes";
+    auto settings = settings_of(*environment_->config, definition.name());
+    settings.name = definition.name();
+    return spawn_partition_proxy(system(), shared_node(), settings, partition.id, reason);
+  }
+
+  // -- Directories
+
+  directory_target target_of(const managed_partition& partition) const {
+    const auto view = node().view();
+    const auto* assigned = assignment_in(*view, partition);
+    if (assigned == nullptr) return {.since = 1};
+    return {assigned->involves(node().id) ? assigned->since(node().id) : 0, assigned->version};
+  }
+
+  /// Starts a job that brings the directory up to date, unless a replica still uses the directory.
+  void update_directory(std::size_t index) {
+    auto& partition = partitions_[index];
+    if (partition.directory.empty() || partition.runs_replica() || partition.is_job_pending) return;
+    const auto target = target_of(partition);
+    if (partition.stored && is_up_to_date(*partition.stored, target)) return;
+    const bool deletes = partition.stored && needs_deletion(*partition.stored, target);
+    partition.stored.reset();
+    partition.is_job_pending = true;
+    const auto journal_losses =
+        make_loss_journal_job(node(), *environment_, *partition.definition, partition.id,
+                              partition.failed_jobs >= loss_journal_attempts_max);
+    const auto job = [storage = node().ports.disk, target, partition, journal_losses,
+                      service = partition.definition->name()]() -> result<directory_state> {
+      // A Raft replica refuses to start if its directory is older than the partition count.
+      if (target.since > 1 && partition.pattern == replication_pattern::leader_follower)
+        if (auto counted = ensure_partition_count(*storage, service, partition.id.count); !counted)
+          return counted.error();
+      return update_replica_directory(storage, partition.directory, target, journal_losses);
+    };
+    // Pass through the log lane first, where a killed replica may still be opening its files.
+    run_job(
+        lane::log, [] { return understudy::done{}; },
+        [this, index, job, deletes](understudy::done) {
+          run_job(lane::bulk, job, [this, index, deletes](const result<directory_state>& state) {
+            on_directory_updated(index, state, deletes);
+          });
+        });
+  }
+
+  void on_directory_updated(std::size_t index, const result<directory_state>& state,
+                            bool has_deleted) {
+    auto& partition = partitions_[index];
+    if (!state)
+      node().ports.log->write(severity::warning, "replica_directory_not_updated",
+                              {{"directory", partition.directory}, {"reason", state.error().text}});
+    else if (has_deleted)
+      node().ports.log->write(severity::info, "replica_deleted",
+                              {{"directory", partition.directory}});
+    if (state) partition.stored = *state;
+    partition.failed_jobs = state ? 0 : partition.failed_jobs + 1;
+    after(state ? duration{0} : directory_retry_delay, [this, index] {
+      partitions_[index].is_job_pending = false;
+      (void)reconcile(index);
+    });
+  }
+
+  std::shared_ptr<const replica_environment> environment_;
+  std::vector<managed_partition> partitions_;
+  std::vector<caf::weak_actor_ptr> watchers_;
+};
+
+}  // namespace
+
+caf::actor spawn_partition_manager(caf::actor_system& system, const node_ptr& node,
+                                   replica_environment environment) {
+  auto shared = std::make_shared<const replica_environment>(std::move(environment));
+  auto partitions = list_partitions(*shared, *node->ports.disk);
+  return system.spawn<partition_manager>(node, std::move(shared), std::move(partitions));
+}
+
+void change_view(const node_context& node, cluster_view next) {
+  post(node.registry->find(partition_manager_key()), std::move(next));
+}
+
+}  // namespace understudy

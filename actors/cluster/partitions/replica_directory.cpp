@@ -1,0 +1,122 @@
+#include "actors/cluster/partitions/replica_directory.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/storage/log/log_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/quarantine.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::string_view since_prefix = "since-";
+constexpr const char* deletion_mark = "deleting";
+constexpr const char* log_name = "log";
+constexpr const char* loss_journal_name = "losses";
+
+status create_mark(disk& storage, const std::string& directory, const std::string& name) {
+  if (auto created = storage.open(directory + "/" + name, open_mode::create); !created)
+    return created.error();
+  return storage.sync_directory(directory);
+}
+
+/// Returns true for the entries of a replica's directory that a deletion leaves to the operator.
+bool outlives_replica(std::string_view name) {
+  return name == loss_journal_name || is_quarantine_name(name);
+}
+
+/// Durably removes the replica's entries of `directory`, but not the log and the deletion mark.
+status remove_all_but_log(disk& storage, const std::string& directory) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  for (const auto& name : *names)
+    if (name != deletion_mark && name != log_name && !outlives_replica(name))
+      if (auto removed = remove_tree(storage, directory + "/" + name); !removed) return removed;
+  return storage.sync_directory(directory);
+}
+
+/// Renames the log before it removes any segment, so that `journal_losses` never reads a part of
+/// the log.
+status remove_log(disk& storage, const std::string& directory,
+                  const std::function<status()>& journal_losses) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  if (std::ranges::count(*names, log_name) == 0) return done{};
+  if (journal_losses)
+    if (auto journaled = journal_losses(); !journaled) return journaled;
+  const auto log = directory + "/" + log_name;
+  if (auto renamed = storage.rename(log, log + ".deleted"); !renamed) return renamed;
+  if (auto synced = storage.sync_directory(directory); !synced) return synced;
+  return remove_all_but_log(storage, directory);
+}
+
+status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory,
+                            const std::function<status()>& journal_losses) {
+  if (auto marked = create_mark(*storage, directory, deletion_mark); !marked) return marked;
+  // Fence the background jobs that the stopped replica has left behind.
+  for (const auto* name : {"/log", "/snapshots"})
+    (void)acquire_directory(storage, directory + name);
+  if (auto finished = finish_quarantine(*storage, directory); !finished) return finished;
+  if (auto removed = remove_replaced_quarantines(*storage, directory); !removed) return removed;
+  // The log goes last. On a full disk, the other files thus make room for the loss journal.
+  if (auto removed = remove_all_but_log(*storage, directory); !removed) return removed;
+  if (auto removed = remove_log(*storage, directory, journal_losses); !removed) return removed;
+  if (auto removed = storage->remove(directory + "/" + deletion_mark); !removed) return removed;
+  return storage->sync_directory(directory);
+}
+
+}  // namespace
+
+bool needs_deletion(const directory_state& state, const directory_target& target) {
+  if (state.is_deleting) return true;
+  if (!state.has_files) return false;
+  if (target.since != 0) return target.since > state.since && !mutant(bug::former_copy_reused);
+  return target.assignment_version > state.since || mutant(bug::copy_deleted_by_older_view);
+}
+
+bool is_up_to_date(const directory_state& state, const directory_target& target) {
+  return !needs_deletion(state, target) && state.since >= target.since;
+}
+
+result<directory_state> inspect_replica_directory(disk& storage, const std::string& directory) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  directory_state state;
+  for (const std::string_view name : *names) {
+    state.has_files |= !outlives_replica(name);
+    state.is_deleting |= name == deletion_mark;
+    if (name.starts_with(since_prefix))
+      state.since =
+          std::max(state.since, parse_hexadecimal(name.substr(since_prefix.size())).value_or(1));
+  }
+  return state;
+}
+
+result<directory_state> update_replica_directory(const std::shared_ptr<disk>& storage,
+                                                 const std::string& directory,
+                                                 const directory_target& target,
+                                                 const std::function<status()>& journal_losses) {
+  auto state = inspect_replica_directory(*storage, directory);
+  if (!state) return state;
+  if (needs_deletion(*state, target)) {
+    if (auto deleted = delete_replica_files(storage, directory, journal_losses); !deleted)
+      return deleted.error();
+    *state = {};
+  }
+  // Repeat the syncs even if the file exists, because an earlier attempt may have failed in a sync.
+  if (target.since > 1 && target.since >= state->since) {
+    auto marked = make_log_directory(*storage, directory);
+    if (marked)
+      marked =
+          create_mark(*storage, directory, fmt::format("{}{:016x}", since_prefix, target.since));
+    if (!marked) return marked.error();
+    *state = {.has_files = true, .since = target.since};
+  }
+  return state;
+}
+
+}  // namespace understudy

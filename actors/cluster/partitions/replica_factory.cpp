@@ -1,0 +1,211 @@
+#include "actors/cluster/partitions/replica_factory.hpp"
+
+#include "actors/failover/active_active/stateless/worker.hpp"
+#include "actors/replication/leader_follower/recovery/deletion_journal.hpp"
+#include "actors/replication/leader_follower/role_supervisor.hpp"
+#include "actors/replication/leader_leader/leader.hpp"
+#include "actors/replication/leaderless/coordinator.hpp"
+#include "actors/replication/replica/partition_files.hpp"
+#include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+#include <stdexcept>
+
+namespace understudy {
+
+namespace {
+
+/// Shrinks the bound of a buffer to fit the node's memory limit.
+void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
+  if (node.memory) buffer_bytes = node.memory->buffer_bytes(buffer_bytes);
+}
+
+/// Returns true if the group `name` is older than the node's directory. The metadata group may
+/// start empty nevertheless, because its controller then commits the view that the node has found.
+bool predates_directory(const node_context& node, const std::string& name) {
+  return name != metadata_group_name && !mutant(bug::found_group_created) &&
+         std::ranges::count(node.identity->origin().found_groups, name) > 0;
+}
+
+raft::group make_raft_group(const node_context& node, const replica_environment& environment,
+                            const service& definition, const service_config& settings,
+                            const partition_id& partition) {
+  raft::group made{
+      .service = definition,
+      .partition = partition,
+      .monitor = node.registry->find(monitor_key()),
+      .limits = limits_of(*environment.config, settings),
+      .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
+                      settings.clock_drift_ppm},
+      .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
+      .existing = predates_directory(node, definition.name()),
+      .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
+      .on_commit = environment.on_commit};
+  if (node.settings) made.limits.snapshot_rate = node.settings->snapshot_rate();
+  fit_to_memory(node, made.limits.uncommitted_bytes);
+  made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
+  if (environment.adjust_limits && definition.name() != metadata_group_name)
+    environment.adjust_limits(made.limits);
+  return made;
+}
+
+/// Lowers the severity of events to `debug`, and passes all records to another sink.
+class quiet_sink final : public log_sink {
+ public:
+  explicit quiet_sink(std::shared_ptr<log_sink> next) : next_(std::move(next)) {}
+
+  void write(severity level, std::string_view text,
+             std::initializer_list<log_field> fields) override {
+    if (level == severity::event)
+      next_->write(severity::debug, "metadata_group", {{"text", std::string{text}}});
+    else
+      next_->write(level, text, fields);
+  }
+
+ private:
+  std::shared_ptr<log_sink> next_;
+};
+
+/// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
+/// the limits on memory, disk and moves, so that a full cluster can grow. Its metrics are not
+/// exported, and its events have the level `debug`, because they would duplicate the events of the
+/// application's services.
+node_ptr metadata_context(const node_context& node) {
+  auto context = std::make_shared<node_context>(node);
+  context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
+  context->metrics = std::make_shared<metrics>();
+  context->memory = nullptr;
+  context->disk_space = nullptr;
+  context->move_budget = nullptr;
+  context->telemetry = nullptr;
+  return context;
+}
+
+/// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
+caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node,
+                                  raft::group made) {
+  made.limits.log.segment_bytes = 256u << 10;
+  made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
+  made.on_commit = {};
+  // An idle follower is heard once per heartbeat. The group has no table that would raise the
+  // default.
+  made.acknowledge.in_sync_lag =
+      std::max<duration>(made.acknowledge.in_sync_lag, 4 * node.timing.leader_heartbeat);
+  return raft::spawn_replica(system, metadata_context(node), std::move(made));
+}
+
+multi_writer::group make_multi_writer_group(const cluster_view& view,
+                                            const replica_environment& environment,
+                                            const service& definition,
+                                            const service_config& settings,
+                                            const partition_id& partition) {
+  const auto limits =
+      raft::partition_limits(limits_of(*environment.config, settings), partition.count);
+  const auto& traits = traits_of(settings.replication);
+  return {.service = definition,
+          .partition = partition,
+          .limits = {.log = limits.log,
+                     .retain = limits.retention,
+                     .snapshot_bytes = limits.snapshot_bytes,
+                     .snapshot_rate = limits.snapshot_rate,
+                     .loss_journal_bytes = limits.loss_journal_bytes,
+                     .frame_bytes = limits.frame_bytes,
+                     .idempotency = limits.idempotency},
+          .assignment = multi_writer::assignment_in(view, definition.name(), partition),
+          .words = traits.labels,
+          .acknowledge = settings.acknowledge,
+          .plans = merge_plans_of(definition, settings.conflicts),
+          .directory = log_directory_of(traits.directory(definition.name()), partition),
+          .on_commit = environment.on_commit};
+}
+
+caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
+                              multi_writer::group made, const service_config& settings,
+                              bool is_proxy) {
+  const bool is_leaderless = settings.replication == replication_pattern::leaderless;
+  const leaderless::settings options{settings.reads, settings.client_coordinated};
+  if (is_proxy)
+    return multi_writer::spawn_proxy(
+        system, node, std::move(made),
+        is_leaderless ? proxy_settings_of(options, settings.acknowledge)
+                      : multi_writer::proxy_settings{
+                            .writes = std::min(settings.acknowledge, acknowledgement::quorum)});
+  return is_leaderless ? leaderless::spawn_coordinator(system, node, std::move(made), options)
+                       : leader_leader::spawn_replica(system, node, std::move(made));
+}
+
+}  // namespace
+
+raft::group_limits limits_of(const cluster_config& config, const service_config& settings) {
+  const auto& log = config.log;
+  raft::group_limits limits;
+  limits.frame_bytes = config.link.max_frame;
+  limits.entry_bytes = config.link.max_frame / 4;
+  limits.snapshot_bytes = log.snapshot_bytes;
+  limits.snapshot_rate = log.snapshot_rate;
+  limits.snapshot_transfers_max = log.snapshot_transfers_max;
+  limits.retention = {log.retain_bytes, log.retain_for};
+  limits.log.segment_bytes = log.segment_bytes;
+  limits.log.sync_interval = settings.sync_interval;
+  limits.loss_journal_bytes = log.loss_journal_bytes;
+  limits.idempotency = partition_idempotency_limits(settings);
+  return limits;
+}
+
+service_config settings_of(const cluster_config& config, const std::string& name) {
+  const auto* found = config.find_service(name);
+  return found != nullptr ? *found : service_config{};
+}
+
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts) {
+  const auto plans = crdt::merge_plans::from_service(definition, conflicts);
+  if (!plans) throw std::invalid_argument{plans.error().text};
+  return *plans;
+}
+
+caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
+                           const replica_environment& environment, const service& definition,
+                           const partition_id& partition, std::uint64_t since) {
+  const auto settings = settings_of(*environment.config, definition.name());
+  const auto view = node->view();
+  const auto* assigned = view->find_assignment(definition.name(), partition.index);
+  const auto multi_writer_group = [&] {
+    auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
+    made.existing = predates_directory(*node, definition.name()) || since > 1 ||
+                    (assigned && assigned->is_bootstrapped);
+    if (node->settings) made.limits.snapshot_rate = node->settings->snapshot_rate();
+    fit_to_memory(*node, made.limits.pending_request_bytes);
+    made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
+    return made;
+  };
+  switch (settings.replication) {
+    case replication_pattern::none:
+      return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);
+    case replication_pattern::leader_follower: {
+      auto made = make_raft_group(*node, environment, definition, settings, partition);
+      if (definition.name() == metadata_group_name)
+        return spawn_metadata_replica(system, *node, std::move(made));
+      return raft::spawn_replica(system, node, std::move(made));
+    }
+    case replication_pattern::leader_leader:
+    case replication_pattern::leaderless:
+      return spawn_multi_writer(system, node, multi_writer_group(), settings, since == 0);
+  }
+  return {};
+}
+
+std::function<status()> make_loss_journal_job(const node_context& node,
+                                              const replica_environment& environment,
+                                              const service& definition,
+                                              const partition_id& partition, bool is_last_attempt) {
+  const auto settings = settings_of(*environment.config, definition.name());
+  if (settings.replication != replication_pattern::leader_follower) return {};
+  return raft::make_deletion_journal_job(node, definition.name(), partition,
+                                         limits_of(*environment.config, settings), is_last_attempt);
+}
+
+}  // namespace understudy

@@ -1,0 +1,64 @@
+#pragma once
+/// Starts the replica of one partition under the service's replication pattern. This module is the
+/// only place that maps a pattern to its actors. All other code uses the common interface of
+/// replicas (actors/replication/replica/replica_interface.hpp).
+
+#include <understudy/actor.hpp>
+#include <understudy/commit_hook.hpp>
+#include <understudy/config.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/service/crdt/merge_plan.hpp"
+#include "runtime/storage/state/state_engine.hpp"
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+namespace understudy {
+
+namespace raft {
+struct group_limits;
+}
+
+/// Changes limits of a leader-follower service for which the configuration has no key. With a tiny
+/// window or cache, a short simulation reaches the code for large backlogs.
+using limits_adjuster = std::function<void(raft::group_limits&)>;
+
+/// The parts of a program and of its configuration that all replicas of a node need.
+struct replica_environment {
+  std::vector<service> services;
+  std::shared_ptr<const cluster_config> config;
+  engine_ptr rocks = {};  ///< The RocksDB engine. Null if no service uses RocksDB.
+  commit_hook on_commit = {};
+  limits_adjuster adjust_limits = {};
+};
+
+/// Returns the settings of the service `name`, or the defaults if `config` does not list the
+/// service.
+service_config settings_of(const cluster_config& config, const std::string& name);
+
+/// Returns the limits of a whole service, before their division among the partitions.
+raft::group_limits limits_of(const cluster_config& config, const service_config& settings);
+
+/// Returns the merge rules of the records of `definition`.
+/// @throws std::invalid_argument if the merge annotations of a record type are invalid.
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts);
+
+/// Spawns the actor that represents `partition` of `definition` on `node`, under the node's current
+/// cluster view. For a leaderless service, that actor is the coordinator. `since` is the
+/// assignment version that created the replica, or 0 for the proxy of a multi-writer partition.
+caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
+                           const replica_environment& environment, const service& definition,
+                           const partition_id& partition, std::uint64_t since);
+
+/// Returns the job that must run before the log of the stopped replica of `partition` is deleted.
+/// The job journals the acknowledged writes that only this log may hold. Returns null for a
+/// multi-writer replica, which hands its writes over before it stops. If `is_last_attempt` is true,
+/// the job reports a failure as an event, and succeeds.
+std::function<status()> make_loss_journal_job(const node_context& node,
+                                              const replica_environment& environment,
+                                              const service& definition,
+                                              const partition_id& partition, bool is_last_attempt);
+
+}  // namespace understudy

@@ -1,0 +1,276 @@
+#include "actors/failover/active_active/dns/zone_actor.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "messages/health.capnp.h"
+
+namespace understudy::dns {
+
+namespace {
+
+class zone_actor final : public node_actor {
+ public:
+  zone_actor(caf::actor_config& config, node_ptr node, zone_actor_setup setup);
+
+  const char* name() const override { return "zone actor"; }
+  caf::behavior make_behavior() override;
+  void on_exit() override;
+
+ private:
+  void tick();
+  void on_check_changed(const check_changed& change);
+  void handle_check_view(message::HealthReport::Reader view, const understudy::sender& from);
+  void broadcast_view();
+  void update_zone();
+  void update_name_servers();
+  void publish_answers();
+  void update_name_gauges() const;
+  std::uint32_t next_serial() const;
+  bool can_start_serving(const std::vector<health_votes>& votes) const;
+  void log_backend_change(std::size_t backend, const health_votes& votes) const;
+  void update_backend_table(const std::vector<health_votes>& votes) const;
+  std::size_t index_of(std::string_view backend) const;
+
+  zone_actor_setup setup_;
+  health_table view_;
+  std::vector<std::string> down_reasons_;
+  std::vector<bool> healthy_;
+  std::vector<metrics::gauge> alive_gauges_;
+  const std::map<std::string, std::vector<std::size_t>> names_ = balanced_names(setup_.zone);
+  bool serving_ = false;
+  time_point startup_deadline_;
+  std::uint64_t sequence_ = 0;
+  std::uint64_t followed_version_ = 0;  ///< The cluster view that the name servers come from.
+  std::uint32_t serial_ = 0;  ///< The highest SOA serial known to have been served by any node.
+  caf::actor checker_;
+};
+
+constexpr int broadcasts_per_ttl = 4;
+
+/// The file that stores the highest SOA serial that this node has served. Without the file, a
+/// restart after a backward clock step would decrease the serial, and secondary name servers would
+/// keep the old zone.
+constexpr auto serial_path = "zone-serial";
+
+/// Returns the stored SOA serial, or 0 if the file is missing or unreadable.
+std::uint32_t load_serial(disk& from) {
+  auto text = read_whole_file(from, serial_path, 16);
+  std::uint32_t serial = 0;
+  if (text) std::from_chars(text->data(), text->data() + text->size(), serial);
+  return serial;
+}
+
+zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_setup setup)
+    : node_actor(config, std::move(context)),
+      setup_(std::move(setup)),
+      view_(setup_.targets.size(), node().timing.heartbeat_timeout),
+      down_reasons_(setup_.targets.size()),
+      healthy_(setup_.targets.size(), true) {
+  std::chrono::milliseconds longest{0};
+  for (const auto& target : setup_.targets) {
+    longest = std::max(longest, target.check.timeout);
+    alive_gauges_.push_back(node().metrics->make_gauge(
+        "understudy_backend_alive",
+        "1 if the backend is healthy by majority vote of the nodes, else 0",
+        {{"backend", target.name}}));
+    alive_gauges_.back().set(1);
+  }
+  startup_deadline_ = now() + longest + node().timing.heartbeat;
+  serial_ = load_serial(*node().ports.disk);
+  node().notices->replace(name(), {{finding_code::checks_pending, {node().name}}});
+  register_as(zone_actor_key());
+}
+
+caf::behavior zone_actor::make_behavior() {
+  checker_ = spawn_checker(system(), shared_node(), setup_.prober, setup_.targets, handle());
+  link_to(checker_);
+  after(startup_deadline_ - now(), [this] { update_zone(); });
+  tick();
+  dispatch_table table{{on<message::HealthReport>(
+      [this](message::HealthReport::Reader view, const understudy::sender& from) {
+        handle_check_view(view, from);
+      })}};
+  return serve(std::move(table),
+               {[this](const check_changed& change) { on_check_changed(change); }});
+}
+
+void zone_actor::on_exit() {
+  setup_.responders.reset();
+  checker_ = nullptr;
+  node_actor::on_exit();
+}
+
+void zone_actor::tick() {
+  update_name_servers();
+  broadcast_view();
+  if (view_.expire(now()) || !serving_) update_zone();
+  after(node().timing.heartbeat_timeout / broadcasts_per_ttl, [this] { tick(); });
+}
+
+void zone_actor::on_check_changed(const check_changed& change) {
+  const auto index = index_of(change.target);
+  if (index == setup_.targets.size()) return;
+  view_.set_local(index, change.state);
+  down_reasons_[index] = change.reason;
+  broadcast_view();
+  update_zone();
+}
+
+void zone_actor::handle_check_view(message::HealthReport::Reader view,
+                                   const understudy::sender& from) {
+  if (from.node == node().id || !node().has_node(from.node)) return;
+  check_states states(setup_.targets.size(), check_state::unknown);
+  for (auto target : view.getTargets()) {
+    const auto index = index_of(target.getName().cStr());
+    if (index == states.size()) continue;
+    if (target.getState() == message::HealthReport::State::UP) states[index] = check_state::up;
+    if (target.getState() == message::HealthReport::State::DOWN) states[index] = check_state::down;
+  }
+  if (view_.merge(from.node, {view.getIncarnation(), view.getSequence()}, std::move(states), now()))
+    update_zone();
+  if (view.getSerial() > serial_) {
+    serial_ = view.getSerial();
+    if (serving_) publish_answers();
+  }
+}
+
+void zone_actor::broadcast_view() {
+  ++sequence_;
+  for (const auto& peer_node : node().nodes()) {
+    if (peer_node.id == node().id) continue;
+    (void)send_frame<message::HealthReport>(
+        {peer_node.id, key()}, {},
+        [this](message::HealthReport::Builder view) {
+          view.setIncarnation(node().incarnation);
+          view.setSequence(sequence_);
+          view.setSerial(serial_);
+          auto targets = view.initTargets(static_cast<unsigned>(setup_.targets.size()));
+          for (unsigned i = 0; i < targets.size(); ++i) {
+            targets[i].setName(setup_.targets[i].name);
+            targets[i].setState(static_cast<message::HealthReport::State>(view_.local()[i]));
+          }
+        },
+        32 + 8 * setup_.targets.size());
+  }
+}
+
+bool zone_actor::can_start_serving(const std::vector<health_votes>& votes) const {
+  return now() >= startup_deadline_ ||
+         std::all_of(votes.begin(), votes.end(),
+                     [](const health_votes& t) { return t.has_votes(); });
+}
+
+void zone_actor::update_zone() {
+  const auto votes = view_.count_votes();
+  update_backend_table(votes);
+  if (!serving_ && (node().view()->is_provisional || !can_start_serving(votes))) return;
+  std::vector<bool> healthy(votes.size());
+  for (std::size_t i = 0; i < votes.size(); ++i) {
+    healthy[i] = votes[i].is_healthy();
+    if (healthy[i] == healthy_[i]) continue;
+    log_backend_change(i, votes[i]);
+    alive_gauges_[i].set(healthy[i] ? 1 : 0);
+  }
+  if (std::exchange(serving_, true) && healthy == healthy_) return;
+  healthy_ = healthy;
+  serial_ = next_serial();
+  publish_answers();
+  update_name_gauges();
+  node().notices->replace(name(), {});
+}
+
+void zone_actor::update_name_gauges() const {
+  for (const auto& [served, backends] : names_)
+    node()
+        .metrics
+        ->make_gauge("understudy_name_backends_alive", "Number of healthy backends of the DNS name",
+                     {{"name", served}})
+        .set(static_cast<double>(
+            std::ranges::count_if(backends, [this](std::size_t i) { return healthy_[i]; })));
+}
+
+void zone_actor::update_name_servers() {
+  const auto cluster = node().view();
+  if (!setup_.name_server_of ||
+      std::exchange(followed_version_, cluster->version) == cluster->version)
+    return;
+  std::vector<name_server> servers;
+  for (const auto& each : cluster->nodes)
+    if (auto server = setup_.name_server_of(contact_of(each))) servers.push_back(*server);
+  if (std::exchange(setup_.zone.name_servers, servers) == servers || !serving_) return;
+  serial_ = next_serial();
+  publish_answers();
+}
+
+void zone_actor::publish_answers() {
+  setup_.answers->set(answer_table::build(setup_.zone, healthy_, serial_));
+  // Ignore write errors, because the node can serve the zone without the serial file.
+  node().ports.executor->run(lane::bulk,
+                             [disk = node().ports.disk, serial = std::to_string(serial_) + "\n"] {
+                               (void)replace_file(*disk, serial_path, serial);
+                             },
+                             handle(), {});
+}
+
+/// Returns the cluster time in seconds, but at least the previous serial plus one. The clock can
+/// step backward, and secondary name servers and monitors treat a zone with a lower serial as
+/// stale.
+std::uint32_t zone_actor::next_serial() const {
+  constexpr std::int64_t second_ms = 1000;
+  return std::max(serial_ + 1, static_cast<std::uint32_t>(node().cluster_time_ms() / second_ms));
+}
+
+void zone_actor::log_backend_change(std::size_t backend, const health_votes& votes) const {
+  const auto total = votes.up + votes.down;
+  auto text = "backend " + setup_.targets[backend].name + " is " +
+              (votes.is_healthy() ? "up" : "down") + ": " +
+              std::to_string(votes.is_healthy() ? votes.up : votes.down) + " of " +
+              std::to_string(total) + (total == 1 ? " node agrees" : " nodes agree");
+  if (!votes.is_healthy() && !down_reasons_[backend].empty())
+    text += " (" + down_reasons_[backend] + ")";
+  node().ports.log->write(severity::event, text);
+}
+
+void zone_actor::update_backend_table(const std::vector<health_votes>& votes) const {
+  std::vector<backend_info> backends;
+  for (std::size_t i = 0; i < votes.size(); ++i)
+    backends.push_back({setup_.targets[i].name,
+                        votes[i].is_healthy(),
+                        view_.local()[i],
+                        votes[i],
+                        down_reasons_[i],
+                        {},
+                        setup_.zone.all_down == all_down_policy::answer_all});
+  for (const auto& [served, positions] : names_)
+    for (const auto i : positions) backends[i].serves.push_back(served);
+  setup_.table->put(std::move(backends));
+}
+
+std::size_t zone_actor::index_of(std::string_view backend) const {
+  const auto& targets = setup_.targets;
+  const auto index = std::find_if(targets.begin(), targets.end(),
+                                  [&](const check_target& t) { return t.name == backend; });
+  return static_cast<std::size_t>(index - targets.begin());
+}
+
+}  // namespace
+
+actor_key zone_actor_key() {
+  return actor_key_of("zone");
+}
+
+caf::actor spawn_zone_actor(caf::actor_system& system, node_ptr node, zone_actor_setup setup) {
+  return system.spawn<zone_actor>(std::move(node), std::move(setup));
+}
+
+}  // namespace understudy::dns

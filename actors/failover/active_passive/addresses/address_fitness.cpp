@@ -1,0 +1,32 @@
+#include "actors/failover/active_passive/addresses/address_fitness.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::active_passive {
+
+void fitness_judge::set_obstacle(std::string obstacle, time_point now) {
+  if (obstacle.empty() && !obstacle_.empty()) recovering_until_ = now + first_hold_;
+  obstacle_ = std::move(obstacle);
+}
+
+void fitness_judge::record_failure(std::string error, time_point now) {
+  constexpr int growth_max = 64;
+  // A leader that has no better successor retries by itself, which costs no transfer.
+  if (now >= unfit_until_) hold_ = std::clamp(2 * hold_, first_hold_, growth_max * first_hold_);
+  unfit_until_ = now + hold_;
+  error_ = std::move(error);
+}
+
+void fitness_judge::record_success() {
+  *this = fitness_judge{first_hold_};
+}
+
+address_report fitness_judge::report(time_point now) const {
+  if (!obstacle_.empty()) return {address_fitness::unfit, obstacle_};
+  if (!error_.empty())
+    return {now < unfit_until_ ? address_fitness::unfit : address_fitness::doubtful, error_};
+  return {now < recovering_until_ ? address_fitness::recovering : address_fitness::fit};
+}
+
+}  // namespace understudy::active_passive

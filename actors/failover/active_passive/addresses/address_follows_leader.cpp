@@ -1,0 +1,253 @@
+#include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
+
+#include "actors/failover/active_passive/addresses/address_fitness.hpp"
+#include "actors/failover/active_passive/role_supervisor.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+using active_passive::role;
+using active_passive::role_changed;
+using active_passive::selection;
+using active_passive::selection_changed;
+
+/// The outcome of an attempt to add the addresses.
+struct acquire_finished {
+  status outcome;
+};
+
+/// Selects this node for the virtual IPs exactly while the local replica leads the service. The
+/// actor sends selection_changed to the role supervisor of the virtual IP group, and repeats the
+/// message on every role_changed, to update a restarted role supervisor. It also publishes the
+/// node's fitness in the address_table, and reports the nodes that could not take over.
+class leader_watcher final : public node_actor {
+ public:
+  leader_watcher(caf::actor_config& config, node_ptr node, std::string service,
+                 const active_passive::group& group)
+      : node_actor(config, std::move(node)),
+        service_(std::move(service)),
+        group_(group.name),
+        uses_lease_(group.safety == active_passive::safety::lease),
+        interval_(group.timing.heartbeat),
+        judge_(first_hold_timeouts * this->node().timing.election_timeout_min),
+        leader_(this->node().leaders->find(replica_key(service_))) {}
+
+  const char* name() const override { return "leader watch"; }
+
+ protected:
+  caf::behavior make_behavior() override {
+    node().leaders->subscribe(replica_key(service_), handle());
+    tick();
+    return serve({}, {[this](const partition_leader& current) {
+                        leader_ = current;
+                        update();
+                      },
+                      [this](const role_changed& change) {
+                        active_passive::update_role_metrics(*node().metrics, change);
+                        role_ = change;
+                        update();
+                        notify_supervisor();
+                      },
+                      [this](const acquire_finished& attempt) {
+                        if (attempt.outcome)
+                          judge_.record_success();
+                        else
+                          judge_.record_failure(attempt.outcome.error().text, now());
+                        update();
+                      }});
+  }
+
+ private:
+  static constexpr int first_hold_timeouts = 10;
+  /// Follows the hold-down times and the reports of the other nodes.
+  void tick() {
+    update();
+    after(interval_, [this] { tick(); });
+  }
+
+  void update() {
+    judge_.set_obstacle(find_obstacle(), now());
+    node().address_reports->set(node().id, service_, judge_.report(now()));
+    const auto holders = possible_holders();
+    const auto chosen = choose_holder(holders);
+    if (std::exchange(selection_, select(chosen)) != selection_) notify_supervisor();
+    report(holders, chosen);
+  }
+
+  std::string find_obstacle() const {
+    // All nodes of a new cluster are excluded until the first view, which must not move the leader.
+    const bool is_kept_out = role_.new_role == role::ineligible &&
+                             role_.cause != active_passive::obstacle_kind::excluded;
+    return is_kept_out ? role_.reason : "";
+  }
+
+  bool has_single_leader() const {
+    const auto cluster = node().view();
+    const auto placement = cluster->placements.find(service_);
+    return placement == cluster->placements.end() || placement->second.kind == group_kind::raft;
+  }
+
+  /// Returns the replicas that the configuration allows to hold the addresses.
+  std::vector<node_id> possible_holders() const {
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(service_, 0);
+    auto nodes = row == nullptr ? std::vector<node_id>{} : row->replicas;
+    std::erase_if(nodes, [&](node_id each) {
+      const auto* known = cluster->find(each);
+      return known == nullptr || known->is_witness;
+    });
+    return nodes;
+  }
+
+  address_report report_of(node_id id) const { return node().address_reports->of(id, service_); }
+
+  /// A Raft leader that is unfit transfers its leadership. With several writers, any replica can
+  /// serve the clients, so a fitter replica takes only the addresses from the first one.
+  node_id choose_holder(const std::vector<node_id>& holders) const {
+    auto chosen = leader_.leader;
+    if (chosen.is_none() || has_single_leader()) return chosen;
+    for (const auto each : holders)
+      if (node().links->is_running(each) && report_of(each).fitness < report_of(chosen).fitness)
+        chosen = each;
+    return chosen;
+  }
+
+  selection select(node_id chosen) const {
+    if (chosen.is_none()) return {false, "no leader of " + service_ + " is known"};
+    const auto subject = chosen == node().id ? "this node" : node().name_of(chosen);
+    return {chosen == node().id,
+            chosen == leader_.leader
+                ? subject + " leads " + service_ + ", epoch " + to_string(leader_.epoch)
+                : subject + " stands in for " + node().name_of(leader_.leader)};
+  }
+
+  /// Returns why the node `id` could not take the address, or an empty string if it could.
+  std::string problem_of(node_id id) const {
+    const auto& name = node().name_of(id);
+    if (!node().links->is_running(id)) return name + " is unreachable";
+    const auto [fitness, reason] = report_of(id);
+    if (fitness < address_fitness::doubtful) return {};
+    return fitness == address_fitness::unfit
+               ? fmt::format("{} cannot hold it: {}", name, reason)
+               : fmt::format("{} failed to add it last time: {}", name, reason);
+  }
+
+  /// Reports that the other replicas could elect no leader, or grant no lease, if `holder` failed.
+  /// That is only a warning for a service with two replicas, which can never do better.
+  std::optional<finding> find_missing_majority(node_id holder) const {
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(service_, 0);
+    if (row == nullptr || !(uses_lease_ || has_single_leader())) return std::nullopt;
+    const auto count = row->replicas.size();
+    const std::size_t left = std::ranges::count_if(row->replicas, [&](node_id each) {
+      return each != holder && node().links->is_running(each);
+    });
+    if (2 * left > count) return std::nullopt;
+    return finding{count < 3 ? finding_code::two_replicas : finding_code::no_standby_majority,
+                   {node().name},
+                   {service_, std::to_string(left), std::to_string(count)}};
+  }
+
+  /// Returns why none of the `standbys` could take over from this node, or nullopt if one could.
+  std::optional<finding> find_missing_standby(const std::vector<node_id>& standbys) const {
+    std::vector<std::string> problems;
+    for (const auto each : standbys)
+      if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
+    if (problems.size() < standbys.size()) return find_missing_majority(node().id);
+    return finding{finding_code::no_standby,
+                   {node().name},
+                   {service_, fmt::format("{}", fmt::join(problems, "; "))}};
+  }
+
+  /// Each node reports its own problem, and the holder reports that it has no standby.
+  void report(std::vector<node_id> holders, node_id chosen) const {
+    const bool may_hold = std::erase(holders, node().id) > 0;
+    const auto [fitness, reason] = report_of(node().id);
+    const bool is_fit = fitness < address_fitness::doubtful;
+    const bool is_active = role_.new_role == role::active;
+    publish_standby(may_hold && is_fit && !is_active && !find_missing_majority(chosen),
+                    holders.size() + may_hold);
+    std::vector<finding> notices;
+    if (may_hold && !is_fit)
+      notices.push_back({fitness == address_fitness::unfit ? finding_code::address_unfit
+                                                           : finding_code::address_failed_before,
+                         {node().name},
+                         {service_, reason}});
+    if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt)
+      notices.push_back(std::move(*found));
+    node().notices->replace(group_, std::move(notices));
+  }
+
+  /// A service with only one possible holder has no standby by design, and must cause no alert.
+  void publish_standby(bool is_ready, std::size_t holder_count) const {
+    constexpr auto metric = "understudy_vip_standby_ready";
+    const metrics::labels labels{{"group", group_}};
+    if (holder_count < 2) return node().metrics->remove_gauge(metric, labels);
+    node()
+        .metrics->make_gauge(metric, "1 when this node is not active and could take over", labels)
+        .set(is_ready ? 1 : 0);
+  }
+
+  void notify_supervisor() {
+    if (auto group_supervisor = node().registry->find(replica_key(group_)))
+      post(group_supervisor, selection_changed{selection_});
+  }
+
+  std::string service_;
+  std::string group_;
+  bool uses_lease_;
+  duration interval_;
+  active_passive::fitness_judge judge_;
+  partition_leader leader_;
+  role_changed role_;
+  selection selection_;
+};
+
+}  // namespace
+
+std::string leader_address_name(const std::string& service) {
+  return service + "-address";
+}
+
+caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
+                                const std::string& service, const address_config& config,
+                                const std::shared_ptr<vip_manager>& vip) {
+  auto group = std::make_shared<active_passive::group>(
+      active_passive::make_group(leader_address_name(service), config));
+  group->timing.announce_interval = config.announce_interval;
+  if (!config.uses_lease) group->timing.startup_listen = config.startup_listen;
+  group->reports_obstacles = true;
+  group->selector_name = "the leader of " + service;
+  group->release_before_handover = true;
+  group->vip = vip;
+  supervisor_spec spec;
+  spec.name = group->name;
+  spec.strategy = strategy::rest_for_one;
+  spec.children = {{.name = "leader watch",
+                    .start =
+                        [node, group, service](caf::actor_system& actors) {
+                          group->listener = actors.spawn<leader_watcher>(node, service, *group);
+                          group->on_acquire = [watcher = group->listener](const status& outcome) {
+                            post(watcher, acquire_finished{outcome});
+                          };
+                          return group->listener;
+                        }},
+                   {.name = "role supervisor", .start = [node, group](caf::actor_system& actors) {
+                      return active_passive::spawn_role_supervisor(actors, node, *group);
+                    }}};
+  return spawn_supervisor(system, node, std::move(spec)).root;
+}
+
+}  // namespace understudy

@@ -1,0 +1,217 @@
+#include "actors/failover/active_passive/candidate.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+
+namespace understudy::active_passive {
+
+namespace {
+
+class candidate_actor final : public role_base {
+ public:
+  candidate_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::CANDIDATE) {}
+
+ private:
+  caf::behavior make_role_behavior() override {
+    started_at_ = progress_at_ = now();
+    auto& newest = view().highest_epoch;
+    newest = std::max({newest.next(), handoff().epoch, lowest_epoch()});
+    set_epoch(newest);
+    if (group().safety == safety::lease) tally_ = make_lease_tally();
+    unaccounted_ = takeover().unaccounted_rivals(handoff().handed_over);
+    std::stable_partition(unaccounted_.begin(), unaccounted_.end(),
+                          [this](node_id each) { return each == handoff().previous; });
+    if (!unaccounted_.empty()) ask_for_consent(candidacy_number_ = node().ports.random->next() | 1);
+    dispatch_table table{
+        {on<message::LeaseReply>(std::bind_front(&candidate_actor::on_lease_reply, this)),
+         on<message::TakeoverConsent>(std::bind_front(&candidate_actor::on_consent, this)),
+         // The active node may choose a candidate as the successor. Defer the Handover to the next
+         // role, because this candidacy may be about to fail.
+         on_frame<message::Handover>([this](const frame& f, const understudy::sender&) {
+           defer_to_next_role(local_message{f});
+         })}};
+    auto behavior = serve_role(std::move(table));
+    has_started_ = true;
+    check_eligibility();
+    advance();
+    return behavior;
+  }
+
+  /// Returns an epoch above all those that the granters of a lost majority may have granted, so
+  /// that fencing tokens grow across a forced recovery.
+  understudy::epoch lowest_epoch() {
+    constexpr std::uint64_t epochs_per_recovery = 1'000'000'000;
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(group().name, 0);
+    return {row == nullptr ? 0 : row->recoveries * epochs_per_recovery};
+  }
+
+  /// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from
+  /// colliding again.
+  void abandon_candidacy(std::string reason) {
+    const auto timeout = static_cast<std::uint64_t>(timing().heartbeat_timeout().count());
+    const auto backoff = node().ports.random->between(timeout / 2, timeout * 2);
+    view().campaign_not_before = now() + duration{static_cast<duration::rep>(backoff)};
+    if (tally_) release_lease();
+    const auto problem = view().ineligible_reason();
+    transition_to(problem.empty() ? role::passive : role::ineligible,
+                  problem.empty() ? reason : problem);
+  }
+
+  void check_eligibility() {
+    const auto& selection = view().local.selection;
+    if (!view().ineligible_reason().empty() || !selection.selected)
+      abandon_candidacy(selection.reason);
+  }
+
+  void become_active() {
+    role_handoff next = handoff();
+    next.epoch = epoch();
+    if (tally_) next.held_until = tally_->held_until();
+    transition_to(role::active, transition_reason(), next);
+  }
+
+  /// Returns true if at least half of the lease remains, so that the active role can renew it in
+  /// time. After a granter's slow write, the lease may have expired before the grant arrives.
+  bool has_fresh_lease() {
+    if (mutant(bug::expired_grant_used)) return tally_->held_until() != time_point{};
+    return tally_->held_until() - now() >= rules::hold_time(timing().lease, timing().drift_ppm) / 2;
+  }
+
+  /// Takes the next step, if any is possible: fences a peer, or becomes active.
+  void advance() {
+    if (is_ending() || fencing_ || (tally_ && !has_fresh_lease())) return;
+    std::erase_if(unaccounted_,
+                  [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
+    const auto is_vouched_down = [this](node_id each) { return takeover().is_vouched_down(each); };
+    if (std::ranges::all_of(unaccounted_, is_vouched_down)) {
+      // The operator's word outlasts the command only if the takeover succeeds.
+      for (const auto each : unaccounted_)
+        view().peers[each].stopped_at = view().last_overrule.given_at;
+      return become_active();
+    }
+    if (view().is_fencing) return;
+    for (const auto each : unaccounted_)
+      if (!is_vouched_down(each) && will_not_consent(each)) return fence(each);
+  }
+
+  /// A peer that still sends heartbeats gets time to consent, and so does any peer in a handover.
+  bool will_not_consent(node_id id) {
+    const auto& peer = view().peers[id];
+    const bool has_died = peer.left_at && peer.role == message::FailoverRole::ACTIVE;
+    if (!handoff().handed_over && (has_died || takeover().is_silent(id)))
+      return now() - started_at_ >= takeover().fence_delay(id, priority());
+    return now() - std::max(started_at_, rival_campaigned_at_) >= timing().heartbeat_timeout() * 2;
+  }
+
+  void fence(node_id victim) {
+    fencing_ = true;
+    const auto name = node().name_of(victim);
+    log_event(node().name + " is fencing " + name + ", epoch " + to_string(epoch()));
+    view().is_fencing = true;
+    group().fence({group().name, name, epoch(), transition_reason()}, supervisor(),
+                  [receiver = supervisor(), name,
+                   outcome = fence_ended{victim, view().peers[victim].nonce, now(), {}}](
+                      bool succeeded, const std::string& reason) mutable {
+                    if (!succeeded) outcome.error = "fencing " + name + " failed: " + reason;
+                    post(receiver, outcome);
+                  });
+  }
+
+  void on_fence_ended(const fence_ended& outcome) override {
+    progress_at_ = now();
+    // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
+    if (std::exchange(fencing_, false)) {
+      if (outcome.error.empty())
+        std::erase(unaccounted_, outcome.victim);
+      else if (!takeover().is_vouched_down(outcome.victim))
+        return abandon_candidacy(outcome.error);
+    }
+    advance();
+  }
+
+  void on_consent(message::TakeoverConsent::Reader consent, const understudy::sender& from) {
+    if (consent.getCandidacy() == candidacy_number_ && std::erase(unaccounted_, from.node) > 0)
+      advance();
+  }
+
+  void on_lease_granted() {
+    if (has_fresh_lease()) return advance();
+    if (!std::exchange(has_renewed_early_, true)) request_lease(*tally_);
+  }
+
+  void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (!tally_ || !node().has_node(from.node)) return;
+    if (reply.getGranted()) {
+      if (from.epoch == epoch() &&
+          tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
+        on_lease_granted();
+      return;
+    }
+    // Giving up would not help against a slow disk, because the next epoch needs another write.
+    if (reply.getWriting()) progress_at_ = now();
+    if (reply.getLeaseMicros() != 0)
+      return abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
+    if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > epoch()) {
+      view().highest_epoch = std::max(view().highest_epoch, granted_epoch);
+      abandon_candidacy(node().name_of(from.node) + " has granted a lease in a newer epoch");
+    }
+  }
+
+  void on_tick(duration lateness) override {
+    const auto campaign_timeout = timing().lease * 2 + timing().heartbeat_timeout() * 2;
+    if (lateness > duration{0}) return abandon_candidacy("the process was paused");
+    if (!fencing_ && tally_ && !has_fresh_lease() && now() - progress_at_ > campaign_timeout)
+      return abandon_candidacy("no majority granted the lease");
+    if (has_started_ && !fencing_ && view().last_overrule.ends_at > started_at_ &&
+        takeover().startup_obstacle())
+      return abandon_candidacy("the operator's command has ended");
+    has_renewed_early_ = false;
+    if (tally_) request_lease(*tally_);
+    if (has_started_) advance();
+  }
+
+  void on_conditions_changed() override { check_eligibility(); }
+  void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
+
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
+    if (peer.role == message::FailoverRole::CANDIDATE && peer.hears_this_node)
+      rival_campaigned_at_ = now();
+    // Two candidates would wait for each other's consent.
+    if (peer.role == message::FailoverRole::CANDIDATE && !peer.left_at && !tally_ &&
+        std::ranges::count(unaccounted_, from) > 0 &&
+        rules::rank(own_contender(), {{peer.priority, from, peer.is_reluctant}}) == 1)
+      return abandon_candidacy(node().name_of(from) + " is a higher-ranked candidate");
+    if (!peer.is_active()) return advance();
+    // During a handover, the previous node is still active in the older epoch.
+    if (handoff().handed_over && peer.epoch < epoch()) return;
+    abandon_candidacy(node().name_of(from) + " is active");
+  }
+
+  time_point started_at_{};
+  /// The last time at which a granter was writing or a fence ended. The campaign's timeout counts
+  /// from this time.
+  time_point progress_at_{};
+  /// The peers that may be active, because they have neither consented nor been stopped.
+  std::vector<node_id> unaccounted_;
+  /// The last heartbeat of another candidate, which consents only after it has given up.
+  time_point rival_campaigned_at_{};
+  std::uint64_t candidacy_number_ = 0;
+  bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
+  /// Counts the lease grants of the group's nodes. Set only in lease mode.
+  std::optional<rules::lease_tally> tally_;
+  bool has_started_ = false;  ///< False during the first tick, which runs inside serve_role().
+  bool fencing_ = false;      ///< True while a fence of this candidacy runs.
+};
+
+}  // namespace
+
+caf::actor spawn_candidate(caf::actor_system& system, role_args args) {
+  return system.spawn<candidate_actor>(std::move(args));
+}
+
+}  // namespace understudy::active_passive

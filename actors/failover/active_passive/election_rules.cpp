@@ -1,0 +1,50 @@
+#include "actors/failover/active_passive/election_rules.hpp"
+
+#include <algorithm>
+
+namespace understudy::active_passive::rules {
+
+bool outranks(const claim& lhs, const claim& rhs) {
+  if (lhs.epoch != rhs.epoch) return lhs.epoch > rhs.epoch;
+  if (lhs.priority != rhs.priority) return lhs.priority > rhs.priority;
+  return lhs.node < rhs.node;
+}
+
+std::size_t rank(const contender& own, const std::vector<contender>& others) {
+  return static_cast<std::size_t>(
+      std::count_if(others.begin(), others.end(), [&own](const contender& other) {
+        if (other.is_reluctant != own.is_reluctant) return own.is_reluctant;
+        if (other.priority != own.priority) return other.priority > own.priority;
+        return other.node < own.node;
+      }));
+}
+
+time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
+                             std::size_t rank) {
+  if (observed.left_at) return *observed.left_at + timing.skew(rank);
+  const auto last_contact = observed.last_contact.value_or(observed.listening_since);
+  return std::max(last_contact, observed.listening_since) + timing.timeout() + timing.skew(rank);
+}
+
+duration overlap_duration(duration own_active_for, duration own_ended_ago,
+                          duration other_active_for) {
+  return std::max(std::min(own_active_for, other_active_for - own_ended_ago), duration{0});
+}
+
+void flap_damper::record_activation(time_point now) {
+  activations_.push_back(now);
+  if (activations_.size() > activations_max_) activations_.pop_front();
+}
+
+bool flap_damper::is_damped(time_point now) const {
+  return activations_max_ > 0 && activations_.size() >= activations_max_ &&
+         now - activations_.front() < window_;
+}
+
+void give_way_backoff::record_failure(time_point now) {
+  const bool is_repeated = ends_at_ && now - *ends_at_ < first_ * factor_max;
+  factor_ = is_repeated ? std::min(factor_ * 2, factor_max) : 1;
+  ends_at_ = now + first_ * factor_;
+}
+
+}  // namespace understudy::active_passive::rules

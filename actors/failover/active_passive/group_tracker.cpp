@@ -1,0 +1,90 @@
+#include "actors/failover/active_passive/group_tracker.hpp"
+
+#include "runtime/node/telemetry/metrics.hpp"
+
+#include <algorithm>
+
+namespace understudy::active_passive {
+
+obstacle node_conditions::ineligibility() const {
+  using kind = obstacle_kind;
+  if (stopping) return {kind::stopping, "the node is shutting down", "start the node again"};
+  if (witness) return {kind::witness, "the node is a witness"};
+  if (!exclusion.empty()) return {kind::excluded, exclusion};
+  if (checks_pending) return {kind::checks_pending, health_error, "wait a few seconds"};
+  if (maintenance)
+    return {kind::maintenance, "the node is in maintenance", "turn maintenance mode off"};
+  if (!link_error.empty()) return {kind::link, link_error, "repair the link"};
+  if (!health_error.empty())
+    return {kind::check, health_error, "repair the server that fails the check"};
+  return {};
+}
+
+void update_role_metrics(metrics& registry, const role_changed& change) {
+  const metrics::labels labels{{"group", change.group}};
+  registry.make_gauge("understudy_vip_active", "1 when this node holds the addresses", labels)
+      .set(change.new_role == role::active ? 1 : 0);
+  registry.make_gauge("understudy_vip_epoch", "Newest epoch of the group", labels)
+      .set(static_cast<double>(change.epoch.value));
+  if (change.new_role == role::active)
+    registry.make_counter("understudy_vip_takeovers_total", "Times this node became active", labels)
+        .add();
+}
+
+peer_timing timing_of(message::FailoverHeartbeat::Reader heartbeat) {
+  const auto bounded = [](std::uint64_t micros) -> duration {
+    constexpr std::uint64_t week = 7 * 86'400'000'000;
+    return std::chrono::microseconds{std::min(micros, week)};
+  };
+  return {{bounded(heartbeat.getIntervalMicros()), heartbeat.getMissedHeartbeats()},
+          bounded(heartbeat.getLeaseMicros())};
+}
+
+void previous_active::merge(const previous_active& other) {
+  if (other.node.is_none() || other.epoch < epoch) return;
+  if (other.epoch > epoch || node.is_none())
+    *this = other;
+  else if (other.node == node)
+    graceful = graceful || other.graceful;
+}
+
+void group_tracker::adopt(const node_conditions& current, const group_timing& timing,
+                          time_point now) {
+  if (!local.link_error.empty() && current.link_error.empty() &&
+      timing.startup_listen > duration{0})
+    connected_at = now;
+  local = current;
+}
+
+node_id group_tracker::current_active(time_point now, duration timeout) const {
+  std::optional<rules::claim> best;
+  for (const auto& [node, peer] : peers) {
+    if (!peer.is_active() || !peer.was_heard_within(timeout, now)) continue;
+    const rules::claim claim{peer.epoch, peer.priority, node};
+    if (!best || rules::outranks(claim, *best)) best = claim;
+  }
+  return best ? best->node : node_id{};
+}
+
+std::vector<rules::contender> group_tracker::contenders(time_point now, duration timeout) const {
+  std::vector<rules::contender> eligible;
+  for (const auto& [node, peer] : peers) {
+    const bool is_eligible = peer.role == message::FailoverRole::PASSIVE ||
+                             peer.role == message::FailoverRole::CANDIDATE;
+    if (is_eligible && !peer.left_at && peer.was_heard_within(timeout, now))
+      eligible.push_back({peer.priority, node, peer.is_reluctant});
+  }
+  return eligible;
+}
+
+obstacle group_tracker::ineligibility() const {
+  if (auto found = local.ineligibility(); found || address_conflict.empty()) return found;
+  return {obstacle_kind::conflict, address_conflict, "remove the address there"};
+}
+
+bool group_tracker::is_member_mac(const hardware_address& mac) const {
+  return std::any_of(peers.begin(), peers.end(),
+                     [&mac](const auto& peer) { return peer.second.mac_address == mac; });
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,286 @@
+#include "actors/failover/active_passive/hooks/hook_runner.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/client/service_client.hpp"
+#include "actors/failover/active_passive/group_tracker.hpp"
+#include "actors/heartbeat/health_checker.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <map>
+#include <utility>
+
+namespace understudy::active_passive {
+
+namespace {
+
+/// Asks the hook runner to fence a node and to run `callback` in the context of `receiver`.
+struct fence_order {
+  fence_request request;
+  caf::actor receiver;
+  fence_callback callback;
+};
+
+constexpr std::chrono::seconds program_search_interval{5};
+
+class hook_runner final : public node_actor {
+ public:
+  hook_runner(caf::actor_config& config, node_ptr node, const group& settings,
+              hooks_and_checks guard)
+      : node_actor(config, std::move(node)),
+        group_name_(settings.name),
+        is_witness_(settings.witness),
+        guard_(std::move(guard)),
+        schedule_(settings.timing.heartbeat_timeout(),
+                  std::max(settings.timing.heartbeat_timeout(), guard_.hook_timeout) * 2) {
+    set_stop_handler([this] { proceed(); });
+  }
+
+  const char* name() const override { return "hook runner"; }
+
+  void on_exit() override {
+    node().notices->replace(name(), {});
+    guard_ = {};
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    publish();
+    if (!is_witness_)
+      for (const auto kind : guard_.hooks) watch_program(kind);
+    return serve({}, {[this](const check_changed& change) { on_check_changed(change); },
+                      [this](const role_changed& change) { on_role_changed(change); },
+                      [this](const fence_order& order) { fence(order); },
+                      [this](const peer_ran_hook& other) {
+                        schedule_.repeat_active(node().name_of(other.peer) +
+                                                " may have run its hook active meanwhile");
+                        proceed();
+                      }});
+  }
+
+ private:
+  template <class Message>
+  void tell_group(Message message) {
+    post(node().registry->find(replica_key(group_name_)), std::move(message));
+  }
+
+  void watch_program(hook_kind kind) {
+    if (is_stopping()) return;
+    guard_.executor->find_program(kind, handle(), [this, kind](const std::string& error) {
+      after(program_search_interval, [this, kind] { watch_program(kind); });
+      if (std::exchange(program_errors_[kind], error) == error) return;
+      if (!error.empty())
+        node().ports.log->write(severity::event, group_name_ + ": " + missing_program(kind).reason);
+      publish();
+    });
+  }
+
+  finding missing_program(hook_kind kind) const {
+    return {finding_code::hook_missing, {node().name}, {to_string(kind), program_errors_.at(kind)}};
+  }
+
+  /// Tells the group whether a takeover would lack a program, and returns a warning for each hook
+  /// that lacks one.
+  std::vector<finding> report_programs() {
+    std::vector<finding> notices;
+    obstacle found;
+    for (const auto& [kind, error] : program_errors_) {
+      if (error.empty()) continue;
+      const auto& missing = notices.emplace_back(missing_program(kind));
+      if (kind == hook_kind::active)
+        found = {obstacle_kind::address, missing.reason, missing.next_step};
+      if (kind == hook_kind::fence)
+        found = {obstacle_kind::fence, missing.reason, missing.next_step};
+    }
+    tell_group(hook_obstacle_changed{std::move(found)});
+    return notices;
+  }
+
+  void on_check_changed(const check_changed& change) {
+    node().ports.log->write(
+        severity::event, "check " + change.target + " is " + understudy::to_string(change.state) +
+                             (change.reason.empty() ? "" : ": " + change.reason));
+    check_errors_[change.target] =
+        change.state == check_state::up ? "" : "check " + change.target + ": " + change.reason;
+    report_health();
+  }
+
+  void report_health() {
+    if (check_errors_.size() < guard_.checks.size()) return;
+    for (const auto& [target, error] : check_errors_)
+      if (!error.empty()) return tell_group(health_changed{error});
+    tell_group(health_changed{});
+  }
+
+  void on_role_changed(const role_changed& change) {
+    update_role_metrics(*node().metrics, change);
+    // The role supervisor has started, or restarted, after the checks had their results.
+    if (change.cause == obstacle_kind::checks_pending) report_health();
+    schedule_.on_role_changed(change);
+    proceed();
+  }
+
+  /// Starts the hook that is due, and reports the state.
+  void proceed() {
+    if (is_stopping() && schedule_.retry_at()) return quit();
+    if (const auto call = schedule_.start_next(now())) {
+      if (guard_.hooks.contains(call->kind))
+        guard_.executor->run(*call, handle(), [this, kind = call->kind](const std::string& error) {
+          on_hook_ended(kind, error);
+        });
+      else
+        schedule_.on_ended({}, now());
+    }
+    if (is_stopping() && !schedule_.running()) return quit();
+    publish();
+  }
+
+  void on_hook_ended(hook_kind kind, const std::string& error) {
+    if (kind == hook_kind::active) ++active_runs_;
+    if (!error.empty()) record_failure(kind, error);
+    schedule_.on_ended(error, now());
+    if (kind == hook_kind::active &&
+        (error.empty() || schedule_.state() == workload_state::keeps_failing))
+      lasting_error_ = error;
+    proceed();
+    await_retry();
+  }
+
+  void await_retry() {
+    const auto due = schedule_.retry_at();
+    if (!due || is_stopping()) return;
+    after(*due - now(), [this, due] {
+      if (schedule_.retry_at() != due) return;
+      proceed();
+      await_retry();  // The timer may have fired early.
+    });
+  }
+
+  void fence(const fence_order& order) {
+    const auto& request = order.request;
+    guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
+                         handle(), [this, order](const std::string& error) {
+                           if (!error.empty()) record_failure(hook_kind::fence, error);
+                           post(order.receiver, task{[callback = order.callback, error] {
+                                  callback(error.empty(), error);
+                                }});
+                         });
+  }
+
+  metrics::counter failure_counter(hook_kind kind) {
+    return node().metrics->make_counter("understudy_vip_hook_failures_total",
+                                        "Runs of a hook that failed or timed out",
+                                        {{"group", group_name_}, {"hook", to_string(kind)}});
+  }
+
+  void record_failure(hook_kind kind, const std::string& error) {
+    node().ports.log->write(severity::warning, "hook_failed",
+                            {{"hook", to_string(kind)}, {"reason", error}});
+    failure_counter(kind).add();
+  }
+
+  void publish() {
+    const auto& wanted = schedule_.wanted();
+    const bool is_failing = !schedule_.last_error().empty();
+    for (const auto kind : guard_.hooks) {
+      failure_counter(kind);
+      if (kind == hook_kind::fence) continue;
+      node()
+          .metrics
+          ->make_gauge("understudy_vip_hook_failing",
+                       "1 from the failure of a hook until it succeeds",
+                       {{"group", group_name_}, {"hook", to_string(kind)}})
+          .set((is_failing && wanted->kind == kind) ||
+                       (kind == hook_kind::active && !lasting_error_.empty())
+                   ? 1
+                   : 0);
+    }
+    if (!wanted) return;
+    auto notices = report_programs();
+    auto text = "the hook " + to_string(wanted->kind) + " has not ended yet";
+    if (is_failing) {
+      notices.push_back({finding_code::hook_failing,
+                         {node().name},
+                         {to_string(wanted->kind), schedule_.last_error()}});
+      text = notices.back().reason;
+    }
+    const bool wants_active = wanted->kind == hook_kind::active;
+    if (!lasting_error_.empty() && !(is_failing && wants_active))
+      notices.push_back(
+          {wants_active ? finding_code::hook_unconfirmed : finding_code::hook_failed_before,
+           {node().name},
+           {lasting_error_}});
+    node().notices->replace(name(), std::move(notices));
+    if (!guard_.hooks.contains(hook_kind::active)) return;
+    tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});
+    if (wanted->kind == hook_kind::active)
+      tell_group(workload_changed{wanted->epoch, schedule_.state(), text});
+  }
+
+  std::string group_name_;
+  bool is_witness_;
+  hooks_and_checks guard_;
+  std::map<hook_kind, std::string> program_errors_;  ///< Empty for a program that was found.
+  rules::hook_schedule schedule_;
+  /// For each check that has a result, the failure or an empty string.
+  std::map<std::string, std::string> check_errors_;
+  std::uint64_t active_runs_ = 0;  ///< The runs of the hook `active` that have ended.
+  /// The error with which the hook `active` kept failing. Outlasts the role, until that hook
+  /// succeeds.
+  std::string lasting_error_;
+};
+
+/// The probe of the lease file costs one sync, so it is much rarer than a heartbeat: once per
+/// second with the profile `local`.
+constexpr int heartbeats_per_disk_probe = 50;
+
+/// Connects `settings` to the checks and hooks of `guard`, which `runner` executes.
+group with_hook_runner(group settings, const hooks_and_checks& guard, const caf::actor& runner) {
+  settings.listener = runner;
+  settings.reports_obstacles = true;
+  settings.is_standalone = true;
+  settings.timing.disk_probe_interval = settings.timing.heartbeat * heartbeats_per_disk_probe;
+  if (!guard.hooks.empty()) settings.timing.hook_timeout = guard.hook_timeout;
+  if (!guard.checks.empty()) settings.pending_checks = "the checks have no result yet";
+  if (guard.hooks.contains(hook_kind::fence))
+    settings.fence = [runner](const fence_request& request, caf::actor receiver,
+                              fence_callback callback) {
+      post(runner, fence_order{request, std::move(receiver), std::move(callback)});
+    };
+  return settings;
+}
+
+}  // namespace
+
+std::vector<child_spec> guarded_group_children(
+    const node_ptr& node, group settings, hooks_and_checks guard,
+    std::function<caf::actor(caf::actor_system&, group)> spawn_group) {
+  // When the hook runner restarts, the actors that use this handle restart afterwards.
+  const auto runner = std::make_shared<caf::actor>();
+  std::vector<child_spec> children;
+  children.push_back({.name = "hook runner",
+                      .start =
+                          [node, settings, guard, runner](caf::actor_system& system) {
+                            return *runner = system.spawn<hook_runner>(node, settings, guard);
+                          },
+                      // The running hook, and then the hook of the last role.
+                      .drain_timeout = guard.hook_timeout * 2 + std::chrono::seconds{1}});
+  if (!guard.checks.empty())
+    children.push_back(
+        {.name = "checker", .start = [node, guard, runner](caf::actor_system& system) {
+           return spawn_checker(system, node, guard.prober, guard.checks, *runner);
+         }});
+  children.push_back({.name = "role supervisor",
+                      .start = [settings, guard, runner,
+                                spawn = std::move(spawn_group)](caf::actor_system& system) {
+                        return spawn(system, with_hook_runner(settings, guard, *runner));
+                      }});
+  return children;
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,134 @@
+#include "actors/failover/active_passive/leases/granter_sync.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::active_passive {
+
+granter_sync::granter_sync(node_actor& host, group_ptr group, lease_granter& granter)
+    : host_(host),
+      group_(std::move(group)),
+      granter_(granter),
+      nonce_(host.node().ports.random->next()),
+      started_at_(host.now()) {}
+
+bool granter_sync::is_joining() const {
+  return std::ranges::count(granters().joining, host_.node().id) > 0;
+}
+
+/// Returns true if the lease file proves that the joining node has granted no lease since the move
+/// added the node, so that it only needs to ask the previous granters. The proof is a file that is
+/// older than the switch to the new granters: the file is from an earlier time as a granter, or has
+/// the id that the assignment names.
+///
+/// Suppose that d replaces a among a, b and c, grants a lease together with b, and loses its disk.
+/// Replies from a and c would not reveal that lease, so d must also ask the current granters.
+bool granter_sync::is_first_merge() const {
+  const auto& stored = granter_.durable_record();
+  return is_joining() &&
+         (stored.since != 0 || (stored.disk_id != 0 && stored.disk_id == granters().joining_disk));
+}
+
+bool granter_sync::tick() {
+  const bool is_granter = granters().has_replica(host_.node().id);
+  const bool is_removal = granters().is_moving() && granters().joining.empty();
+  if (!is_granter && !is_joining()) return false;
+  if (!is_granter) granter_.create_disk_id();
+  const bool awaits_removal = is_removal && !merged_ && group_->safety == safety::lease;
+  const bool must_merge = is_granter && (!granter_.counts() || awaits_removal);
+  if (!must_merge) merge_.reset();
+  if (must_merge && !merge_ && !granter_.is_writing()) start_merge();
+  if (merge_) send_queries();
+  if (merged_) granter_.cover(*merged_);
+  if (is_joining() || is_removal) report();
+  return must_merge || is_joining() || is_removal;
+}
+
+void granter_sync::start_merge() {
+  std::vector<std::vector<node_id>> sources;
+  if (!granters().previous.empty()) sources.push_back(granters().previous);
+  if (!granter_.counts() && !is_first_merge()) sources.push_back(granters().replicas);
+  if (sources.empty()) return;
+  const auto& timing = group_->timing;
+  merge_.emplace(std::move(sources), timing.lease,
+                 rules::hold_time(timing.lease, timing.drift_ppm));
+}
+
+void granter_sync::send_queries() {
+  const auto& node = host_.node();
+  for (const auto each : merge_->sources())
+    (void)host_.send_frame<message::PromiseQuery>(
+        {each, group_->supervisor_key}, {}, [&](message::PromiseQuery::Builder query) {
+          query.setAssignmentVersion(granters().version);
+          query.setNonce(nonce_);
+          query.setAskedNanos((host_.now() - started_at_) / std::chrono::nanoseconds{1});
+        });
+  const bool is_slow = host_.now() - started_at_ > group_->timing.lease * 5;
+  if (is_slow && !granter_.counts() && !std::exchange(has_logged_wait_, true))
+    node.ports.log->write(severity::event, group_->name + ": " + node.name +
+                                               " cannot grant leases yet: " + describe_wait());
+}
+
+void granter_sync::handle_reply(message::PromiseReply::Reader reply,
+                                const understudy::sender& from) {
+  const std::chrono::nanoseconds asked{reply.getAskedNanos()};
+  if (!merge_ || reply.getNonce() != nonce_ || asked < duration{0} ||
+      asked > host_.now() - started_at_)
+    return;
+  rules::lease_grant promise{from.epoch, {reply.getHolder()}};
+  if (mutant(bug::new_granter_skips_promises) && is_joining()) promise = {};
+  merge_->record(from.node, {started_at_ + asked, reply.getCounts(), promise}, host_.now());
+  if (!granter_.is_writing()) finish_merge_if_possible();
+}
+
+void granter_sync::finish_merge_if_possible() {
+  const auto agreed = merge_->agreed_promise(host_.now());
+  const auto highest = merge_->highest_promise(granter_.durable_record().grant, host_.now());
+  if (granter_.counts() && highest)
+    merged_ = agreed.value_or(*highest);
+  else if (!granter_.counts() && highest)
+    granter_.adopt(*highest, lease_granter::earlier_leases::expired);
+  else if (!granter_.counts() && agreed && is_first_merge())
+    granter_.adopt(*agreed, mutant(bug::new_granter_skips_wait)
+                                ? lease_granter::earlier_leases::expired
+                                : lease_granter::earlier_leases::may_be_valid);
+  else
+    return;
+  merge_.reset();
+}
+
+void granter_sync::report() {
+  auto detail = describe_wait();
+  report_move(host_.node(), {.group = group_->name,
+                             .assignment_version = granters().version,
+                             .is_done = detail.empty(),
+                             .disk_id = granter_.durable_record().disk_id,
+                             .detail = std::move(detail)});
+}
+
+/// Returns what the node is waiting for, or an empty string if the node has completed its part.
+std::string granter_sync::describe_wait() const {
+  const auto& node = host_.node();
+  constexpr auto writing = "the lease file is being written";
+  if (!granters().has_replica(node.id))
+    return granter_.durable_record().disk_id == 0 ? writing : "";
+  if (merge_) {
+    std::string names;
+    for (const auto each : merge_->silent_sources(host_.now()))
+      names += (names.empty() ? "" : ", ") + node.name_of(each);
+    return merge_->has_started_wait() || names.empty() ? "earlier leases have not expired yet"
+                                                       : "no reply from the granters " + names;
+  }
+  const bool is_removal = granters().joining.empty() && group_->safety == safety::lease;
+  if (!granter_.counts() || (is_removal && !(merged_ && granter_.covers(*merged_)))) return writing;
+  // With a selector, the active node need not be a granter.
+  const auto holder = granter_.current_holder();
+  if (!holder.is_none() && holder == granters().leaving && group_->selector_name.empty())
+    return node.name_of(holder) + " has not handed over yet";
+  return {};
+}
+
+}  // namespace understudy::active_passive

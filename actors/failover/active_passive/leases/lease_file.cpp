@@ -1,0 +1,116 @@
+#include "actors/failover/active_passive/leases/lease_file.hpp"
+
+#include "messages/wire.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "messages/active_passive.capnp.h"
+
+namespace understudy::active_passive {
+
+namespace {
+
+constexpr std::size_t slot_bytes = 512;
+using slot = std::array<std::byte, slot_bytes>;
+
+std::string lease_file_path(const std::string& directory) {
+  return directory + "/promise";
+}
+
+frame to_frame(const lease_record& record, const file& handle) {
+  return make_frame<message::LeaseRecord>({}, [&](message::LeaseRecord::Builder encoded) {
+    encoded.setSequence(record.sequence);
+    encoded.setEpoch(record.grant.epoch.value);
+    encoded.setHolder(record.grant.holder.value);
+    encoded.setMaintenance(record.maintenance);
+    encoded.setSince(record.since);
+    encoded.setDiskId(record.disk_id);
+    encoded.setFileId(file_id_of(handle));
+  });
+}
+
+/// Decodes one slot. Returns nullopt if the slot does not contain a complete record.
+std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
+  std::optional<lease_record> record;
+  // The slot is padded after the first frame. Ignore the error that the padding causes.
+  wire_reader reader{{.bytes_max = slot_bytes}};
+  (void)reader.consume(
+      bytes,
+      [&](const frame& f) {
+        if (record || f.type() != capnp::typeId<message::LeaseRecord>()) return;
+        opened_frame opened{f};
+        auto encoded = opened.body<message::LeaseRecord>();
+        record = lease_record{
+            encoded.getSequence(), {{encoded.getEpoch()}, {}}, encoded.getMaintenance()};
+        if (is_copy(handle, encoded.getFileId())) return;
+        record->grant.holder = {encoded.getHolder()};
+        record->since = encoded.getSince();
+        record->disk_id = encoded.getDiskId();
+      },
+      [](frame_error) {});
+  return record;
+}
+
+bool is_blank(const slot& s) {
+  return std::all_of(s.begin(), s.end(), [](std::byte b) { return b == std::byte{}; });
+}
+
+/// Makes the first record durable before the second is written. The first record may have been
+/// loaded from the page cache after its sync had failed. If the second were then torn by a power
+/// loss, the file would have no readable record, and so would count as corrupted.
+status rewrite_first_record(file& handle) {
+  slot bytes{};
+  if (auto read = handle.read_at(slot_bytes, bytes); !read) return read.error();
+  if (auto written = handle.write_at(slot_bytes, bytes); !written) return written;
+  return handle.sync();
+}
+
+}  // namespace
+
+result<lease_record> load_lease_record(disk& from, const std::string& directory) {
+  auto file = from.open(lease_file_path(directory), open_mode::read);
+  if (!file) {
+    if (file.error().code == errc::not_found) return lease_record{};
+    return file.error();
+  }
+  std::array<slot, 2> slots{};
+  lease_record newest;
+  for (std::size_t i = 0; i < slots.size(); ++i) {
+    auto read = (*file)->read_at(i * slot_bytes, slots[i]);
+    if (!read) return read.error();
+    if (auto record = read_slot(slots[i], **file); record && record->sequence > newest.sequence)
+      newest = *record;
+  }
+  // A torn first write, which goes to slot 1, is harmless. Slot 0 is written only after the first
+  // write has completed.
+  if (newest.sequence == 0 && !is_blank(slots[0]))
+    return failure{errc::corrupted, lease_file_path(directory) + " is corrupted"};
+  return newest;
+}
+
+status save_lease_record(disk& to, const std::string& directory, const lease_record& record) {
+  if (auto created = to.make_directory(directory); !created) return created;
+  auto file = to.open(lease_file_path(directory), open_mode::create);
+  if (!file) return file.error();
+  if (record.sequence == 2)
+    if (auto rewritten = rewrite_first_record(**file); !rewritten) return rewritten;
+  const auto f = to_frame(record, **file);
+  const auto header = wire_header(f);
+  slot bytes{};
+  std::copy(header.begin(), header.end(), bytes.begin());
+  std::copy(f.payload().begin(), f.payload().end(), bytes.begin() + wire_header_bytes);
+  if (auto written = (*file)->write_at(record.sequence % 2 * slot_bytes, bytes); !written)
+    return written;
+  if (auto synced = (*file)->sync(); !synced) return synced;
+  if (record.sequence > 2) return done{};
+  // Sync the directory entries for the first two records, because the file's name may not be
+  // durable before then.
+  if (auto directory_synced = to.sync_directory(directory); !directory_synced)
+    return directory_synced;
+  return to.sync_directory("");
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,190 @@
+#include "actors/failover/active_passive/leases/lease_granter.hpp"
+
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace understudy::active_passive {
+
+using std::chrono::microseconds;
+
+lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_record& record,
+                             std::function<void()> on_change)
+    : host_(host),
+      group_(std::move(group)),
+      durable_(record),
+      ledger_(record.grant, host.now(), group_->timing.lease),
+      maintenance_(record.maintenance),
+      on_change_(std::move(on_change)) {}
+
+bool lease_granter::follow(const cluster_view& view) {
+  needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
+                 view.find_assignment(group_->name, 0) != nullptr;
+  auto next = rules::granters_of(view, group_->name);
+  if (next == granters_) return false;
+  granters_ = std::move(next);
+  return true;
+}
+
+bool lease_granter::counts() const {
+  const auto self = host_.node().id;
+  return (granters_.has_replica(self) || std::ranges::count(granters_.previous, self) > 0) &&
+         (!needs_merge_ || durable_.since == granters_.since(self));
+}
+
+void lease_granter::handle_request(message::LeaseRequest::Reader request,
+                                   const understudy::sender& from) {
+  const grant_request pending{
+      from.reply_address(),
+      {from.epoch, from.node},
+      request.getRound(),
+      request.getAssignmentVersion(),
+      request.getRenewal() ? rules::lease_purpose::renewal : rules::lease_purpose::election};
+  const auto requested_lease = microseconds{request.getLeaseMicros()};
+  // Reject, because the requester would rely on the lease for longer than this node honors the
+  // grant.
+  if (requested_lease > group_->timing.lease)
+    return send_reply(pending, false, group_->timing.lease);
+  // The write in progress may hold a grant to another node, and would not record a grant made now.
+  if (unsaved_grant_) return send_reply(pending, false);
+  evaluate(pending);
+}
+
+void lease_granter::evaluate(const grant_request& pending) {
+  const bool is_outdated =
+      pending.assignment_version < granters_.version && !mutant(bug::other_granters_counted);
+  if (is_outdated || !counts()) return send_reply(pending, false);
+  switch (ledger_.evaluate(pending.grant, host_.now(), pending.purpose)) {
+    case rules::grant_decision::granted: return send_reply(pending, true);
+    case rules::grant_decision::rejected: return send_reply(pending, false);
+    case rules::grant_decision::persist_first:
+      unsaved_grant_ = ledger_.promise_for(pending.grant);
+      waiting_request_ = pending;
+      return persist();
+  }
+}
+
+void lease_granter::handle_release(const understudy::sender& from) {
+  ledger_.release({from.epoch, from.node});
+}
+
+void lease_granter::handle_query(message::PromiseQuery::Reader query,
+                                 const understudy::sender& from) {
+  if (query.getAssignmentVersion() != granters_.version) return;
+  (void)host_.send_frame<message::PromiseReply>(from.reply_address(), durable_.grant.epoch,
+                                                [&](message::PromiseReply::Builder reply) {
+                                                  reply.setNonce(query.getNonce());
+                                                  reply.setAskedNanos(query.getAskedNanos());
+                                                  reply.setHolder(durable_.grant.holder.value);
+                                                  reply.setCounts(counts());
+                                                });
+}
+
+void lease_granter::adopt(const rules::lease_grant& promise, earlier_leases earlier) {
+  auto next = durable_;
+  unsaved_grant_ = next.grant = promise;
+  next.since = granters_.since(host_.node().id);
+  write(next, earlier);
+}
+
+bool lease_granter::covers(const rules::lease_grant& promise) const {
+  return durable_.grant == promise || durable_.grant.epoch > promise.epoch;
+}
+
+void lease_granter::cover(const rules::lease_grant& promise) {
+  if (writing_ || covers(promise)) return;
+  // Store the next epoch without a holder, which rules out all epochs up to that of `promise`.
+  // Storing `promise` itself would be wrong, because this granter may have a running grant to
+  // another node. promise_merge::agreed_promise() takes a stored holder as proof that no such grant
+  // exists.
+  unsaved_grant_ = rules::lease_grant{promise.epoch.next(), {}};
+  persist();
+}
+
+void lease_granter::create_disk_id() {
+  if (writing_ || durable_.disk_id != 0) return;
+  auto next = durable_;
+  next.disk_id = host_.node().ports.random->next() | 1;
+  write(next);
+}
+
+void lease_granter::persist_epoch(understudy::epoch epoch) {
+  if (epoch <= durable_.grant.epoch || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
+  unsaved_grant_ = rules::lease_grant{epoch, host_.node().id};
+  persist();
+}
+
+void lease_granter::set_maintenance(bool enabled) {
+  if (std::exchange(maintenance_, enabled) != enabled) persist();
+}
+
+void lease_granter::persist() {
+  if (writing_) return;  // on_persisted() starts the next write if necessary.
+  auto next = durable_;
+  next.grant = unsaved_grant_.value_or(durable_.grant);
+  write(next);
+}
+
+void lease_granter::write(lease_record next, std::optional<earlier_leases> adoption) {
+  ensure(!writing_);
+  writing_ = true;
+  ++next.sequence;
+  next.maintenance = maintenance_;
+  attempt_write(next, adoption);
+  host_.after(group_->timing.write_time_max, [this, sequence = next.sequence] {
+    if (durable_.sequence < sequence && disk_error_.empty())
+      set_disk_error("the disk does not respond");
+  });
+}
+
+void lease_granter::attempt_write(const lease_record& record,
+                                  std::optional<earlier_leases> adoption) {
+  host_.run_job(
+      lane::log,
+      [record, disk = host_.node().ports.disk, directory = group_->directory] {
+        return save_lease_record(*disk, directory, record);
+      },
+      [this, record, adoption](const status& saved) {
+        if (saved) return on_persisted(record, adoption);
+        set_disk_error(saved.error().text);
+        host_.after(group_->timing.lease,
+                    [this, record, adoption] { attempt_write(record, adoption); });
+      });
+}
+
+void lease_granter::set_disk_error(std::string error) {
+  disk_error_ = std::move(error);
+  on_change_();
+}
+
+void lease_granter::on_persisted(const lease_record& record,
+                                 std::optional<earlier_leases> adoption) {
+  writing_ = false;
+  durable_ = record;
+  if (adoption) ledger_ = {record.grant, host_.now(), group_->timing.lease};
+  if (adoption == earlier_leases::expired) ledger_.release(record.grant);
+  ledger_.on_persisted(record.grant);
+  if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();
+  if (auto pending = std::exchange(waiting_request_, std::nullopt)) evaluate(*pending);
+  if (unsaved_grant_ || maintenance_ != durable_.maintenance) persist();
+  set_disk_error({});
+}
+
+void lease_granter::send_reply(const grant_request& pending, bool granted, duration lease) {
+  (void)host_.send_frame<message::LeaseReply>(
+      pending.from, pending.grant.epoch, [&](message::LeaseReply::Builder reply) {
+        reply.setRound(pending.round);
+        reply.setGranted(granted);
+        reply.setLeaseMicros(
+            static_cast<std::uint64_t>(std::chrono::duration_cast<microseconds>(lease).count()));
+        if (granted) return reply.setSince(granters_.since(host_.node().id));
+        reply.setGrantedEpoch(ledger_.durable_grant().epoch.value);
+        reply.setHolder(ledger_.holder(host_.now()).value);
+        reply.setWriting(unsaved_grant_ && disk_error_.empty());
+      });
+}
+
+}  // namespace understudy::active_passive

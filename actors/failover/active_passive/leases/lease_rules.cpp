@@ -1,0 +1,57 @@
+#include "actors/failover/active_passive/leases/lease_rules.hpp"
+
+#include <algorithm>
+
+namespace understudy::active_passive::rules {
+
+assignment granters_of(const cluster_view& view, std::string_view group) {
+  if (view.is_provisional) return {.version = 0};
+  if (const auto* found = view.find_assignment(group, 0)) return *found;
+  return {.replicas = view.replicas_of(group, 0)};
+}
+
+grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now,
+                                      lease_purpose purpose) {
+  const auto promise = promise_for(requested);
+  if (purpose == lease_purpose::election && promise != requested) return grant_decision::rejected;
+  // Another node may still rely on the current grant. After a restart, that node is the holder
+  // stored on disk.
+  if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;
+  if (promise != durable_) return grant_decision::persist_first;
+  if (requested.epoch < current_.epoch) newer_grant_expires_at_ = expires_at_;
+  current_ = requested;
+  expires_at_ = now + lease_;
+  return grant_decision::granted;
+}
+
+lease_grant lease_ledger::promise_for(const lease_grant& requested) const {
+  if (requested.epoch > durable_.epoch) return requested;
+  if (requested.holder == durable_.holder) return durable_;
+  return {durable_.epoch.next(), requested.holder};
+}
+
+void lease_ledger::on_persisted(const lease_grant& durable) {
+  if (durable.epoch > durable_.epoch) durable_ = durable;
+}
+
+void lease_ledger::release(const lease_grant& grant) {
+  if (grant == current_) expires_at_ = newer_grant_expires_at_;
+}
+
+std::uint64_t lease_tally::start_round(time_point now, const assignment& granters) {
+  auto& started = rounds_[++round_] = {now, granters.replicas.size(), {}};
+  for (const auto each : granters.replicas) started.missing.emplace(each, granters.since(each));
+  if (rounds_.size() > rounds_max) rounds_.erase(rounds_.begin());
+  return round_;
+}
+
+bool lease_tally::record_grant(std::uint64_t number, node_id granter, std::uint64_t since) {
+  const auto it = rounds_.find(number);
+  if (it == rounds_.end()) return false;
+  it->second.missing.erase({granter, since});
+  if (2 * it->second.missing.size() >= it->second.granter_count) return false;
+  held_until_ = std::max(held_until_, it->second.started_at + hold_time_);
+  return true;
+}
+
+}  // namespace understudy::active_passive::rules

@@ -1,0 +1,251 @@
+#include "actors/failover/active_passive/passive.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <chrono>
+
+namespace understudy::active_passive {
+
+namespace {
+
+std::string format_ms(duration length) {
+  return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(length).count()) +
+         " ms";
+}
+
+/// Returns the peer that most recently sent a heartbeat as active, even if that heartbeat has timed
+/// out. Returns null if no peer is recorded as active.
+const std::pair<const node_id, tracked_peer>* last_active(group_tracker& view) {
+  const std::pair<const node_id, tracked_peer>* newest = nullptr;
+  for (const auto& peer : view.peers)
+    if (peer.second.role == message::FailoverRole::ACTIVE && peer.second.last_contact &&
+        (newest == nullptr || *peer.second.last_contact > *newest->second.last_contact))
+      newest = &peer;
+  return newest;
+}
+
+/// Returns the latest time at which a peer announced its departure or refused a datagram, or
+/// nullopt if no peer has left.
+std::optional<time_point> latest_departure(group_tracker& view) {
+  std::optional<time_point> newest;
+  for (const auto& [node, peer] : view.peers)
+    if (peer.left_at && (!newest || *peer.left_at > *newest)) newest = peer.left_at;
+  return newest;
+}
+
+class passive_actor final : public role_base {
+ public:
+  passive_actor(caf::actor_config& config, role_args args)
+      : role_base(config, std::move(args), message::FailoverRole::PASSIVE) {}
+
+ private:
+  caf::behavior make_role_behavior() override {
+    was_selected_ = view().local.selection.selected;
+    view().listening_since = std::max(view().listening_since, now());
+    dispatch_table table{{on<message::Handover>(
+        [this](auto handover, const understudy::sender& from) { on_handover(handover, from); })}};
+    auto behavior = serve_role(std::move(table));
+    check_eligibility();
+    if (is_ending()) return behavior;
+    probe_for_conflict();
+    schedule_takeover_check();
+    return behavior;
+  }
+
+  /// Returns the slower one of the timings of `peer` and this node.
+  rules::takeover_timing timing_for(const tracked_peer& peer) const {
+    return std::ranges::max(takeover_timing(), peer.timing.takeover, {},
+                            &rules::takeover_timing::timeout);
+  }
+
+  /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
+  /// timeout after the last heartbeat of such a candidate.
+  ///
+  /// This node's reluctance outlasts its cause by a timeout, because the cause may be a shared one.
+  /// At the first start, all nodes are reluctant until a majority can grant the lease. The first
+  /// node that learns of this majority must not overtake the preferred candidate.
+  time_point defer_to_candidates_until() {
+    auto own = own_contender();
+    if (own.is_reluctant) reluctant_until_ = now() + timing().heartbeat_timeout();
+    own.is_reluctant = now() < reluctant_until_;
+    time_point until{};
+    for (const auto& [node, peer] : view().peers)
+      if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
+          rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
+        until = std::max(until, *peer.last_contact + timing_for(peer).timeout());
+    return until;
+  }
+
+  time_point takeover_deadline() {
+    rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
+    auto pace = takeover_timing();
+    if (const auto* active = last_active(view())) {
+      pace = timing_for(active->second);
+      observed.last_contact = active->second.last_contact;
+      observed.left_at = active->second.left_at;
+    } else if (const auto left_at = latest_departure(view());
+               left_at && *left_at > view().listening_since) {
+      observed.left_at = left_at;
+    } else if (!group().selector_name.empty() && view().peer_released_at > view().listening_since) {
+      // Only the selected node may campaign, so there is no need to wait for a successor.
+      observed.left_at = view().peer_released_at;
+    }
+    return std::max({rules::takeover_deadline(observed, pace, own_rank()),
+                     view().campaign_not_before,
+                     view().fence_error.empty() ? time_point{} : view().fence_retry_at,
+                     defer_to_candidates_until()});
+  }
+
+  bool is_blocked() {
+    return !current_active().is_none() || probing_ ||
+           ((!view().has_met_group || view().connected_at) && takeover().startup_obstacle());
+  }
+
+  void schedule_takeover_check() {
+    if (!view().local.selection.selected) return;
+    const auto generation = ++timer_generation_;
+    // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
+    // instead of spinning.
+    const auto remaining = std::max(takeover_deadline() - now(), duration{0});
+    after(remaining == duration{0} && is_blocked() ? timing().heartbeat : remaining,
+          [this, generation] {
+            if (!is_ending() && timer_generation_ == generation) check_takeover();
+          });
+  }
+
+  void become_candidate() {
+    const auto* active = last_active(view());
+    role_handoff handoff;
+    std::string reason = "no node was active";
+    if (active != nullptr) {
+      const auto& [id, peer] = *active;
+      const auto& name = node().name_of(id);
+      handoff.previous = id;
+      reason = peer.left_at
+                   ? name + " is gone"
+                   : name + " sent no heartbeat for " + format_ms(now() - *peer.last_contact);
+    }
+    transition_to(role::candidate, takeover_reason(reason), handoff);
+  }
+
+  void check_takeover() {
+    if (!view().local.selection.selected) return;
+    if (is_blocked() || now() < takeover_deadline()) return schedule_takeover_check();
+    become_candidate();
+  }
+
+  bool is_preferable_to(node_id active) {
+    if (active.is_none() || !view().local.selection.selected) return false;
+    const auto cluster = node().view();
+    const auto* own = cluster->find(node().id);
+    return priority() > view().peers[active].priority && !own_contender().is_reluctant &&
+           own != nullptr && own->membership == node_membership::active;
+  }
+
+  /// Requests a handover if this node has been preferable to the active node for `preempt_delay`.
+  void maybe_preempt() {
+    if (!group().preempt) return;
+    const auto time = now();
+    const auto active = current_active();
+    if (!is_preferable_to(active)) return preferred_since_.reset();
+    preferred_since_ = preferred_since_.value_or(time);
+    const auto since =
+        std::max(*preferred_since_, view().peers[active].active_since.value_or(time));
+    if (time - since < timing().preempt_delay || view().damper.is_damped(time) ||
+        time - handover_requested_at_ < timing().heartbeat_timeout())
+      return;
+    handover_requested_at_ = time;
+    send_to<message::HandoverRequest>(active, view().highest_epoch, [](auto) {});
+  }
+
+  void check_eligibility() {
+    if (const auto problem = view().ineligible_reason(); !problem.empty())
+      transition_to(role::ineligible, problem);
+  }
+
+  void on_conditions_changed() override {
+    check_eligibility();
+    if (is_ending()) return;
+    if (!group().selector_name.empty())
+      broadcast_heartbeat();  // This node may have just been selected.
+    else if (!std::exchange(was_selected_, view().local.selection.selected))
+      view().listening_since = now();  // The node may not have heard the active node so far.
+    schedule_takeover_check();
+  }
+
+  void on_tick(duration lateness) override {
+    if (lateness > duration{0}) {
+      // The local process was paused and may have missed heartbeats, so restart the timeout.
+      view().listening_since = now();
+      preferred_since_.reset();
+      schedule_takeover_check();
+    }
+    maybe_preempt();
+  }
+
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
+    if (peer.is_active()) {
+      report_overlap(from, peer);
+      // If the active node now hands over, the successor gets a full timeout before this node
+      // campaigns.
+      view().listening_since = now();
+    }
+    schedule_takeover_check();
+  }
+
+  void on_handover(message::Handover::Reader handover, const understudy::sender& from) {
+    if (!node().has_node(from.node) || from.epoch <= view().highest_epoch) return;
+    if (!view().local.selection.selected) return;
+    view().previous.merge({from.node, from.epoch.previous(), handover.getGraceful()});
+    if (handover.getReleased()) view().peers[from.node].open_claim.reset();
+    role_handoff handoff;
+    handoff.epoch = from.epoch;
+    handoff.handed_over = true;
+    handoff.previous = from.node;
+    transition_to(role::candidate, takeover_reason(node().name_of(from.node) + " hands over"),
+                  handoff);
+  }
+
+  /// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
+  /// would create a duplicate address.
+  void on_conflict_probe_result(const std::vector<hardware_address>& holders) {
+    probing_ = false;
+    view().conflict_probe_done = true;
+    auto& conflict = view().address_conflict = find_address_conflict(holders);
+    if (conflict.empty()) return check_takeover();
+    view().acquire_error.clear();  // The conflict explains that failure, and its end is noticed.
+    transition_to(role::ineligible, conflict);
+  }
+
+  void probe_for_conflict() {
+    if (view().conflict_probe_done) return;
+    probing_ = true;
+    const auto timeout = takeover_timing().timeout();
+    vip().probe(timeout, handle(), [this, timeout](const auto& holders) {
+      if (is_ending()) return;
+      if (find_address_conflict(holders).empty()) return on_conflict_probe_result(holders);
+      // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
+      after(timeout, [this, holders] {
+        if (!is_ending()) on_conflict_probe_result(holders);
+      });
+    });
+  }
+
+  /// Since when this node has been preferable to the active node without interruption.
+  std::optional<time_point> preferred_since_;
+  time_point handover_requested_at_{};  ///< The time of the last HandoverRequest.
+  /// Incremented per takeover timer, so that earlier takeover timers are ignored.
+  std::uint64_t timer_generation_ = 0;
+  bool probing_ = false;
+  bool was_selected_ = true;
+  time_point reluctant_until_{};  ///< See defer_to_candidates_until().
+};
+
+}  // namespace
+
+caf::actor spawn_passive(caf::actor_system& system, role_args args) {
+  return system.spawn<passive_actor>(std::move(args));
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,435 @@
+#include "actors/failover/active_passive/role_actor.hpp"
+
+#include <understudy/config.hpp>
+
+#include "runtime/core/ensure.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+namespace understudy::active_passive {
+
+using std::chrono::duration_cast;
+using std::chrono::microseconds;
+
+role_base::role_base(caf::actor_config& config, role_args args,
+                     message::FailoverRole advertised_role)
+    : supervised_role(config, args.node, args.supervisor, args.group->supervisor_key),
+      args_(std::move(args)),
+      group_(args_.group),
+      view_(std::move(*args_.view)),
+      advertised_role_(advertised_role) {
+  ensure(view_ != nullptr);
+}
+
+void role_base::on_exit() {
+  supervised_role::on_exit();
+  view_.reset();
+  args_ = {};
+}
+
+rules::takeover_rules role_base::takeover() {
+  cluster_ = node().view();
+  return {*group_, view(), *cluster_, node().id, now()};
+}
+
+unsigned role_base::priority() const {
+  if (!group_->follows_node_priority) return group_->priority;
+  const auto cluster = node().view();
+  const auto found = cluster->priorities.find(node().id);
+  return found == cluster->priorities.end() ? node_config{}.priority : found->second;
+}
+
+std::size_t role_base::own_rank() {
+  return rules::rank(own_contender(), view().contenders(now(), timing().heartbeat_timeout()));
+}
+
+node_id role_base::best_successor(bool is_optional) {
+  auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+  if (is_optional) std::erase_if(eligible, [](const auto& each) { return each.is_reluctant; });
+  const auto is_draining = [cluster = node().view()](const rules::contender& each) {
+    const auto* found = cluster->find(each.node);
+    return found == nullptr || found->membership != node_membership::active;
+  };
+  if (!std::ranges::all_of(eligible, is_draining)) std::erase_if(eligible, is_draining);
+  const auto cut_links = [this](const rules::contender& each) {
+    return node().links->cut_links(each.node);
+  };
+  if (!eligible.empty())
+    std::erase_if(eligible, [&, fewest = cut_links(std::ranges::min(eligible, {}, cut_links))](
+                                const auto& each) { return cut_links(each) > fewest; });
+  for (const auto& each : eligible)
+    if (rules::rank(each, eligible) == 0) return each.node;
+  return {};
+}
+
+std::string role_base::takeover_reason(const std::string& reason) const {
+  const auto& selection_reason = view_->local.selection.reason;
+  return selection_reason.empty() ? reason : selection_reason + "; " + reason;
+}
+
+std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
+  for (const auto& mac : holders) {
+    if (mac == vip().mac_address()) return "another program has added the address on this machine";
+    if (!view().is_member_mac(mac))
+      return "the address is in use by a foreign host, " + understudy::to_string(mac);
+  }
+  return {};
+}
+
+void role_base::log_event(const std::string& text) {
+  node().ports.log->write(severity::event, group_->name + ": " + text);
+}
+
+rules::lease_tally role_base::make_lease_tally() const {
+  return {rules::hold_time(timing().lease, timing().drift_ppm), node().ports.random->next() >> 2};
+}
+
+void role_base::request_lease(rules::lease_tally& tally) {
+  const auto current = granters();
+  const auto round = tally.start_round(now(), current);
+  const auto fill = [&](message::LeaseRequest::Builder request) {
+    request.setRound(round);
+    request.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
+    request.setAssignmentVersion(current.version);
+    request.setRenewal(advertised_role_ == message::FailoverRole::ACTIVE);
+  };
+  send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);
+}
+
+void role_base::release_lease() {
+  send_to_each<message::LeaseRelease>(granters().involved_nodes(), epoch_, [](auto) {});
+}
+
+void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
+  const bool leaving = kind != farewell::none;
+  const bool is_unselected =
+      advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
+  heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE
+                                             : advertised_role_);
+  heartbeat.setPriority(static_cast<std::uint16_t>(priority()));
+  heartbeat.setLeaving(leaving);
+  heartbeat.setIntervalMicros(static_cast<std::uint64_t>(timing().heartbeat / microseconds{1}));
+  heartbeat.setMissedHeartbeats(static_cast<std::uint8_t>(timing().missed_heartbeats));
+  if (group_->safety == safety::lease)
+    heartbeat.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
+  if (active_since_ && !leaving)
+    heartbeat.setActiveMicros(
+        static_cast<std::uint64_t>(duration_cast<microseconds>(now() - *active_since_).count()));
+  const auto& previous = view_->previous;
+  heartbeat.setLastActiveNode(previous.node.value);
+  heartbeat.setLastActiveEpoch(previous.epoch.value);
+  heartbeat.setLastActiveGraceful(previous.graceful);
+  if (group_->vip) {
+    const auto mac = group_->vip->mac_address();
+    heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
+  }
+  const bool is_active = advertised_role_ == message::FailoverRole::ACTIVE;
+  const bool is_candidate = advertised_role_ == message::FailoverRole::CANDIDATE;
+  is_reluctant_ = (is_candidate || advertised_role_ == message::FailoverRole::PASSIVE) &&
+                  takeover().is_reluctant();
+  const auto& local = view_->local;
+  heartbeat.setNonce(view_->nonce);
+  heartbeat.setReluctant(is_reluctant_);
+  heartbeat.setCannotGrant(!local.can_grant);
+  heartbeat.setHearsActive(!current_active().is_none());
+  heartbeat.setCandidacy(candidacy_);
+  heartbeat.setStopped(kind == farewell::stopped && !view_->release_failed);
+  heartbeat.setHookRuns(local.hook.ended_runs);
+  heartbeat.setHookPending(local.hook.is_running || is_candidate ||
+                           (is_active && (local.workload.epoch != epoch_ ||
+                                          local.workload.state != workload_state::working)));
+  if (group_->fence || (group_->reports_obstacles && group_->selector_name.empty()))
+    fill_peer_lists(heartbeat);
+}
+
+void role_base::fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat) {
+  std::vector<std::uint64_t> heard;
+  std::vector<std::pair<node_id, time_point>> stopped;
+  for (const auto& [id, peer] : view_->peers) {
+    if (!peer.stopped_at && peer.was_heard_within(timing().heartbeat_timeout(), now()))
+      heard.push_back(peer.nonce);
+    if (peer.stopped_at && advertised_role_ == message::FailoverRole::ACTIVE)
+      stopped.emplace_back(id, *peer.stopped_at);
+  }
+  heartbeat.setHeardNonces(kj::ArrayPtr<const std::uint64_t>{heard.data(), heard.size()});
+  for (unsigned i = 0;
+       auto each : heartbeat.initStoppedPeers(static_cast<unsigned>(stopped.size()))) {
+    each.setNode(stopped[i].first.value);
+    each.setAgoMicros(static_cast<std::uint64_t>((now() - stopped[i++].second) / microseconds{1}));
+  }
+}
+
+// The active node advertises its own epoch. All other roles advertise the highest known epoch.
+understudy::epoch role_base::heartbeat_epoch() const {
+  return advertised_role_ == message::FailoverRole::ACTIVE ? epoch_ : view_->highest_epoch;
+}
+
+void role_base::send_heartbeat(node_id to) {
+  send_to<message::FailoverHeartbeat>(
+      to, heartbeat_epoch(), [this](auto heartbeat) { fill_heartbeat(heartbeat, farewell::none); });
+}
+
+/// Only the granters exchange heartbeats with each other, so that a large cluster needs no traffic
+/// between all pairs of nodes. The active node and a selected node inform all nodes.
+std::vector<node_id> role_base::heartbeat_recipients() const {
+  const bool is_selected = !group_->selector_name.empty() && view_->local.selection.selected;
+  std::vector<node_id> recipients;
+  if (advertised_role_ == message::FailoverRole::ACTIVE || is_selected) {
+    for (const auto cluster = node().view(); const auto& each : cluster->nodes)
+      recipients.push_back(each.id);
+  } else if (const auto current = granters(); current.involves(node().id)) {
+    recipients = current.involved_nodes();
+  }
+  std::erase(recipients, node().id);
+  return recipients;
+}
+
+void role_base::broadcast_heartbeat(farewell kind) {
+  send_to_each<message::FailoverHeartbeat>(
+      heartbeat_recipients(), heartbeat_epoch(),
+      [&](auto heartbeat) { fill_heartbeat(heartbeat, kind); });
+}
+
+void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
+                                 const understudy::sender& from) {
+  if (from.node == node().id || !node().has_node(from.node)) return;
+  if (!view().peers.contains(from.node))
+    std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
+  auto& peer = view().peers[from.node];
+  // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
+  if (peer.is_active() && from.epoch < peer.epoch) return;
+  const bool ran_hook =
+      may_have_run_hook(peer, heartbeat) && std::ranges::count(group_->witnesses, from.node) == 0;
+  record_heartbeat(peer, heartbeat, from.epoch);
+  if (peer.is_active()) view().fence_error.clear();
+  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
+  view().previous.merge({{heartbeat.getLastActiveNode()},
+                         {heartbeat.getLastActiveEpoch()},
+                         heartbeat.getLastActiveGraceful()});
+  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
+  const auto peer_state = peer;  // Copy, because the handler may modify the view.
+  adopt_stopped_peers(heartbeat);
+  follow_startup();
+  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
+                       advertised_role_ == message::FailoverRole::INELIGIBLE;
+  if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
+    send_to<message::TakeoverConsent>(from.node, from.epoch, [&](auto consent) {
+      consent.setCandidacy(heartbeat.getCandidacy());
+    });
+  if (ran_hook) on_peer_ran_hook(from.node);
+  on_heartbeat(from.node, peer_state);
+}
+
+void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
+                                 understudy::epoch sender_epoch) {
+  const bool was_active = peer.is_active();
+  const bool has_restarted = peer.nonce != heartbeat.getNonce();
+  peer.nonce = heartbeat.getNonce();
+  peer.role = heartbeat.getRole();
+  peer.epoch = sender_epoch;
+  peer.priority = heartbeat.getPriority();
+  peer.last_contact = now();
+  peer.left_at.reset();
+  if (heartbeat.getLeaving()) peer.left_at = now();
+  if (was_active && peer.role != message::FailoverRole::ACTIVE) view().peer_released_at = now();
+  const auto mac = heartbeat.getMacAddress();
+  if (mac.size() == peer.mac_address.size())
+    std::copy(mac.begin(), mac.end(), peer.mac_address.begin());
+  if (peer.role != message::FailoverRole::ACTIVE)
+    peer.active_since.reset();
+  else if (!was_active || !peer.active_since)
+    peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
+  peer.timing = timing_of(heartbeat);
+  peer.is_reluctant = heartbeat.getReluctant();
+  peer.can_grant = !heartbeat.getCannotGrant();
+  peer.hears_active = heartbeat.getHearsActive();
+  peer.is_hook_pending = heartbeat.getHookPending();
+  peer.hook_runs = std::max(has_restarted ? 0 : peer.hook_runs, heartbeat.getHookRuns());
+  peer.hears_this_node = false;
+  for (const auto each : heartbeat.getHeardNonces()) peer.hears_this_node |= each == view().nonce;
+  peer.knows_this_node = peer.hears_this_node || (peer.knows_this_node && !has_restarted);
+  // A heartbeat from before the claim has a lower epoch, and so does not close the claim.
+  if (peer.role == message::FailoverRole::ACTIVE || peer.role == message::FailoverRole::CANDIDATE)
+    peer.open_claim = std::max(peer.open_claim, std::optional{sender_epoch});
+  else if (peer.open_claim <= sender_epoch)
+    peer.open_claim.reset();
+  peer.stopped_at.reset();
+  if (heartbeat.getStopped() && !peer.open_claim) peer.stopped_at = now();
+}
+
+/// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
+/// hook and crashed. Node a learns nothing but the restart. Only a peer that was known to be
+/// stopped cannot have become active unnoticed, as long as a lease, a fence or its listening time
+/// prevented that.
+bool role_base::may_have_run_hook(const tracked_peer& peer,
+                                  message::FailoverHeartbeat::Reader heartbeat) {
+  if (timing().hook_timeout == duration{0}) return false;
+  if (heartbeat.getNonce() == peer.nonce) return heartbeat.getHookRuns() > peer.hook_runs;
+  const bool was_kept_passive =
+      peer.stopped_at && (group_->fence || group_->safety == safety::lease ||
+                          now() - *peer.stopped_at < timing().startup_listen);
+  return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
+}
+
+/// Takes over what the active node knows about stopped peers, so that no peer is fenced twice.
+void role_base::adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat) {
+  const auto uptime = static_cast<std::uint64_t>((now() - view().started_at) / microseconds{1});
+  for (const auto each : heartbeat.getStoppedPeers()) {
+    const node_id id{each.getNode()};
+    if (id == node().id || !node().has_node(id) || each.getAgoMicros() >= uptime) continue;
+    const time_point stopped_at = now() - microseconds{each.getAgoMicros()};
+    if (auto& peer = view().peers[id]; !peer.stopped_at && peer.last_contact < stopped_at)
+      peer.stopped_at = stopped_at;
+  }
+}
+
+/// Ends the waits that follow the node's start.
+void role_base::follow_startup() {
+  auto& own = view();
+  if (own.has_met_group && !own.connected_at) return;
+  const auto current = takeover();
+  const bool had_to_wait = static_cast<bool>(current.startup_obstacle());
+  own.has_met_group = own.has_met_group || current.has_heard_group(own.started_at);
+  if (own.connected_at && (now() - *own.connected_at >= timing().startup_listen ||
+                           current.has_heard_group(*own.connected_at)))
+    own.connected_at.reset();
+  // Peers stop waiting at about the same time, and must then campaign in the order of their ranks.
+  if (had_to_wait) own.listening_since = now();
+}
+
+void role_base::on_takeover_command(const takeover_command& command) {
+  if (advertised_role_ == message::FailoverRole::INELIGIBLE)
+    return log_event(node().name + " refuses to take over: " + view().ineligible_reason());
+  if (advertised_role_ == message::FailoverRole::ACTIVE) return;
+  log_event("an operator allows " + node().name + " to take over" +
+            (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
+  const auto current = takeover();
+  const auto rivals = current.rivals();
+  auto& word = view().last_overrule = {
+      now(), now() + rules::overrule_time(timing(), timing().hook_timeout,
+                                          group_->fence ? rivals.size() : 0)};
+  for (const auto each : rivals)
+    if (command.without_fence && current.is_silent(each)) word.vouched_down.push_back(each);
+  view().fence_error.clear();
+  on_conditions_changed();
+}
+
+void role_base::record_fence(const fence_ended& outcome) {
+  view().is_fencing = false;
+  const auto first = timing().heartbeat_timeout();
+  const bool is_repeated = !std::exchange(view().fence_error, outcome.error).empty();
+  view().fence_backoff = std::min(is_repeated ? view().fence_backoff * 2 : first,
+                                  std::max(first, timing().hook_timeout) * 2);
+  view().fence_retry_at = now() + view().fence_backoff;
+  // A victim that was heard with a new nonce may have restarted after the fence.
+  if (auto& peer = view().peers[outcome.victim];
+      outcome.error.empty() && peer.nonce == outcome.victim_nonce) {
+    peer.stopped_at = outcome.began_at;
+    peer.is_hook_pending = false;
+  }
+  on_fence_ended(outcome);
+}
+
+/// Without the Handover, the next candidate would have to fence every silent peer.
+void role_base::repeat_handover() {
+  auto& sent = view().unconfirmed_handover;
+  if (!sent || now() - sent->sent_at < timing().heartbeat / 2) return;
+  if (view().highest_epoch >= sent->epoch || now() - sent->sent_at > timing().heartbeat_timeout())
+    return sent.reset();
+  send_to<message::Handover>(sent->successor, sent->epoch, [&](auto handover) {
+    handover.setReleased(true);
+    handover.setGraceful(sent->graceful);
+  });
+}
+
+void role_base::on_conditions(const node_conditions& current) {
+  view().adopt(current, timing(), now());
+  on_conditions_changed();
+}
+
+void role_base::report_obstacle() {
+  if (!group_->reports_obstacles) return;
+  auto found = advertised_role_ == message::FailoverRole::ACTIVE ? obstacle{}
+                                                                 : takeover().standby_obstacle();
+  if (std::exchange(reported_obstacle_, found) != found)
+    post(supervisor(), obstacle_changed{std::move(found)});
+}
+
+void role_base::on_connection_refused(node_id node) {
+  const auto it = view().peers.find(node);
+  if (it == view().peers.end() || it->second.left_at) return;
+  // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
+  it->second.left_at = now();
+  const auto peer_state = it->second;
+  on_heartbeat(node, peer_state);
+}
+
+void role_base::tick() {
+  if (is_ending()) return;
+  const auto lateness = now() - next_tick_at_;
+  next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
+  after(next_tick_at_ - now(), [this] { tick(); });
+  follow_startup();
+  on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+  if (is_ending()) return;
+  broadcast_heartbeat();
+  repeat_handover();
+  report_obstacle();
+}
+
+void role_base::report_overlap(node_id rival, const tracked_peer& peer_state) {
+  auto& last = view().last_active_period;
+  if (!last || !peer_state.active_since || peer_state.epoch < last->epoch) return;
+  const auto length = rules::overlap_duration(
+      last->ended_at - last->started_at, now() - last->ended_at, now() - *peer_state.active_since);
+  last.reset();
+  if (length <= duration{0}) return;
+  const auto ms = std::to_string(duration_cast<microseconds>(length).count() / 1000);
+  log_event(node().name + " and " + node().name_of(rival) + " were both active for " + ms + " ms");
+  const metrics::labels labels{{"group", group_->name}};
+  node()
+      .metrics
+      ->make_counter("understudy_vip_overlap_seconds_total",
+                     "Time during which this node and another node were both active", labels)
+      .add(std::chrono::duration<double>(length).count());
+  node()
+      .metrics
+      ->make_counter("understudy_vip_overlaps_total",
+                     "Number of times that this node and another node were both active", labels)
+      .add();
+}
+
+void role_base::transition_to(role next, std::string reason,
+                              understudy::active_passive::role_handoff next_handoff) {
+  if (!view_) return;
+  auto box = std::make_shared<std::unique_ptr<group_tracker>>(std::move(view_));
+  hand_over(local_message{role_ended{next, std::move(reason), next_handoff, std::move(box)}});
+}
+
+void role_base::on_late_message(const local_message& msg) {
+  // Do not defer node_conditions: the supervisor passes the current value to the next role.
+  if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
+}
+
+caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
+  next_tick_at_ = now();
+  tick();
+  extra_handlers.add(
+      on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
+  return serve(
+      std::move(extra_handlers),
+      {[this](const node_conditions& current) { on_conditions(current); },
+       [this](const fence_ended& outcome) { record_fence(outcome); },
+       [this](const epoch_promised& promise) {
+         view().highest_epoch = std::max(view().highest_epoch, promise.epoch);
+       },
+       [this](const hook_obstacle_changed& update) { view().hook_obstacle = update.current; },
+       [this](const takeover_command& command) { on_takeover_command(command); },
+       [this](handover_command) { on_handover_command(); },
+       [this](const address_notification& notice) { on_address_event(notice.event); },
+       [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
+      [](const frame&) {});  // Drop frames that only another role handles.
+}
+
+}  // namespace understudy::active_passive

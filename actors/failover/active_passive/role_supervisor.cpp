@@ -1,0 +1,394 @@
+#include "actors/failover/active_passive/role_supervisor.hpp"
+
+#include "actors/failover/active_passive/active.hpp"
+#include "actors/failover/active_passive/candidate.hpp"
+#include "actors/failover/active_passive/condition.hpp"
+#include "actors/failover/active_passive/ineligible.hpp"
+#include "actors/failover/active_passive/passive.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/core/records/partition.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::active_passive {
+
+namespace {
+
+/// Returns true if a granter without a lease record learns the last grant from other granters.
+bool can_merge(const group& of, const cluster_view& view) {
+  const auto* granters = view.find_assignment(of.name, 0);
+  return of.safety == safety::lease && view.generation() > 0 && granters != nullptr &&
+         granters->replicas.size() > 1;
+}
+
+}  // namespace
+
+caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings) {
+  settings.supervisor_key = replica_key(settings.name);
+  if (settings.directory.empty()) settings.directory = settings.name;
+  return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(settings)));
+}
+
+role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
+    : basic_role_supervisor(config, std::move(node), {"group", group->name}, role::passive),
+      group_(std::move(group)),
+      report_(shared_node(), group_) {
+  set_stop_handler([this] {
+    if (!granter_) return quit();  // No role runs before the lease file is loaded.
+    update_conditions([](node_conditions& c) { c.stopping = true; });
+  });
+}
+
+void role_supervisor::on_exit() {
+  basic_role_supervisor::on_exit();
+  // Release the virtual IPs for every exit reason, because no role remains to manage the addresses.
+  if (group_->vip) {
+    group_->vip->watch({}, {});
+    group_->vip->release({}, {});
+  }
+  sync_.reset();
+  granter_.reset();
+  report_.withdraw();
+}
+
+caf::behavior role_supervisor::make_behavior() {
+  register_as(group_->supervisor_key);
+  conditions_.witness = group_->witness;
+  conditions_.selection = group_->initial_selection;
+  conditions_.health_error = group_->pending_checks;
+  conditions_.checks_pending = !group_->pending_checks.empty();
+  if (!group_->selector_name.empty())
+    conditions_.selection = {false, group_->selector_name + " is not known yet"};
+  if (group_->vip) {
+    group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
+    if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
+  }
+  if (group_->node_table) check_node_liveness();
+  load_lease_file();
+  if (group_->reports_obstacles)
+    after(group_->timing.write_time_max, [this] { on_lease_file_timeout(); });
+  post(node().registry->find(partition_manager_key()), watch_view{handle()});
+  auto table = granter_handlers();
+  table.add(on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
+    track_heartbeat(f);
+    forward(local_message{f});
+  }));
+  table.add(on<message::StatusRequest>(
+      [this](auto, const understudy::sender& from) { send_status(from); }));
+  return supervise(
+      std::move(table),
+      {[this](const view_changed&) {
+         if (granter_) follow_view();
+       },
+       [this](const health_changed& health) {
+         update_conditions([&](node_conditions& c) {
+           c.health_error = health.health_error;
+           c.checks_pending = false;
+         });
+       },
+       [this](const workload_changed& update) {
+         if (update.epoch >= conditions_.workload.epoch)
+           update_conditions([&](node_conditions& c) { c.workload = update; });
+       },
+       [this](const hook_progress& progress) {
+         if (progress != conditions_.hook)
+           update_conditions([&](node_conditions& c) { c.hook = progress; });
+       },
+       [this](const obstacle_changed& update) { report_.set_obstacle(update.current); },
+       [this](const maintenance_changed& update) {
+         if (granter_)
+           granter_->set_maintenance(update.enabled);
+         else
+           pending_maintenance_ = update.enabled;
+         update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
+       },
+       [this](const takeover_command& command) {
+         // A queued permission to skip the fence would take effect after the operator has left.
+         if (!granter_) return log_event("refuses to take over: its lease file is not loaded");
+         forward(local_message{command});
+       },
+       [this](const selection_changed& update) {
+         if (update.current != conditions_.selection)
+           update_conditions([&](node_conditions& c) { c.selection = update.current; });
+       }});
+}
+
+dispatch_table role_supervisor::granter_handlers() {
+  const auto accepts = [this](const understudy::sender& from) {
+    return granter_ && node().has_node(from.node);
+  };
+  return dispatch_table{
+      {on<message::LeaseRequest>([this, accepts](auto request, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_request(request, from);
+       }),
+       on<message::LeaseRelease>([this, accepts](auto, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_release(from);
+       }),
+       on<message::PromiseQuery>([this, accepts](auto query, const understudy::sender& from) {
+         if (accepts(from)) granter_->handle_query(query, from);
+       }),
+       on<message::PromiseReply>([this](auto reply, const understudy::sender& from) {
+         if (sync_) sync_->handle_reply(reply, from);
+       })}};
+}
+
+void role_supervisor::follow_view() {
+  const auto view = node().view();
+  const bool has_changed = granter_->follow(*view);
+  std::string exclusion;
+  if (view->is_provisional)
+    exclusion = "the node waits for the cluster view";
+  else if (group_->selector_name.empty() && !granter_->granters().has_replica(node().id))
+    exclusion = "the node is not one of the granters";
+  if (exclusion != conditions_.exclusion)
+    update_conditions([&](node_conditions& c) { c.exclusion = exclusion; });
+  follow_granter();
+  if (!has_changed || view->generation() == 0) return;
+  sync_.emplace(*this, group_, *granter_);
+  sync_granter(++sync_generation_);
+}
+
+void role_supervisor::sync_granter(std::uint64_t generation) {
+  if (generation == sync_generation_ && sync_->tick())
+    after(group_->timing.heartbeat, [this, generation] { sync_granter(generation); });
+}
+
+void role_supervisor::follow_granter() {
+  report_.set_disk_error(granter_->disk_error());
+  if (const auto promised = granter_->durable_record().grant.epoch;
+      std::exchange(promised_epoch_, promised) < promised)
+    forward(local_message{epoch_promised{promised}});
+  const bool can_grant = granter_->counts() && granter_->disk_error().empty();
+  if (can_grant != conditions_.can_grant)
+    update_conditions([&](node_conditions& c) { c.can_grant = can_grant; });
+}
+
+void role_supervisor::probe_disk() {
+  granter_->persist();
+  after(group_->timing.disk_probe_interval, [this] { probe_disk(); });
+}
+
+void role_supervisor::load_lease_file() {
+  run_job(
+      lane::log,
+      [disk = node().ports.disk, directory = group_->directory] {
+        return load_lease_record(*disk, directory);
+      },
+      [this](const result<lease_record>& record) {
+        has_disk_responded_ = true;
+        if (!granter_) on_lease_file_loaded(record);
+      });
+}
+
+void role_supervisor::on_lease_file_timeout() {
+  if (has_disk_responded_) return;
+  constexpr auto error = "the disk does not respond";
+  if (group_->safety == safety::lease) return report_.set_disk_error(error);
+  on_lease_file_loaded(failure{errc::io_failed, error});
+}
+
+void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
+  const bool is_corrupted = !record && record.error().code == errc::corrupted;
+  // Without a lease, the file holds no promise, and the group needs an active node.
+  if (!record && group_->safety == safety::heartbeat &&
+      (is_corrupted || group_->reports_obstacles)) {
+    log_event(
+        "starts without its epoch and maintenance mode, because its lease file is unreadable");
+    return on_lease_file_loaded(lease_record{});
+  }
+  // As after the loss of its disk, the node grants nothing until it has merged (promise_merge.hpp).
+  if (is_corrupted && can_merge(*group_, *node().view())) {
+    log_event("asks the other granters for the last grant, because its lease file is corrupted");
+    return on_lease_file_loaded(lease_record{});
+  }
+  if (is_corrupted) {
+    report_.set_corruption(record.error().text);
+    if (group_->is_standalone) return fail(record.error().text);
+    // Wait for the operator, because a failure would escalate and end the node's services.
+    return after(group_->timing.lease, [this] { load_lease_file(); });
+  }
+  if (!record) {
+    node().ports.log->write(severity::event, group_->name + ": " + record.error().text);
+    return fail(record.error().text);
+  }
+  granter_.emplace(*this, group_, *record, [this] { follow_granter(); });
+  follow_view();
+  if (group_->timing.disk_probe_interval > duration{0}) probe_disk();
+  conditions_.maintenance = pending_maintenance_.value_or((*record).maintenance);
+  granter_->set_maintenance(conditions_.maintenance);
+  auto view = std::make_unique<group_tracker>();
+  view->highest_epoch = (*record).grant.epoch;
+  view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
+  view->backoff = rules::give_way_backoff{group_->timing.give_way_backoff};
+  view->nonce = node().ports.random->next() | 1;
+  view->started_at = now();
+  if (group_->timing.startup_listen > duration{0}) view->connected_at = now();
+  view->has_met_group = !group_->fence;
+  const auto cause = conditions_.ineligibility();
+  start_role({cause ? role::ineligible : role::passive,
+              cause && conditions_.exclusion.empty() ? cause.reason : "the node started",
+              {},
+              std::make_shared<std::unique_ptr<group_tracker>>(std::move(view))});
+}
+
+caf::actor role_supervisor::spawn_role(role_ended previous) {
+  const auto& reason = previous.reason;
+  transition_reason_ = reason;
+  (*previous.view)->adopt(conditions_, group_->timing, now());
+  ineligible_cause_ = previous.next == role::ineligible ? (*previous.view)->ineligibility().kind
+                                                        : obstacle_kind::none;
+  report_.set_role(previous.next);
+  epoch_ = previous.handoff.epoch;
+  if (previous.next != role::active) epoch_ = std::max(epoch_, (*previous.view)->highest_epoch);
+  role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
+  caf::actor next;
+  switch (previous.next) {
+    case role::passive: next = spawn_passive(system(), std::move(args)); break;
+    case role::candidate: next = spawn_candidate(system(), std::move(args)); break;
+    case role::active:
+      if (group_->safety == safety::heartbeat) granter_->persist_epoch(epoch_);
+      log_event("is active, epoch " + to_string(epoch_) + ": " + reason);
+      next = spawn_active(system(), std::move(args));
+      break;
+    case role::ineligible:
+      if (!group_->witness && conditions_.exclusion.empty() && !conditions_.checks_pending)
+        log_event("is ineligible: " + reason);
+      next = spawn_ineligible(system(), std::move(args));
+      break;
+  }
+  post(group_->listener,
+       role_changed{group_->name, previous.next, epoch_, reason, ineligible_cause_});
+  return next;
+}
+
+void role_supervisor::on_role_exited(role_ended ended) {
+  if (current_role() == role::active) log_event("is no longer active: " + ended.reason);
+  start_role(std::move(ended));
+}
+
+void role_supervisor::log_event(const std::string& text) {
+  node().ports.log->write(severity::event, group_->name + ": " + node().name + " " + text,
+                          {{"event", "takeover"}});
+}
+
+void role_supervisor::on_address_event(const vip_event& event) {
+  if (event.kind == vip_event_kind::link_down)
+    update_conditions([&](node_conditions& c) { c.link_error = event.reason; });
+  else if (event.kind == vip_event_kind::link_up)
+    update_conditions([](node_conditions& c) { c.link_error.clear(); });
+  else
+    forward(local_message{address_notification{event}});
+}
+
+void role_supervisor::update_conditions(const std::function<void(node_conditions&)>& update) {
+  update(conditions_);
+  post(current_actor(), conditions_);
+  if (current_role() != role::ineligible) return;
+  const auto cause = conditions_.ineligibility();
+  if (!cause) return;  // The role is about to change, unless there is an address conflict.
+  transition_reason_ = cause.reason;
+  if (std::exchange(ineligible_cause_, cause.kind) != cause.kind)
+    post(group_->listener,
+         role_changed{group_->name, role::ineligible, epoch_, cause.reason, cause.kind});
+}
+
+/// Records the active node and the liveness of the sender for status reports.
+void role_supervisor::track_heartbeat(const frame& f) {
+  const auto from = f.head().from.node;
+  if (from == node().id || !node().has_node(from)) return;
+  opened_frame opened{f};
+  const auto heartbeat = opened.body<message::FailoverHeartbeat>();
+  // With a lease, the promises of a majority keep an epoch from being used twice.
+  if (granter_ && group_->safety == safety::heartbeat) granter_->persist_epoch(f.head().epoch);
+  const auto advertised = timing_of(heartbeat);
+  report_.compare_timing(from, advertised);
+  const auto timeout = std::max(group_->timing.heartbeat_timeout(), advertised.takeover.timeout());
+  // After a failed candidacy, this node knows a higher epoch than that of the active node.
+  if (heartbeat.getRole() == message::FailoverRole::ACTIVE &&
+      (f.head().epoch >= epoch_ || active_node_ == from || now() > active_silent_at_)) {
+    active_node_ = from;
+    active_silent_at_ = now() + timeout;
+    if (current_role() != role::active) epoch_ = std::max(epoch_, f.head().epoch);
+  } else if (active_node_ == from) {
+    active_node_ = {};
+  }
+  if (!group_->node_table) return;
+  peer_timeouts_[from] = timeout;
+  auto& status = nodes_[from];
+  const bool was_alive = status.state == node_state::alive && !heartbeat.getLeaving();
+  status.node = from;
+  status.name = node().name_of(from);
+  status.state = heartbeat.getLeaving() ? node_state::suspected : node_state::alive;
+  status.last_contact = now();
+  if (was_alive) return group_->node_table->record_contact(from, now());
+  group_->node_table->put(status);
+}
+
+void role_supervisor::check_node_liveness() {
+  const auto timeout = group_->timing.heartbeat_timeout();
+  for (auto& [id, status] : nodes_) {
+    if (status.state != node_state::alive || now() - *status.last_contact < peer_timeouts_[id])
+      continue;
+    status.state = node_state::suspected;
+    group_->node_table->put(status);
+  }
+  after(timeout, [this] { check_node_liveness(); });
+}
+
+/// Returns why the node could not take over or, if the node is active, why it does not serve.
+obstacle role_supervisor::current_obstacle() const {
+  if (current_role() != role::active) return report_.current_obstacle();
+  const auto& workload = conditions_.workload;
+  if (workload.epoch != epoch_ || workload.state == workload_state::working) return {};
+  return {obstacle_kind::workload, workload.error};
+}
+
+void role_supervisor::send_status(const understudy::sender& from) {
+  // A node that is not a granter hears only the active node, and so misses that node's step down.
+  if ((!granter_ || group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
+      now() > active_silent_at_)
+    active_node_ = {};
+  (void)send_frame<message::ServiceStatus>(
+      from.reply_address(), epoch_,
+      [this](message::ServiceStatus::Builder status) {
+        status.setName(group_->name);
+        status.setRole(!granter_         ? message::Role::OPENING
+                       : group_->witness ? message::Role::WITNESS
+                                         : static_cast<message::Role>(current_role()));
+        status.setEpoch(epoch_.value);
+        status.setCaughtUp(true);
+        const bool abstains =
+            granter_ && granter_->granters().has_replica(node().id) && !granter_->counts();
+        status.setIncomplete(abstains);
+        const auto active = current_role() == role::active ? node().id : active_node_;
+        if (!active.is_none()) status.setLeader(node().name_of(active));
+        status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
+                             ? transition_reason_
+                             : conditions_.selection.reason);
+        if (current_role() == role::ineligible && !conditions_.exclusion.empty())
+          status.setReason(conditions_.exclusion);
+        if (const auto found = current_obstacle();
+            found && group_->reports_obstacles && !group_->witness) {
+          status.setObstacle(found.reason);
+          status.setObstacleAdvice(found.next_step);
+        }
+        write_condition(status, condition_of({.role = current_role(),
+                                              .grant = !granter_  ? vote_state::UNKNOWN
+                                                       : abstains ? vote_state::ABSTAINS
+                                                                  : vote_state::CURRENT,
+                                              .is_witness = group_->witness,
+                                              .has_obstacle = status.hasObstacle(),
+                                              .hears_holder = !active.is_none()}));
+        if (!group_->vip || group_->vip->addresses().empty()) return;
+        const auto& held = group_->vip->addresses();
+        auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));
+        for (unsigned i = 0; i < addresses.size(); ++i) addresses.set(i, to_string(held[i]));
+      },
+      64);
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,143 @@
+#include "actors/failover/active_passive/standby_report.hpp"
+
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
+
+#include <utility>
+
+namespace understudy::active_passive {
+
+namespace {
+
+/// Returns the label `cause` of the metric understudy_vip_standby_blocked, or an empty string.
+std::string_view cause_label(obstacle_kind kind) {
+  switch (kind) {
+    case obstacle_kind::checks_pending:
+    case obstacle_kind::listening: return "starting";
+    case obstacle_kind::maintenance: return "maintenance";
+    case obstacle_kind::link: return "link";
+    case obstacle_kind::check: return "check";
+    case obstacle_kind::conflict: return "conflict";
+    case obstacle_kind::unheard_peer: return "unheard_peer";
+    case obstacle_kind::fence: return "fence";
+    case obstacle_kind::address: return "address";
+    case obstacle_kind::workload: return "backoff";
+    case obstacle_kind::majority: return "majority";
+    default: return {};
+  }
+}
+
+std::string disk_notice_source(const group& settings) {
+  return "lease file of " + settings.name;
+}
+
+std::string timing_notice_source(const group& settings) {
+  return "timing of " + settings.name;
+}
+
+constexpr std::string_view safety_key = "safety";
+
+/// Returns the first key whose value differs between `own` and `peer`, or an empty string.
+std::string_view differing_key(const group& own, const peer_timing& peer) {
+  if (peer.takeover.heartbeat == duration{0}) return {};
+  const bool uses_lease = own.safety == safety::lease;
+  if (uses_lease != (peer.lease > duration{0})) return safety_key;
+  if (peer.takeover.heartbeat != own.timing.heartbeat) return "heartbeat_ms";
+  if (peer.takeover.missed_heartbeats != own.timing.missed_heartbeats) return "missed_heartbeats";
+  return uses_lease && peer.lease != own.timing.lease ? "lease_ms" : "";
+}
+
+}  // namespace
+
+standby_report::standby_report(node_ptr node, group_ptr group)
+    : node_(std::move(node)), group_(std::move(group)) {}
+
+void standby_report::set_role(role current) {
+  role_ = current;
+  update_metrics();
+}
+
+void standby_report::set_obstacle(const obstacle& current) {
+  if (current.kind == obstacle_kind::unheard_peer && current != obstacle_)
+    log_event(node_->name + " does not take over: " + current.reason + "; " + current.next_step);
+  obstacle_ = current;
+  update_metrics();
+}
+
+void standby_report::set_disk_error(const std::string& error) {
+  if (error == disk_error_) return;
+  const bool was_failing = !std::exchange(disk_error_, error).empty();
+  update_metrics();
+  if (error.empty()) {
+    log_event(node_->name + " can use the lease file again");
+    return node_->notices->replace(disk_notice_source(*group_), {});
+  }
+  if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
+  // Without a lease, the file only keeps the epoch and the maintenance mode across a restart.
+  const auto code = group_->safety == safety::heartbeat ? finding_code::maintenance_not_stored
+                                                        : finding_code::lease_file_failing;
+  node_->notices->replace(disk_notice_source(*group_),
+                          {{code, {node_->name}, {group_->name, error}}});
+}
+
+void standby_report::set_corruption(const std::string& error) {
+  if (std::exchange(disk_error_, error) == error) return;
+  update_metrics();
+  const finding notice{finding_code::lease_file_corrupted, {node_->name}, {group_->name, error}};
+  log_event(notice.reason + "; " + notice.next_step);
+  node_->notices->replace(disk_notice_source(*group_), {notice});
+}
+
+void standby_report::compare_timing(node_id peer, const peer_timing& advertised) {
+  if (!group_->reports_obstacles || !group_->selector_name.empty()) return;
+  const auto current = differing_key(*group_, advertised);
+  if (std::exchange(differing_keys_[peer], current) == current) return;
+  const auto describe = [this](node_id other, std::string_view key) {
+    return finding{key == safety_key ? finding_code::safety_differs : finding_code::timing_differs,
+                   {node_->name},
+                   {node_->name_of(other), std::string{key}}};
+  };
+  if (!current.empty()) log_event(describe(peer, current).reason);
+  std::vector<finding> notices;
+  // Both nodes of a pair see the difference, and the verdict should name it once.
+  for (const auto& [id, key] : differing_keys_)
+    if (!key.empty() && node_->name < node_->name_of(id)) notices.push_back(describe(id, key));
+  node_->notices->replace(timing_notice_source(*group_), std::move(notices));
+}
+
+void standby_report::withdraw() {
+  const auto node = std::exchange(node_, nullptr);
+  if (node && !disk_error_.empty()) node->notices->replace(disk_notice_source(*group_), {});
+  if (node && !differing_keys_.empty()) node->notices->replace(timing_notice_source(*group_), {});
+}
+
+void standby_report::log_event(const std::string& text) {
+  node_->ports.log->write(severity::event, group_->name + ": " + text);
+}
+
+void standby_report::update_metrics() {
+  if (!group_->reports_obstacles) return;
+  auto& registry = *node_->metrics;
+  const metrics::labels labels{{"group", group_->name}};
+  registry
+      .make_gauge("understudy_vip_lease_file_failing",
+                  "1 while this node cannot write its lease file", labels)
+      .set(disk_error_.empty() ? 0 : 1);
+  const bool has_standby = node_->nodes().size() > group_->witnesses.size() + 1;
+  if (!has_standby || group_->witness || !group_->selector_name.empty()) return;
+  const bool is_active = role_ == role::active;
+  registry
+      .make_gauge("understudy_vip_standby_ready",
+                  "1 when this node is not active and could take over", labels)
+      .set(is_active || role_ == role::ineligible || obstacle_ ? 0 : 1);
+  for (const auto* cause : {"starting", "maintenance", "link", "check", "conflict", "address",
+                            "backoff", "unheard_peer", "fence", "majority"})
+    registry
+        .make_gauge("understudy_vip_standby_blocked",
+                    "1 while this cause keeps the node from taking over",
+                    {{"group", group_->name}, {"cause", cause}})
+        .set(!is_active && cause_label(obstacle_.kind) == cause ? 1 : 0);
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,179 @@
+#include "actors/failover/active_passive/takeover_rules.hpp"
+
+#include "actors/failover/active_passive/leases/lease_rules.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::active_passive::rules {
+
+takeover_rules::takeover_rules(const group& settings, const group_tracker& view,
+                               const cluster_view& cluster, node_id self, time_point now)
+    : group_(settings),
+      view_(view),
+      cluster_(cluster),
+      granters_(granters_of(cluster, settings.name).replicas),
+      self_(self),
+      now_(now) {}
+
+const tracked_peer& takeover_rules::state_of(node_id peer) const {
+  static const auto& never_heard = *new tracked_peer{};
+  const auto found = view_.peers.find(peer);
+  return found == view_.peers.end() ? never_heard : found->second;
+}
+
+std::string takeover_rules::name_of(node_id node) const {
+  const auto* found = cluster_.find(node);
+  return found == nullptr ? "a removed node" : found->name;
+}
+
+bool takeover_rules::is_silent(node_id peer) const {
+  return !state_of(peer).was_heard_within(group_.timing.heartbeat_timeout(), now_);
+}
+
+bool takeover_rules::is_vouched_down(node_id peer) const {
+  const auto& word = view_.last_overrule;
+  return now_ < word.ends_at && std::ranges::count(word.vouched_down, peer) > 0 &&
+         state_of(peer).last_contact < word.given_at;
+}
+
+std::vector<node_id> takeover_rules::rivals() const {
+  auto found = granters_;
+  std::erase_if(found, [this](node_id each) {
+    return each == self_ || std::ranges::count(group_.witnesses, each) > 0;
+  });
+  return found;
+}
+
+bool takeover_rules::has_heard_group(time_point since) const {
+  const auto was_heard = [since](const tracked_peer& peer) { return peer.last_contact >= since; };
+  for (const auto& [node, peer] : view_.peers)
+    if (peer.is_active() && was_heard(peer)) return true;
+  return !granters_.empty() && std::ranges::all_of(rivals(), [&](node_id each) {
+    return was_heard(state_of(each)) || state_of(each).stopped_at;
+  });
+}
+
+bool takeover_rules::is_in_majority_without_active() const {
+  std::size_t members = 0;
+  for (const auto each : granters_) {
+    if (each != self_ && is_silent(each)) continue;
+    if (state_of(each).hears_active) return false;
+    ++members;
+  }
+  return 2 * members > granters_.size();
+}
+
+obstacle takeover_rules::startup_obstacle() const {
+  if (now_ < view_.last_overrule.ends_at) return {};
+  const bool may_fence = !group_.fence || view_.has_met_group || group_.safety == safety::lease ||
+                         is_in_majority_without_active() || mutant(bug::starting_node_fences);
+  const obstacle listening{obstacle_kind::listening,
+                           "the node has just connected, and listens for an active node",
+                           "wait a few seconds, or start the other nodes"};
+  if (may_fence) return view_.connected_at ? listening : obstacle{};
+  // In an ordinary start, the first heartbeats are on their way.
+  if (now_ - view_.started_at < group_.timing.heartbeat_timeout()) return listening;
+  std::string names;
+  for (const auto each : rivals())
+    if (!state_of(each).last_contact) names += (names.empty() ? "" : " and ") + name_of(each);
+  return {obstacle_kind::unheard_peer,
+          "the node waits for " + names +
+              ", which it has not heard since its start, and which may be active",
+          "start " + names + ", or repair the network; to fence " + names +
+              " and take over, run `guard takeover --node " + name_of(self_) + "`"};
+}
+
+obstacle takeover_rules::lease_obstacle(node_id failed) const {
+  if (group_.safety != safety::lease || !group_.selector_name.empty()) return {};
+  std::size_t grants = 0;
+  std::string causes;
+  for (const auto each : granters_) {
+    if (each == failed) continue;
+    const auto& peer = state_of(each);
+    const bool is_linked = each == self_ || (!is_silent(each) && !peer.left_at &&
+                                             (peer.hears_this_node || !group_.reports_obstacles));
+    const bool is_shorter =
+        each != self_ && peer.timing.lease > duration{0} && peer.timing.lease < group_.timing.lease;
+    if (is_linked && !is_shorter && (each == self_ ? view_.local.can_grant : peer.can_grant))
+      ++grants;
+    else
+      causes += (causes.empty() ? "" : ", and ") + name_of(each) +
+                (!is_linked   ? " is unreachable"
+                 : is_shorter ? " has a shorter lease_ms"
+                              : " cannot write its lease file");
+  }
+  if (2 * grants > granters_.size()) return {};
+  return {obstacle_kind::majority, "no majority would grant the lease, because " + causes,
+          "start these nodes, or repair their disks or the network"};
+}
+
+obstacle takeover_rules::standby_obstacle() const {
+  if (auto found = view_.ineligibility()) return found;
+  if (const auto& selection = view_.local.selection;
+      !selection.selected && group_.selector_name.empty())
+    return {obstacle_kind::listening, selection.reason,
+            "wait a few seconds; if nothing changes, check the certificates of the nodes"};
+  if (auto found = lease_obstacle(view_.current_active(now_, group_.timing.heartbeat_timeout())))
+    return found;
+  const auto waiting = startup_obstacle();
+  if (waiting && view_.fence_error.empty()) return waiting;
+  if (view_.hook_obstacle && view_.fence_error.empty()) return view_.hook_obstacle;
+  if (!view_.acquire_error.empty() && group_.selector_name.empty())
+    return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
+            "repair the interface, and restart the node"};
+  if (view_.backoff.is_backing_off(now_) && group_.selector_name.empty() &&
+      view_.fence_error.empty())
+    return {obstacle_kind::workload, "the node backs off, because its last takeover has failed",
+            "read the log of " + name_of(self_) + ", and repair its hook active"};
+  if (view_.fence_error.empty()) return {};
+  return {
+      obstacle_kind::fence, view_.fence_error,
+      std::string{"repair the hook fence"} + (waiting ? ", and repeat `guard takeover`" : "") +
+          "; if the silent nodes are certainly down, run `guard takeover --without-fence --node " +
+          name_of(self_) + "`"};
+}
+
+bool takeover_rules::is_reluctant() const {
+  if (view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty() || view_.hook_obstacle ||
+      lease_obstacle({}))
+    return true;
+  // The active node accounts for itself in a handover. After its failure, any successor must fence.
+  const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());
+  return !active.is_none() && std::ranges::any_of(unaccounted_rivals(true), [&](node_id each) {
+    return each != active && (is_silent(each) || !state_of(each).hears_this_node);
+  });
+}
+
+std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const {
+  if (!group_.fence) return {};
+  auto found = rivals();
+  std::erase_if(found, [&](node_id each) {
+    const auto& peer = state_of(each);
+    if (mutant(bug::unheard_peer_not_fenced) && !peer.last_contact) return true;
+    return peer.stopped_at || (is_handover && peer.knows_this_node && !peer.open_claim);
+  });
+  return found;
+}
+
+duration takeover_rules::fence_delay(node_id victim, unsigned priority) const {
+  const auto& peer = state_of(victim);
+  if (group_.safety == safety::lease || peer.role == message::FailoverRole::ACTIVE ||
+      !peer.last_contact)
+    return {};
+  const auto fence_time = group_.timing.hook_timeout;
+  // The victim may take this node for active, and then fences at once. Otherwise it waits at most
+  // for one fence.
+  if (view_.previous.node == self_) return fence_time * 2;
+  const auto by_rank =
+      fence_time * static_cast<int>(rank({priority, self_}, {{peer.priority, victim}}));
+  // A node that has lost the active node and the victim together is probably the one that is cut
+  // off. The victim needs time to fence the active node, to wait by rank, and to fence this node.
+  const auto& active = state_of(view_.previous.node);
+  const bool is_cut_off =
+      active.role == message::FailoverRole::ACTIVE &&
+      active.last_contact < *peer.last_contact + group_.timing.heartbeat * 3 / 2;
+  return by_rank + fence_time * (is_cut_off ? 3 : 0);
+}
+
+}  // namespace understudy::active_passive::rules

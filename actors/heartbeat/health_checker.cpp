@@ -1,0 +1,92 @@
+#include "actors/heartbeat/health_checker.hpp"
+
+#include <understudy/actor.hpp>
+
+#include <caf/actor_system.hpp>
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+class checker final : public node_actor {
+ public:
+  checker(caf::actor_config& config, node_ptr node, std::shared_ptr<prober> prober,
+          std::vector<check_target> targets, caf::actor watcher);
+
+  const char* name() const override { return "checker"; }
+  caf::behavior make_behavior() override;
+  void on_exit() override;
+
+ private:
+  struct target_state {
+    check_target target;
+    check_history history;
+    time_point next_probe_at{};
+    bool probing = false;
+  };
+  void probe(std::size_t index);
+  void on_result(std::size_t index, const probe_result& result);
+
+  std::shared_ptr<prober> prober_;
+  std::vector<target_state> targets_;
+  caf::actor watcher_;
+};
+
+checker::checker(caf::actor_config& config, node_ptr context, std::shared_ptr<prober> prober,
+                 std::vector<check_target> targets, caf::actor watcher)
+    : node_actor(config, std::move(context)),
+      prober_(std::move(prober)),
+      watcher_(std::move(watcher)) {
+  for (auto& target : targets) {
+    const check_history fresh{target.check.rise, target.check.fall};
+    targets_.push_back({std::move(target), fresh});
+  }
+}
+
+caf::behavior checker::make_behavior() {
+  const auto count = static_cast<std::int64_t>(targets_.size());
+  for (std::size_t i = 0; i < targets_.size(); ++i) {
+    const duration interval = targets_[i].target.check.interval;
+    targets_[i].next_probe_at = now() - interval * static_cast<std::int64_t>(i) / count;
+    probe(i);
+  }
+  return serve(dispatch_table{});
+}
+
+void checker::on_exit() {
+  watcher_ = nullptr;
+  prober_.reset();
+  node_actor::on_exit();
+}
+
+void checker::probe(std::size_t index) {
+  auto& entry = targets_[index];
+  const duration interval = entry.target.check.interval;
+  entry.next_probe_at += interval;
+  if (entry.next_probe_at < now())
+    entry.next_probe_at = now() + interval;  // The local process was paused.
+  after(entry.next_probe_at - now(), [this, index] { probe(index); });
+  // The previous probe is still running, and its result will be used.
+  if (std::exchange(entry.probing, true)) return;
+  prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),
+               [this, index](const probe_result& result) { on_result(index, result); });
+}
+
+void checker::on_result(std::size_t index, const probe_result& result) {
+  auto& entry = targets_[index];
+  entry.probing = false;
+  if (!entry.history.record(result.healthy)) return;
+  post(watcher_, check_changed{entry.target.name, entry.history.state(), result.reason});
+}
+
+}  // namespace
+
+caf::actor spawn_checker(caf::actor_system& system, node_ptr node, std::shared_ptr<prober> prober,
+                         std::vector<check_target> targets, caf::actor watcher) {
+  return system.spawn<checker>(std::move(node), std::move(prober), std::move(targets),
+                               std::move(watcher));
+}
+
+}  // namespace understudy

@@ -1,0 +1,202 @@
+#include "actors/heartbeat/speed_monitor.hpp"
+
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto round_trip_metric = "understudy_round_trip_seconds";
+constexpr int first_hold_timeouts = 10;  // In election timeouts.
+constexpr std::uint64_t ticks_per_evaluation = link_meter::block_samples / 4;
+
+std::uint32_t wrapped_micros(duration time) {
+  return static_cast<std::uint32_t>(time / 1us);
+}
+
+std::uint32_t saturated_micros(duration time) {
+  return wrapped_micros(std::min<duration>(time, 1h));
+}
+
+std::string whole_millis(duration time) {
+  return std::to_string(time / 1ms);
+}
+
+/// Dividing by `1.0ms` would give a long double, which fmt 9 does not round if it is small.
+std::string rounded_millis(duration time) {
+  return fmt::format("{:.1f}", std::chrono::duration<double, std::milli>{time}.count());
+}
+
+/// An election needs a round trip and a sync within the election timeout.
+bool fits_round_trip(const timing& timeouts, duration round_trip) {
+  return 2 * round_trip <= timeouts.election_timeout_min;
+}
+
+finding profile_notice(const node_context& node, node_id other, duration round_trip) {
+  std::string profile;
+  for (const auto* name : {"wan", "lan"})
+    if (fits_round_trip(*timing::profile(name), round_trip)) profile = name;
+  const auto timeout = node.timing.election_timeout_min;
+  return {round_trip < timeout ? finding_code::profile_tight : finding_code::profile_too_fast,
+          {node.name},
+          {node.name_of(other), whole_millis(round_trip), whole_millis(timeout), profile,
+           profile.empty() ? whole_millis(4 * round_trip) : ""}};
+}
+
+}  // namespace
+
+speed_monitor::speed_monitor(const node_context& node)
+    : node_(node),
+      judge_(first_hold_timeouts *
+             std::max(node.timing.election_timeout_min, 2 * node.timing.heartbeat)),
+      sync_gauge_(node.metrics->make_gauge("understudy_sync_time_seconds",
+                                           "Recent mean duration of this node's syncs")),
+      tick_due_(node.ports.clock->now()) {}
+
+// -- Heartbeats
+
+/// Includes the delay of the next tick, because heartbeats may be handled first after a pause. A
+/// frame waits for the event loop several times: to be read, handled and written.
+duration speed_monitor::own_delay() const {
+  return traffic_.backlog() +
+         4 * std::max({loop_delays_[0], loop_delays_[1], node_.ports.clock->now() - tick_due_});
+}
+
+void speed_monitor::write(node_id to, message::Heartbeat::Times::Builder out) const {
+  const auto now = node_.ports.clock->now();
+  out.setSent(wrapped_micros(now.time_since_epoch()));
+  if (const auto found = peers_.find(to); found != peers_.end())
+    if (const auto held = now - found->second.received_at; held < node_.timing.heartbeat_timeout)
+      out.setEcho(found->second.sent + wrapped_micros(held));
+  out.setOwnDelay(saturated_micros(own_delay()));
+  out.setSyncLow(saturated_micros(own_.sync.low));
+  out.setSyncHigh(saturated_micros(own_.sync.high));
+  out.setJitterLow(saturated_micros(own_.jitter.low));
+  out.setJitterHigh(saturated_micros(own_.jitter.high));
+  out.setRoundTripLow(saturated_micros(own_.round_trip.low));
+  out.setRoundTripHigh(saturated_micros(own_.round_trip.high));
+}
+
+void speed_monitor::on_heartbeat(const peer& from, message::Heartbeat::Reader heartbeat) {
+  if (!heartbeat.hasTimes()) return;
+  const auto now = node_.ports.clock->now();
+  auto& other = peers_[from.id];
+  if (other.incarnation != heartbeat.getIncarnation()) {
+    other = {};
+    other.incarnation = heartbeat.getIncarnation();
+    other.round_trip_gauge = node_.metrics->make_gauge(
+        round_trip_metric, "Round trip of the heartbeats to the node", {{"node", from.name}});
+  }
+  // The sequence also starts again if only the peer's heartbeat monitor has restarted.
+  const bool continues =
+      other.sequence != 0 && now - other.received_at < node_.timing.heartbeat_timeout;
+  if (continues && heartbeat.getSequence() <= other.sequence) return;
+  const auto lost = continues ? heartbeat.getSequence() - other.sequence - 1 : 0;
+  const auto times = heartbeat.getTimes();
+  other.sequence = heartbeat.getSequence();
+  other.sent = times.getSent();
+  other.received_at = now;
+  other.reported = {{times.getSyncLow() * 1us, times.getSyncHigh() * 1us},
+                    {times.getJitterLow() * 1us, times.getJitterHigh() * 1us},
+                    {times.getRoundTripLow() * 1us, times.getRoundTripHigh() * 1us}};
+  // The first echo may refer to the clock of this node's previous process.
+  if (!continues || times.getEcho() == 0) return;
+  const auto round_trip =
+      static_cast<std::int32_t>(wrapped_micros(now.time_since_epoch()) - times.getEcho()) * 1us;
+  other.link.add(round_trip, own_delay() + times.getOwnDelay() * 1us, lost);
+}
+
+void speed_monitor::forget(const peer& target) {
+  peers_.erase(target.id);
+  node_.metrics->remove_gauge(round_trip_metric, {{"node", target.name}});
+}
+
+// -- Conclusions
+
+bool speed_monitor::tick() {
+  const auto now = node_.ports.clock->now();
+  if (++ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
+  loop_delays_[1] = std::max(loop_delays_[1], now - tick_due_);
+  traffic_.add(node_.speeds->take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
+  tick_due_ = now + node_.timing.heartbeat;
+  if (node_.ports.disk) syncs_.add(node_.ports.disk->activity(), now);
+  return ticks_ % ticks_per_evaluation == 0 && evaluate();
+}
+
+bool speed_monitor::evaluate() {
+  const auto now = node_.ports.clock->now();
+  std::map<node_id, node_times> nodes{{node_.id, {}}};
+  for (const auto view = node_.view(); const auto& each : view->nodes) nodes[each.id] = {};
+  std::vector<node_times> links;
+  for (const auto& [id, other] : peers_) {
+    if (!nodes.contains(id)) continue;
+    links.push_back(other.link.times());
+    // A lossy node is often suspected for a moment, so its report must outlast a suspicion.
+    if (now - other.received_at < 4 * node_.timing.heartbeat_timeout) nodes[id] = other.reported;
+  }
+  own_ = times_achieved_by(nodes.size() / 2, links);
+  own_.sync = syncs_.time();
+  nodes[node_.id] = own_;
+  report_busy_disks();
+
+  auto speeds = judge_.judge(nodes, node_.id, now);
+  if (ticks_ % link_meter::block_samples == 0) traffic_.end_block(own_, judge_.majority());
+  for (auto& [id, speed] : speeds) speed.sync = nodes[id].sync.high;
+  speeds[node_.id].round_trip = own_.round_trip.high;
+  for (auto& [id, other] : peers_) {
+    speeds[id].round_trip = other.link.expected_round_trip();
+    other.round_trip_gauge.set(std::chrono::duration<double>{speeds[id].round_trip}.count());
+  }
+  sync_gauge_.set(std::chrono::duration<double>{own_.sync.high}.count());
+  node_.notices->replace("speed monitor", notices());
+  return node_.speeds->replace(std::move(speeds));
+}
+
+/// A saturated disk keeps writes from their responses, as a slow handler does. That is overload,
+/// which must not make a node unready.
+void speed_monitor::report_busy_disks() {
+  const auto now = node_.ports.clock->now();
+  auto longest = disk_load_.update(own_.sync, now);
+  for (auto& [id, other] : peers_)
+    longest = std::max(longest, other.disk_load.update(other.reported.sync, now));
+  node_.failures->record_busy_loop(longest, now, node_.timing.request_timeout);
+}
+
+/// Each node reports its own disk and its worst links.
+std::vector<finding> speed_monitor::notices() const {
+  const auto& majority = judge_.majority();
+  std::vector<finding> found;
+  if (has_slower_disk(own_, majority))
+    found.push_back({finding_code::disk_slow,
+                     {node_.name},
+                     {whole_millis(own_.sync.high), rounded_millis(majority.sync.high)}});
+  std::pair<node_id, node_times> lossiest, longest;
+  for (const auto& [id, other] : peers_) {
+    if (!node_.links->is_running(id)) continue;
+    const auto link = other.link.times();
+    if (has_lossier_links(link, majority) && link.jitter.low > lossiest.second.jitter.low)
+      lossiest = {id, link};
+    if (link.round_trip.low > longest.second.round_trip.low) longest = {id, link};
+  }
+  if (const auto& [id, link] = lossiest; !id.is_none())
+    found.push_back({finding_code::link_lossy,
+                     {node_.name},
+                     {node_.name_of(id), whole_millis(link.round_trip.high + link.jitter.high),
+                      rounded_millis(link.round_trip.high)}});
+  if (has_longer_links(own_, majority))
+    found.push_back(
+        {finding_code::links_slow,
+         {node_.name},
+         {whole_millis(own_.round_trip.high), rounded_millis(majority.round_trip.high)}});
+  if (!fits_round_trip(node_.timing, longest.second.round_trip.low))
+    found.push_back(profile_notice(node_, longest.first, longest.second.round_trip.high));
+  return found;
+}
+
+}  // namespace understudy

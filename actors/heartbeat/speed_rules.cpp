@@ -1,0 +1,224 @@
+#include "actors/heartbeat/speed_rules.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr int much_slower_factor = 4;
+/// Exceeds a seek of a hard disk and a time slice of the kernel's scheduler.
+constexpr std::chrono::milliseconds much_slower_margin{25};
+constexpr std::chrono::milliseconds tcp_retransmission_min{200};
+/// A block proves jitter if an eighth of its samples is late.
+constexpr std::size_t late_samples_min = link_meter::block_samples / 8;
+constexpr int hold_growth_max = 64;
+/// Tells a measured time from a missing one.
+constexpr duration measured_time_min = std::chrono::microseconds{1};
+
+constexpr std::array all_node_times{&node_times::sync, &node_times::jitter,
+                                    &node_times::round_trip};
+
+time_range enclosing_range(time_range a, time_range b) {
+  return {std::min(a.low, b.low), std::max(a.high, b.high)};
+}
+
+/// Returns the times by which a slow node must show its recovery. The factor is the hysteresis. An
+/// idle disk cannot show anything, and so gets the benefit of the doubt.
+node_times pessimistic_times(node_times times) {
+  times.sync.low *= 2;
+  times.jitter.low = 2 * times.jitter.high;
+  times.round_trip.low = 2 * times.round_trip.high;
+  return times;
+}
+
+bool is_impaired_beside(const node_times& node, const node_times& other) {
+  return has_slower_disk(node, other) || has_lossier_links(node, other);
+}
+
+}  // namespace
+
+// -- The rule
+
+bool is_much_slower(duration time, duration other) {
+  return time > much_slower_factor * other + much_slower_margin;
+}
+
+bool has_slower_disk(const node_times& node, const node_times& other) {
+  return other.sync.is_measured() && is_much_slower(node.sync.low, other.sync.high);
+}
+
+/// A long link may vary by a few round trips, which is the cost of an occasional fast retransmit.
+bool has_lossier_links(const node_times& node, const node_times& other) {
+  return other.jitter.is_measured() &&
+         is_much_slower(node.jitter.low, other.jitter.high + node.round_trip.high);
+}
+
+bool has_longer_links(const node_times& node, const node_times& other) {
+  return other.round_trip.is_measured() &&
+         is_much_slower(node.round_trip.low, other.round_trip.high);
+}
+
+node_times times_achieved_by(std::size_t count, const std::vector<node_times>& all) {
+  node_times achieved;
+  std::vector<time_range> measured;
+  for (const auto time : all_node_times) {
+    measured.clear();
+    for (const auto& each : all)
+      if ((each.*time).is_measured()) measured.push_back(each.*time);
+    if (count == 0 || measured.size() < count) continue;
+    for (const auto end : {&time_range::low, &time_range::high}) {
+      std::ranges::sort(measured, {}, end);
+      (achieved.*time).*end = measured[count - 1].*end;
+    }
+  }
+  return achieved;
+}
+
+std::map<node_id, node_speed> speed_judge::judge(const std::map<node_id, node_times>& nodes,
+                                                 node_id self, time_point now) {
+  std::erase_if(holds_, [&](const auto& each) { return !nodes.contains(each.first); });
+  std::vector<node_times> all;
+  for (const auto& each : nodes) all.push_back(each.second);
+  majority_ = times_achieved_by(all.size() / 2 + 1, all);
+  const auto& own = nodes.at(self);
+  std::map<node_id, node_speed> speeds;
+  for (const auto& [node, times] : nodes) {
+    const auto worst = pessimistic_times(times);
+    auto& speed = speeds[node];
+    speed.is_impaired = update(holds_[node].impaired, is_impaired_beside(times, majority_),
+                               is_impaired_beside(worst, majority_), now);
+    speed.is_distant = update(holds_[node].distant, has_longer_links(times, majority_),
+                              has_longer_links(worst, majority_), now);
+    for (const auto is_slower : {has_slower_disk, has_lossier_links, has_longer_links})
+      speed.is_much_faster |= is_slower(own, majority_) && is_slower(own, times);
+  }
+  return speeds;
+}
+
+/// Returns true while the node counts as slow. Forgets the relapses after the longest hold-down
+/// time.
+bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_point now) const {
+  const auto longest = hold_growth_max * first_hold_;
+  const bool is_held = now < hold.until;
+  if (is_slow && !is_held)
+    hold.length = now < hold.until + longest ? std::min(2 * hold.length, longest) : first_hold_;
+  if (is_slow || (is_held && may_be_slow)) hold.until = now + hold.length;
+  return now < hold.until;
+}
+
+// -- Measurements
+
+void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost) {
+  const time_range sample{std::max(round_trip - own_delay, duration{}),
+                          std::max(round_trip, measured_time_min)};
+  // One gap of any length is an outage, and does not prove jitter.
+  for (auto left = std::min<std::uint64_t>(lost, late_samples_min - 1); left > 0; --left)
+    add_sample({std::max(round_trip + tcp_retransmission_min - own_delay, duration{}),
+                sample.high + tcp_retransmission_min});
+  add_sample(sample);
+
+  if (rise_samples_left_ > 0 && --rise_samples_left_ == 0) rise_ = {};
+  recent_.push_back(sample.high);
+  if (recent_.size() < block_samples / 4) return;
+  const auto fastest = std::ranges::min(recent_);
+  recent_.pop_front();
+  const auto usual = times().round_trip;
+  if (usual.is_measured() && !is_much_slower(fastest, usual.high)) return;
+  rise_ = fastest;
+  // A narrow link drains as soon as the requests avoid it, so the rise must outlast that moment.
+  rise_samples_left_ = usual.is_measured() ? 2 * block_samples : 1;
+}
+
+void link_meter::add_sample(time_range sample) {
+  samples_.push_back(sample);
+  if (samples_.size() < block_samples) return;
+  node_times block;
+  std::ranges::sort(samples_, {}, &time_range::high);
+  const bool is_steady =
+      samples_[block_samples - 2].high - samples_.front().high < tcp_retransmission_min;
+  distance_ = is_steady ? samples_.front().high : std::min(distance_, samples_.front().high);
+  const auto fastest = block.round_trip.high = distance_;
+  // The two ends use different percentiles, so that equally lossy links rarely differ by chance.
+  block.jitter.high = std::max(samples_[block_samples - 2].high - fastest, measured_time_min);
+  std::ranges::sort(samples_, {}, &time_range::low);
+  // The median, so that one short burst of traffic does not excuse the whole block.
+  block.round_trip.low = std::min(samples_[block_samples / 2].low, fastest);
+  block.jitter.low = std::max(samples_[block_samples - late_samples_min].low - fastest, duration{});
+  blocks_ = {blocks_[1], block};
+  samples_.clear();
+}
+
+node_times link_meter::times() const {
+  return {.jitter = enclosing_range(blocks_[0].jitter, blocks_[1].jitter),
+          .round_trip = enclosing_range(blocks_[0].round_trip, blocks_[1].round_trip)};
+}
+
+duration link_meter::expected_round_trip() const {
+  return std::max(rise_, times().round_trip.high);
+}
+
+void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
+  const auto bytes = static_cast<double>(sent_bytes);
+  const auto needed =
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / proven_rate_});
+  backlog_ = std::clamp(backlog_ + needed - elapsed, duration{}, backlog_max_);
+  block_bytes_ += bytes;
+  block_length_ += elapsed;
+}
+
+/// The times lag by up to a block, so they vouch only for the rate of the previous block.
+void traffic_meter::end_block(const node_times& own, const node_times& majority) {
+  if (own.jitter.is_measured() && own.jitter.high <= much_slower_margin &&
+      !is_much_slower(own.round_trip.high, majority.round_trip.high)) {
+    proven_rate_ = std::max(proven_rate_, previous_rate_);
+    backlog_ = {};
+  }
+  previous_rate_ = block_bytes_ / block_length_.count();
+  block_bytes_ = 0;
+  block_length_ = {};
+}
+
+void sync_meter::add(const disk_activity& total, time_point now) {
+  // A short burst may only reach a cache, so no disk is expected to sustain more.
+  constexpr double rate_max = 10e6;
+  constexpr double page_bytes = 4096;  // The least that a sync writes.
+  constexpr std::chrono::seconds idle_after{10};
+  const auto syncs = static_cast<std::int64_t>(total.syncs - counted_.syncs);
+  if (syncs == 0 && now - counted_at_ > idle_after) seconds_.back().low = {};
+  if (syncs == 0 || now - counted_at_ < std::chrono::seconds{1}) return;
+  const auto elapsed = total.sync_time - counted_.sync_time;
+  const auto bytes = static_cast<double>(total.written_bytes - counted_.written_bytes);
+  const auto load = bytes / std::chrono::duration<double>{now - counted_at_}.count();
+  if (const auto mean = std::max(elapsed / syncs, measured_time_min); mean <= much_slower_margin) {
+    proven_rate_ = std::max(proven_rate_, std::max(bytes / static_cast<double>(syncs), page_bytes) /
+                                              std::chrono::duration<double>{mean}.count());
+    carried_load_ = std::max(carried_load_, load);
+  }
+  // A disk that has been fast under a similar load has become slow, whatever its bandwidth is.
+  const bool may_be_saturated = proven_rate_ > 0 && load > 2 * carried_load_;
+  const auto rate = may_be_saturated ? std::min(proven_rate_, rate_max) : rate_max;
+  const auto own_delay =
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / rate});
+  seconds_ = {seconds_[1], seconds_[2],
+              time_range{std::max(elapsed - own_delay, duration{}) / syncs,
+                         std::max(elapsed / syncs, measured_time_min)}};
+  counted_ = total;
+  counted_at_ = now;
+}
+
+time_range sync_meter::time() const {
+  return enclosing_range(seconds_[0], enclosing_range(seconds_[1], seconds_[2]));
+}
+
+/// The high end is the longest of three samples, each of which takes a second or a sync.
+duration disk_load_meter::update(time_range sync, time_point now) {
+  if (std::exchange(high_, sync.high) != sync.high) changed_at_ = now;
+  const bool is_current =
+      now - changed_at_ < 4 * std::max<duration>(high_, std::chrono::seconds{1});
+  // A low end above 0 may only mean that the sync times vary.
+  return is_current && sync.low == duration{} ? sync.high : duration{};
+}
+
+}  // namespace understudy

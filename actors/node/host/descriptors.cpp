@@ -1,0 +1,140 @@
+#include "actors/node/host/descriptors.hpp"
+
+#include "runtime/core/net/quiet_thread.hpp"
+
+#include <pthread.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdint>
+#include <cstring>
+#include <fcntl.h>
+#include <sys/eventfd.h>
+#include <sys/signalfd.h>
+#include <sys/timerfd.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+owned_socket checked_fd(int number, const char* syscall) {
+  if (number < 0) throw std::system_error{errno, std::generic_category(), syscall};
+  return owned_socket{number};
+}
+
+/// The signals that terminate a process by default, except program faults and signals caused by a
+/// write.
+constexpr int terminating_signals[]{SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,   SIGUSR1,
+                                    SIGUSR2, SIGALRM, SIGPROF,  SIGVTALRM, SIGIO,
+                                    SIGPWR,  SIGXCPU, SIGSTKFLT};
+
+bool has_terminal() {
+  return static_cast<bool>(owned_socket{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
+}
+
+/// Runs on the thread of an effect, which unblocks the signals for the sake of its child processes.
+/// Blocks the signal on that thread and raises it again, until only the queue can take it.
+void pass_to_queue(int number, siginfo_t*, void* context) {
+  sigaddset(&static_cast<ucontext_t*>(context)->uc_sigmask, number);
+  kill(getpid(), number);
+}
+
+void add_unless_handled(sigset_t& set, int number) {
+  struct sigaction current {};
+  sigaction(number, nullptr, &current);
+  const bool ignored = current.sa_handler == SIG_IGN;
+  // A profiler, for example, has a handler of its own.
+  const bool handled =
+      !ignored && current.sa_handler != SIG_DFL && current.sa_sigaction != pass_to_queue;
+  if (handled || (ignored && number == SIGHUP)) return;
+  sigaddset(&set, number);
+  current.sa_sigaction = pass_to_queue;
+  current.sa_flags = SA_SIGINFO | SA_RESTART;
+  sigaction(number, &current, nullptr);
+}
+
+void set_timer(int fd, std::chrono::milliseconds delay) {
+  itimerspec when{};
+  when.it_value.tv_sec = delay.count() / 1000;
+  when.it_value.tv_nsec = delay.count() % 1000 * 1'000'000;
+  timerfd_settime(fd, 0, &when, nullptr);
+}
+
+}  // namespace
+
+signal_queue::signal_queue(std::initializer_list<int> extra_signals)
+    : had_terminal_(has_terminal()) {
+  // The kernel sends SIGXFSZ when a file reaches the size limit (ulimit -f).
+  for (int write_signal : {SIGPIPE, SIGXFSZ}) ignore_signal(write_signal);
+  sigset_t set;
+  sigemptyset(&set);
+  for (int each : extra_signals) sigaddset(&set, each);
+  for (int each : terminating_signals) add_unless_handled(set, each);
+  for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_handled(set, each);
+  pthread_sigmask(SIG_BLOCK, &set, nullptr);
+  fd_ = checked_fd(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
+}
+
+/// The meaning of SIGHUP depends on its sender, which pass_to_queue() would replace.
+sigset_t signal_queue::mask_of_other_threads() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGHUP);
+  return set;
+}
+
+std::optional<received_signal> signal_queue::next() {
+  signalfd_siginfo info{};
+  auto bytes_read = read(fd_.get(), &info, sizeof info);
+  if (bytes_read != static_cast<ssize_t>(sizeof info)) return std::nullopt;
+  const auto number = static_cast<int>(info.ssi_signo);
+  // When a terminal closes, SIGHUP comes from the kernel or from the session leader (the shell).
+  const bool by_terminal =
+      info.ssi_code == SI_KERNEL || info.ssi_pid == static_cast<std::uint32_t>(getsid(0));
+  const bool closed = number == SIGHUP && by_terminal && had_terminal_ && !has_terminal();
+  return received_signal{number, closed || number == SIGTERM || number == SIGINT ||
+                                     number == SIGQUIT || number == SIGPWR};
+}
+
+std::string signal_text(int signal) {
+  return "signal " + std::to_string(signal) + " (" + strsignal(signal) + ")";
+}
+
+std::string ignored_signal_text(int signal) {
+  return signal_text(signal) + " is ignored: a node reads its configuration when it starts";
+}
+
+timer::timer()
+    : fd_(checked_fd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd")) {}
+
+void timer::arm(std::chrono::milliseconds delay) {
+  set_timer(fd_.get(), std::max(delay, std::chrono::milliseconds{1}));
+}
+
+void timer::disarm() {
+  set_timer(fd_.get(), std::chrono::milliseconds{0});
+}
+
+bool timer::expired() {
+  std::uint64_t count = 0;
+  return read(fd_.get(), &count, sizeof count) == static_cast<ssize_t>(sizeof count);
+}
+
+wakeup::wakeup() : fd_(checked_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {}
+
+void wakeup::notify() const {
+  std::uint64_t one = 1;
+  // The write fails only if the eventfd is already readable.
+  [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
+}
+
+std::pair<owned_socket, owned_socket> make_pipe() {
+  int ends[2] = {-1, -1};
+  if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
+    throw std::system_error{errno, std::generic_category(), "pipe"};
+  return {owned_socket{ends[0]}, owned_socket{ends[1]}};
+}
+
+}  // namespace understudy

@@ -1,0 +1,239 @@
+#include "actors/node/host/join_procedure.hpp"
+
+#include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/node/host/node_configuration.hpp"
+#include "actors/node/program.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/memory/live_memory_probe.hpp"
+#include "runtime/live/net/join/frame_stream.hpp"
+#include "runtime/live/net/join/join_client.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/limits/disk_limit.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <thread>
+
+namespace understudy {
+
+namespace {
+
+/// Holds the private key of an unfinished join, which identifies the attempt. An unclaimed data
+/// directory may contain the directory of the cluster id.
+const auto& join_key_file = *new std::string{std::string{cluster_id_directory} + "/JOINING"};
+
+bool is_existing_file(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored);
+}
+
+result<std::optional<token_parts>> read_join_token(const join_options& options) {
+  const char* variable = find_variable("UNDERSTUDY_JOIN_TOKEN");
+  if (options.token_file.empty() && (variable == nullptr || *variable == '\0'))
+    return std::optional<token_parts>{};
+  const auto text =
+      options.token_file.empty() ? std::string{variable} : load_text(options.token_file);
+  const auto token = text ? parse_join_token(*text) : text.error();
+  if (!token) return token.error();
+  return std::optional{*token};
+}
+
+/// Performs the join of a node whose data directory has no cluster view.
+class join_procedure {
+ public:
+  join_procedure(own_settings own, const config_schema& schema, live_disk& storage)
+      : own_(std::move(own)), schema_(schema), storage_(storage) {}
+
+  /// Loads the node's credentials. A node with a token keeps its certificate in `token_directory`,
+  /// unless the node has the key `tls`.
+  status prepare(const join_options& options, const std::string& token_directory) {
+    const auto token = read_join_token(options);
+    if (!token) return token.error();
+    if (auto loaded = load_key(); !loaded) return loaded;
+    request_.node = {node_id_of(own_.name), own_.name};
+    request_.cluster = own_.cluster;
+    request_.replaces = options.replaces;
+    request_.attempt_id = std::stoull(hash_secret(key_).substr(7, 16), nullptr, 16);
+    if (*token) return use_token(**token, token_directory);
+    if (!own_.keys.contains("tls")) return done{};
+    const auto files = read_tls_files(resolve_path(own_.keys.at("tls")));
+    const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
+    if (!credentials) return failure{errc::invalid_config, credentials.error().text};
+    request_.credentials = *credentials;
+    return done{};
+  }
+
+  /// Tries the seeds in turn, until the cluster has decided or `timeout` has passed.
+  result<cluster_config> run(std::chrono::seconds timeout, const warning_sink& warn) {
+    const auto deadline = std::chrono::steady_clock::now() + timeout;
+    // A timeout of 0 means one complete attempt with each seed.
+    if (timeout.count() > 0) cancel_ = start_timer(timeout);
+    failure best;
+    for (bool is_first = true;; is_first = false) {
+      for (const auto& seed : own_.seeds) {
+        auto joined = join_through(seed);
+        if (joined || joined.error().code != errc::unreachable) return joined;
+        if (is_cancelled(cancel_.get())) return best.text.empty() ? timed_out(seed) : best;
+        // The reply of a node explains more than a refused connection.
+        if (best.text.empty() || has_reached_node_) best = joined.error();
+        if (is_first && &seed != &own_.seeds.back())
+          warn(own_.name + " skips a seed: " + joined.error().text);
+      }
+      if (std::chrono::steady_clock::now() >= deadline) return best;
+      if (is_first)
+        warn(fmt::format("{} tries to join for up to {} s: {}", own_.name, timeout.count(),
+                         best.text));
+      std::this_thread::sleep_for(std::chrono::milliseconds{250});
+    }
+  }
+
+ private:
+  status load_key() {
+    auto key = read_whole_file(storage_, join_key_file, 4096);
+    if (!key && key.error().code == errc::not_found) {
+      key = generate_private_key();
+      auto stored = key ? make_log_directory(storage_, cluster_id_directory) : key.error();
+      if (stored) stored = replace_file(storage_, join_key_file, *key);
+      if (!stored) return stored;
+    }
+    if (!key) return key.error();
+    key_ = *key;
+    return done{};
+  }
+
+  status use_token(const token_parts& token, const std::string& token_directory) {
+    if (!own_.cluster.empty() && own_.cluster != token.cluster)
+      return failure{errc::invalid_config, "the join token belongs to cluster " + token.cluster +
+                                               ", not " + own_.cluster +
+                                               "; correct the name, or use another token"};
+    const auto signing_request = make_signing_request({storage_.real_path(join_key_file), key_});
+    if (!signing_request) return signing_request.error();
+    own_.keys.try_emplace("tls", token_directory);
+    request_.cluster = token.cluster;
+    request_.credentials = tls_credentials::for_token(token.authority_hash);
+    request_.token_secret = token.secret;
+    request_.revoked_suffixes = token.revoked_suffixes;
+    request_.signing_request = *signing_request;
+    return done{};
+  }
+
+  /// Finds the errors that would keep the node from starting, before the cluster counts on the
+  /// node.
+  status check_startable(const cluster_config& config, const cluster_view& view) {
+    const auto& node = config.nodes.front();
+    if (auto supported = validate_build(config); !supported) return supported;
+    if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
+      return claimable;
+    for (const auto& name : missing_groups_of(view, config))
+      if (!view.is_missing_somewhere(name))
+        return failure{
+            errc::invalid_config,
+            "the cluster runs \"" + name +
+                "\", but this program does not; run the same program as the other nodes"};
+    auto listeners = node.frontends;
+    if (node.admin.port != 0) listeners["admin"] = node.admin;
+    for (const auto& [key, address] : listeners)
+      if (const auto bound = listen_on_all(address, key); !bound)
+        return failure{has_host_name(address) ? errc::unreachable : errc::invalid_config,
+                       bound.error().text};
+    return done{};
+  }
+
+  failure timed_out(const endpoint& seed) const {
+    return {errc::unreachable,
+            to_string(seed) +
+                (has_reached_node_
+                     ? " has not completed the join within --join-timeout; start a majority of the "
+                       "metadata group if `status` asks for that, and repeat the command"
+                     : " has not replied within --join-timeout")};
+  }
+
+  result<cluster_config> join_through(const endpoint& seed) {
+    const auto preview = preview_join(seed, request_, cancel_.get());
+    has_reached_node_ = static_cast<bool>(preview);
+    auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
+    if (!config) return config;
+    if (const auto startable = check_startable(*config, (*preview).view); !startable)
+      return startable.error();
+    const auto& node = config->nodes.front();
+    request_.cluster = config->name;
+    request_.node = configured_peer(node);
+    request_.priority = node.priority;
+    request_.listen = listen_endpoint(node);
+    request_.hosts = node_certificate_names(*config, node);
+    request_.room = {
+        rules::memory_room({.limit = node_memory_limit(node.memory_max, available_memory(), 1)}),
+        {storage_.space(), disk_limit::log_reserve_of(*config)}};
+    const auto joined = commit_join(seed, request_, cancel_.get());
+    if (!joined) return joined.error();
+    status stored = claim_directory(storage_, config->name, node.name);
+    if (stored && !request_.token_secret.empty())
+      stored = install_certificate(node.tls, (*joined).certificates, key_);
+    if (stored) stored = store_membership(storage_, node.name, *joined);
+    if (stored) stored = storage_.remove(join_key_file);
+    if (!stored) return stored.error();
+    return received_config((*joined).view, own_, schema_);
+  }
+
+  own_settings own_;
+  const config_schema& schema_;
+  live_disk& storage_;
+  std::string key_;
+  join_request request_;
+  owned_socket cancel_;            ///< Becomes readable at the end of the timeout.
+  bool has_reached_node_ = false;  ///< True if the last seed has answered the preview.
+};
+
+}  // namespace
+
+result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
+  if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
+  own_settings own{name, options.node_keys, options.cluster};
+  own.is_witness = options.is_witness;
+  for (const auto& each : options.seeds) {
+    const auto seed = parse_endpoint(each);
+    if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};
+    own.seeds.push_back(*seed);
+  }
+  if (!options.settings_file.empty())
+    if (auto other = complete_from_file({name}, options.settings_file)) {
+      own.file = other->file;
+      own.file_settings = other->file_settings;
+    }
+  if (options.file.empty()) return own;
+  return complete_from_file(std::move(own), options.file);
+}
+
+result<cluster_config> join_cluster(const std::string& name, const join_options& options,
+                                    const config_schema& schema, const warning_sink& warn) {
+  auto own = own_settings_of(name, options);
+  auto node = own ? read_own_node(*own, schema) : own.error();
+  if (!node) return node.error();
+  const auto storage = live_disk::open_directory(node->data);
+  if (!storage) return storage.error();
+  if (const auto usable = check_membership(**storage); !usable) return usable.error();
+  const auto token_directory = node->data + "/tls";
+  const auto view = load_view(**storage);
+  if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);
+  if (view) return received_config(current_view(**storage, *view, *own), *own, schema);
+  if (view.error().code != errc::not_found)
+    return failure{view.error().code,
+                   node->data + ": " + view.error().text + "; copy this file from another node"};
+  join_procedure procedure{std::move(*own), schema, **storage};
+  if (const auto prepared = procedure.prepare(options, token_directory); !prepared)
+    return prepared.error();
+  return procedure.run(std::chrono::seconds{options.timeout_seconds}, warn);
+}
+
+}  // namespace understudy

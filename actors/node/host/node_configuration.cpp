@@ -1,0 +1,172 @@
+#include "actors/node/host/node_configuration.hpp"
+
+#include "actors/node/entity_setup.hpp"
+#include "actors/node/program.hpp"
+#include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/core/users/user_table.hpp"
+#include "runtime/live/net/join/join_client.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/settings/repair.hpp"
+#include "runtime/node/settings/schema_rules.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// Returns the request with which a member asks for the view, or nullopt if the certificate files
+/// are invalid. The start of the node reports that error.
+std::optional<join_request> member_request(const own_settings& own) {
+  join_request request{own.cluster, {node_id_of(own.name), own.name}};
+  if (!own.keys.contains("tls")) return request;
+  const auto files = read_tls_files(resolve_path(own.keys.at("tls")));
+  const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
+  if (!credentials) return std::nullopt;
+  request.credentials = *credentials;
+  return request;
+}
+
+/// Returns the committed view in the directory `data`, or nullopt. The start of the node reports a
+/// directory that is damaged or belongs to another node.
+std::optional<cluster_view> stored_view_of(const own_settings& own, const std::string& data,
+                                           bool asks_peers) {
+  const auto existing = live_disk::open_read_only(data);
+  if (!existing || !check_claimable(**existing, own.cluster, own.name)) return std::nullopt;
+  const auto stored = load_view(**existing);
+  if (!stored) return std::nullopt;
+  if (asks_peers && check_membership(**existing))
+    if (const auto locked = live_disk::open_directory(data))
+      return current_view(**locked, *stored, own);
+  return load_repair(**existing).applied_to(*stored);
+}
+
+std::optional<cluster_view> view_from_peers(const own_settings& own, const cluster_config& listed) {
+  auto request = member_request(own);
+  if (!request) return std::nullopt;
+  request->node = configured_peer(*listed.find_node(own.name));
+  std::vector<endpoint> peers;
+  for (const auto& each : listed.nodes)
+    if (each.name != own.name) peers.push_back(each.address);
+  return find_view(*request, peers);
+}
+
+/// Reads the users file of `config`. Only a node without a view depends on the file.
+status read_file_users(cluster_config& config, const std::string& path) {
+  if (path.empty()) return done{};
+  const auto text = load_text(path);
+  auto users = text
+                   ? user_table::parse(*text, path)
+                   : failure{errc::invalid_config,
+                             text.error().text + "; create the users file with `users add --file`"};
+  if (users) config.file_users = users->to_toml();
+  return users ? status{done{}} : users.error();
+}
+
+}  // namespace
+
+result<cluster_config> merge_with_file(const cluster_view& view,
+                                       const std::vector<own_settings>& members,
+                                       cluster_config listed, const config_schema& schema) {
+  result<cluster_config> merged = listed;
+  for (const auto& own : members) {
+    merged = received_config(view, own, schema);
+    if (!merged) return merged;
+    auto& node = *std::ranges::find(listed.nodes, own.name, &node_config::name);
+    merged->nodes.front().is_witness = node.is_witness;
+    node = merged->nodes.front();
+  }
+  merged->nodes = std::move(listed.nodes);
+  merged->is_received = false;
+  if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
+  (void)read_file_users(*merged, listed.users);
+  return merged;
+}
+
+config_schema config_language_of(const app& application) {
+  config_schema language;
+  for (const auto& service : application.services) {
+    language.services.push_back(service.name());
+    if (const auto* request = service.first_unroutable())
+      language.unpartitionable[service.name()] = request->request.getShortDisplayName().cStr();
+  }
+  for (const auto& frontend : application.frontends) {
+    language.frontend_keys.push_back(frontend.config_key);
+    if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
+  }
+  for (const auto& singleton : singletons_of(application))
+    language.singletons.push_back(singleton.name);
+  language.tables = application.config_tables;
+  language.read_tables = application.read_config;
+  return language;
+}
+
+status check_program_settings(const app& application, const cluster_view& view,
+                              const std::string& settings, bool uses_tls) try {
+  auto language = config_language_of(application);
+  language.read_tables = nullptr;
+  const auto config = check_nodes_could_start(view, settings, uses_tls, language);
+  if (!config) return config.error();
+  validate_entities(application, *config);
+  return done{};
+} catch (const std::exception& e) {
+  return failure{errc::invalid_config, e.what()};
+}
+
+config_schema node_language_of(const app& application, const run_options& options) {
+  auto language = config_language_of(application);
+  language.check_schemas = [own = describe_stored_types(application.services, application.version),
+                            accepted = options.accepted_schema_change](std::string_view catalog) {
+    const auto checked = check_schemas(catalog, own, accepted);
+    return checked ? status{done{}} : checked.error();
+  };
+  return language;
+}
+
+cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
+  const auto request = member_request(own);
+  return load_repair(storage).applied_to(
+      request ? refresh_view(storage, stored, *request, own.seeds) : stored);
+}
+
+result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
+                                           const local_nodes& local, bool asks_peers,
+                                           const warning_sink& warn) {
+  auto without_side_effects = schema;  // The program must see only the tables that are in effect.
+  without_side_effects.read_tables = nullptr;
+  auto listed = load_config(file, without_side_effects, local, file_purpose::running);
+  std::vector<std::string> names;
+  if (local.only) names = {*local.only};
+  if (!local.only && listed)
+    for (const auto& each : listed->nodes) names.push_back(each.name);
+  asks_peers = asks_peers && local.only;
+
+  std::vector<own_settings> members;
+  std::optional<cluster_view> newest;
+  for (const auto& name : names) {
+    auto own = complete_from_file({name}, file);
+    auto node = own ? read_own_node(*own, schema) : own.error();
+    if (!node) break;
+    auto view = stored_view_of(members.emplace_back(*own), node->data, asks_peers);
+    if (view && (!newest || view->version > newest->version)) newest = std::move(view);
+  }
+  const bool is_stored = newest.has_value();
+  if (!is_stored && asks_peers && listed && !members.empty())
+    newest = view_from_peers(members.front(), *listed);
+
+  if (!newest) {
+    auto seed = load_config(file, schema, local);
+    const auto read = seed ? read_file_users(*seed, seed->users) : seed.error();
+    return read ? seed : read.error();
+  }
+  auto config = listed ? merge_with_file(*newest, members, *listed, schema)
+                       : received_config(*newest, members.front(), schema);
+  if (config && !listed)
+    warn("warning: " + listed.error().text + "; the node uses the cluster's settings");
+  if (config) config->has_stored_settings = is_stored;
+  return config;
+}
+
+}  // namespace understudy

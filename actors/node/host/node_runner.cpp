@@ -1,0 +1,363 @@
+#include "actors/node/host/node_runner.hpp"
+
+#include "actors/admin/http/admin_api.hpp"
+#include "actors/admin/http/openapi.hpp"
+#include "actors/admin/status/admin_actor.hpp"
+#include "actors/cluster/metadata/metadata_group.hpp"
+#include "actors/node/host/name_waiter.hpp"
+#include "actors/node/host/node_configuration.hpp"
+#include "actors/node/host/shutdown_coordinator.hpp"
+#include "actors/node/program.hpp"
+#include "actors/node/vip_setup.hpp"
+#include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/net/socket.hpp"
+#include "runtime/live/cores.hpp"
+#include "runtime/live/live_node.hpp"
+#include "runtime/live/memory/live_memory_probe.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/live/net/http/http_server.hpp"
+#include "runtime/live/net/join/join_client.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <deque>
+#include <filesystem>
+#include <map>
+#include <unistd.h>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// The parts of a node that runs an `app`.
+class app_assembly final : public node_assembly {
+ public:
+  app_assembly(app application, const cluster_config& config, const node_config& local,
+               const run_options& options)
+      : application_(std::move(application)), config_(config), local_(local), options_(options) {}
+
+  // Checks that the frontend ports are available before any actor starts. A frontend actor binds
+  // its own port, so the supervisor would otherwise keep retrying an error that only the operator
+  // can fix.
+  status open_sockets(live_node_options& options) override {
+    if (auto supported = validate_build(config_); !supported) return supported;
+    if (auto limited = apply_limits(options); !limited) return limited;
+    for (const auto& [key, address] : local_.frontends)
+      if (auto available = listen_on_all(address, key); !available) return available.error();
+    return done{};
+  }
+
+  status prepare(const node_ptr& node) override {
+    if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
+    if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
+    for (const auto& service : config_.services) {
+      if (!service.addresses) continue;
+      auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
+                                          service.addresses->kernel_lifetime_s});
+      if (!vip) return vip.error();
+      vip_managers_[service.name] = *vip;
+    }
+    return done{};
+  }
+
+  caf::actor start(caf::actor_system& system, const node_ptr& node) override {
+    const auto make_vip_manager = [managers = vip_managers_](const node_ptr&,
+                                                             const std::string& service) {
+      return managers.at(service);
+    };
+    return make_program(application_, config_, make_vip_manager)(system, node);
+  }
+
+  std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
+    const auto add_status = [version = application_.version, custom = application_.add_status](
+                                const node_context& context, message::NodeStatus::Builder status) {
+      if (!version.empty()) status.setApplicationVersion(version);
+      if (custom) custom(context, status);
+    };
+    const auto check_settings = [this](const cluster_view& view, const std::string& settings,
+                                       bool allows_new_tables) {
+      if (!allows_new_tables)
+        if (auto known =
+                check_added_tables(view.settings.text, settings, config_language_of(application_));
+            !known)
+          return known;
+      return check_program_settings(application_, view, settings, config_.uses_tls());
+    };
+    auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
+                                           config_.services, add_status, check_settings,
+                                           each_node_services(application_));
+    api->add_page(
+        std::string{openapi_path},
+        {200, openapi_document(application_.name, application_.version,
+                               callable_services(application_), each_node_services(application_))});
+    for (const auto& [path, file] : application_.pages)
+      api->add_page(path, {200,
+                           file.body,
+                           file.content_type,
+                           {{"Cache-Control", "no-cache"}, {"X-Content-Type-Options", "nosniff"}}});
+    return api;
+  }
+
+  unsigned http_threads() const override { return http_threads_of(local_); }
+
+ private:
+  /// Returns the number of nodes that share the cgroup of this process, apart from `--processes`.
+  std::size_t sharing_nodes() const {
+    // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.
+    const bool is_in_cluster_command = options_.ready_fd >= 0 && options_.process < 0;
+    return is_in_cluster_command || options_.node.empty() ? config_.nodes.size() : 1;
+  }
+
+  unsigned http_threads_of(const node_config& node) const {
+    if (node.http_threads != 0) return node.http_threads;
+    return node.admin.port == 0
+               ? 1
+               : default_http_threads(cores_, sharing_nodes() * options_.processes);
+  }
+
+  /// Plans the process's file descriptors, and gives the node its memory limit.
+  status apply_limits(live_node_options& options) const {
+    const auto process_nodes = options_.node.empty() ? config_.nodes.size() : 1;
+    descriptor_demand demand{.process_nodes = process_nodes,
+                             .cluster_nodes = config_.nodes.size(),
+                             .rocks_partitions = rocks_partition_count(config_),
+                             .frontends = 0,
+                             .uses_tls = config_.uses_tls(),
+                             .may_grow = !options_.node.empty()};
+    for (const auto& each : config_.nodes) {
+      demand.frontends = std::max(demand.frontends, each.frontends.size());
+      if (options_.node.empty() || each.name == local_.name)
+        demand.http_threads = std::max<std::size_t>(demand.http_threads, http_threads_of(each));
+    }
+    for (const auto& each : application_.services) {
+      const auto* settings = config_.find_service(each.name());
+      demand.partitions += settings != nullptr ? settings->partitions : 1;
+    }
+    const auto& embedding = options_.embedding;
+    const auto budget =
+        plan_descriptors(embedding ? embedding->descriptors_max : descriptor_limit(), demand);
+    if (!budget && embedding)
+      return failure{errc::invalid_config, "descriptors_max is too small: " + budget.error().text};
+    if (!budget) return budget.error();
+    set_process_descriptor_budget(*budget);
+
+    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes()) /
+                       options_.processes;
+    if (options_.processes > 1 && limit < memory_max_bytes_min)
+      return failure{
+          errc::invalid_config,
+          fmt::format("each of the {} processes would get {} of memory, but needs {}; raise "
+                      "memory_max or the container's limit, or use fewer processes",
+                      options_.processes, mebibytes_text(limit),
+                      mebibytes_text(memory_max_bytes_min))};
+    if (auto fits = check_replicas_fit(limit); !fits) return fits;
+    options.memory = std::make_shared<memory_limit>(
+        local_.name,
+        embedding ? make_record_memory_probe(limit) : make_live_memory_probe(limit, process_nodes));
+    return done{};
+  }
+
+  /// Fails if the replicas that the configuration gives this node need more than `limit` bytes.
+  status check_replicas_fit(std::uint64_t limit) const {
+    const auto nodes = config_.nodes.size();
+    // The planner gives a joining node only what fits, and may have moved replicas since the first
+    // start to nodes that the configuration does not list.
+    std::error_code ignored;
+    const bool is_founding =
+        !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
+    std::size_t count = 0;
+    std::uint64_t key_bytes = 0;
+    for (const auto& each : application_.services) {
+      const auto* settings = config_.find_service(each.name());
+      if (settings == nullptr || settings->replication == replication_pattern::none) continue;
+      if (settings->replicas != 0 && !is_founding) continue;
+      const auto copies =
+          settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);
+      const auto own = settings->partitions * copies / nodes;
+      count += own;
+      key_bytes += own * partition_idempotency_limits(*settings).bytes;
+    }
+    // A further thread keeps about 1 MiB for its stack and the pages of its allocator. Only half of
+    // a small limit is outside the headroom.
+    const std::uint64_t further_threads = http_threads() - 1;
+    const auto needed = rules::memory_limit_min(count, key_bytes) + further_threads * (2u << 20);
+    if (count == 0 || local_.is_witness || limit >= needed) return done{};
+    return failure{
+        errc::invalid_config,
+        fmt::format(
+            "the {} partitions of node {} need {} of memory before any record, and the "
+            "node has {}; raise memory_max or the container's limit, use fewer partitions{}, or "
+            "lower idempotency_memory ({} in total)",
+            count, local_.name, mebibytes_text(needed), mebibytes_text(limit),
+            further_threads > 0 ? " or http_threads" : "", mebibytes_text(key_bytes))};
+  }
+
+  const app application_;
+  const cluster_config& config_;
+  const node_config& local_;
+  const run_options& options_;
+  const double cores_ = available_cores();
+  std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
+};
+
+struct running_node {
+  std::unique_ptr<http_server> admin;
+  std::unique_ptr<live_node> live;
+  std::unique_ptr<node_assembly> assembly;
+  bool up = false;
+
+  const node_context& node() const { return *live->node(); }
+  bool needs_new_start() const {
+    return node().settings && node().settings->current()->needs_new_start;
+  }
+};
+
+/// Announces the next start of a stopped node, and renames the directories that the node has
+/// created for other partitions or another pattern than the cluster has. Their replicas never found
+/// a group.
+void prepare_new_start(const node_context& node, const cluster_config& started) {
+  const auto cluster = node.settings->current();
+  node.ports.log->write(
+      severity::event,
+      fmt::format("{} starts again with the cluster's settings, from which {} differs in {}",
+                  node.name, started.file, fmt::join(cluster->restart_keys, ", ")));
+  for (const auto& each : started.services) {
+    if (!needs_new_files(each, cluster->parsed)) continue;
+    const auto path = node.ports.disk->real_path(traits_of(each.replication).directory(each.name));
+    std::error_code ignored;  // The next start reports a directory that is still there.
+    std::filesystem::rename(path, fmt::format("{}.unused-{}", path, node.ports.clock->wall_ms()),
+                            ignored);
+  }
+}
+
+/// Starts the nodes of this process and runs until all nodes have exited.
+class node_runner {
+ public:
+  node_runner(node_owner& owner, const assembly_factory& assemble, const cluster_config& config,
+              const run_options& options)
+      : assemble_(assemble), config_(config), options_(options), shutdown_(owner) {}
+
+  /// Opens the resources of `node`. Returns false if the owner has cancelled the start.
+  result<bool> prepare(const node_config& node);
+  int run();
+
+ private:
+  void start(running_node& n);
+  bool all_up();
+
+  const assembly_factory& assemble_;
+  const cluster_config& config_;
+  const run_options& options_;
+  shutdown_coordinator shutdown_;
+  live_system system_{!options_.embedding};
+  std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
+  std::deque<running_node> nodes_;
+};
+
+result<bool> node_runner::prepare(const node_config& node) {
+  running_node n;
+  n.assembly = assemble_(node);
+  live_node_options options;
+  options.style = {options_.log.json, options_.log.level, node.name, options_.log.on_line};
+  if (const auto& embedding = options_.embedding) {
+    options.on_stall = embedding->on_stall;
+    options.records_crashes = embedding->records_crashes;
+  }
+  if (options_.node.empty()) options.local = local_;
+  auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
+      !options.local, n.assembly->required_peers());
+  if (!resolved || !*resolved) return resolved;
+  if (!options.local && config_.auto_init && config_.nodes.size() == 1) {
+    const auto found = find_grown_cluster(config_, node, shutdown_.owner().request_descriptor());
+    if (!found) return found.error();
+    if (shutdown_.is_cancelled_within({})) return false;
+  }
+  if (node.admin.port != 0) {
+    auto bound = bind_admin_port(config_, node);
+    if (!bound) return bound.error();
+    n.admin = std::move(*bound);
+  }
+  if (auto opened = n.assembly->open_sockets(options); !opened) return opened.error();
+  auto live = make_live_node(system_, config_, node, options);
+  if (!live) return live.error();
+  n.live = std::move(*live);
+  if (const auto& settings = n.node().settings) settings->start_again = shutdown_.restart_trigger();
+  if (!n.needs_new_start())
+    if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
+  nodes_.push_back(std::move(n));
+  return true;
+}
+
+void node_runner::start(running_node& n) {
+  shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->node()));
+  shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
+  if (!n.admin) return;
+  auto api = n.assembly->make_api(n.live->node());
+  n.admin->serve([api](http_request request,
+                       const http_reply& reply) { api->handle(std::move(request), reply); },
+                 {}, n.live->node(), n.assembly->http_threads());
+}
+
+int node_runner::run() {
+  auto code = start_again_code;
+  if (std::ranges::none_of(nodes_, &running_node::needs_new_start)) {
+    for (auto& n : nodes_) start(n);
+    code = shutdown_.wait([this] { return !all_up(); });
+    shutdown_.owner().on_actors_exited();
+  }
+  for (auto& n : nodes_) {
+    n.admin.reset();
+    n.assembly.reset();
+    n.live->stop();
+    if (n.needs_new_start()) prepare_new_start(n.node(), config_);
+  }
+  return code;
+}
+
+// Returns true once every node is up. A node is up when the admin actor, which starts last, is
+// registered.
+bool node_runner::all_up() {
+  bool all = true;
+  for (auto& n : nodes_) {
+    if (!n.up && n.node().registry->find(admin_key())) {
+      n.up = true;
+      n.node().ports.log->write(severity::event,
+                                n.node().name + " is up, process " + std::to_string(getpid()));
+    }
+    all = all && n.up;
+  }
+  if (all) shutdown_.owner().on_up();
+  return all;
+}
+
+}  // namespace
+
+result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
+                            const cluster_config& config, const run_options& options) {
+  node_runner runner{owner, assemble, config, options};
+  for (const auto& node : config.nodes) {
+    if (!options.node.empty() && node.name != options.node) continue;
+    const auto prepared = runner.prepare(node);
+    if (!prepared)
+      return failure{prepared.error().code, "node " + node.name + ": " + prepared.error().text};
+    if (!*prepared) return exit_ok;
+  }
+  return runner.run();
+}
+
+assembly_factory assemble_app(const app_factory& make_app, const cluster_config& config,
+                              const run_options& options) {
+  return [&](const node_config& node) {
+    return std::make_unique<app_assembly>(make_app(), config, node, options);
+  };
+}
+
+}  // namespace understudy

@@ -1,0 +1,163 @@
+#include "actors/replication/leader_follower/election/election_timer.hpp"
+
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/leader_follower/recovery/frozen.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <string>
+
+namespace understudy::raft::election_timer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+void arm_timer(follower_actor* self);
+
+/// Returns how long after the last contact the leader still counts as alive.
+duration leader_timeout(follower_actor* self) {
+  return self->node().timing.election_timeout_min;
+}
+
+/// Returns the time of the leader's last message or of the last busy heartbeat from the leader's
+/// node, whichever is later.
+time_point last_sign_of_life(follower_actor* self) {
+  const auto& s = self->state;
+  if (s.leader_suspected || mutant(bug::busy_leader_suspected)) return s.last_contact;
+  return std::max(s.last_contact, self->node().ports.busy_heartbeat->last_busy_at(self->leader()));
+}
+
+/// Returns the extra election delay that lets a live node with a higher priority campaign first.
+duration priority_delay(follower_actor* self) {
+  return leader_balancer::priority_campaign_delay(*self, [self](node_id node) {
+    const auto& s = self->state;
+    return node != self->leader() && (!self->group().monitor || s.alive_nodes.contains(node));
+  });
+}
+
+void on_timer(follower_actor* self, time_point due) {
+  auto& s = self->state;
+  s.timer_armed = false;
+  if (self->is_ending() || s.quiescent) return;
+  const auto now = self->now();
+  // The timer fired late, so this node was paused and may have unprocessed leader messages. Restart
+  // the timeout.
+  if (now - due > 3 * duration{self->node().timing.heartbeat}) {
+    coverage_mark(coverage_point::election_timer_late);
+    s.election_deadline = now + self->election_timeout();
+    return arm_timer(self);
+  }
+  if (const auto busy_at = last_sign_of_life(self);
+      busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
+    coverage_mark(coverage_point::leader_busy);
+    s.election_deadline = busy_at + self->election_timeout();
+  }
+  if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
+  if (!can_campaign(self)) {
+    // The leader may be quiescent. Another follower would wake it by a pre-vote.
+    if (!self->group().partition.is_sole())
+      self->broadcast<message::RecoveryStateRequest>(
+          self->configuration().voters(),
+          [self](auto request) { request.setDiskId(self->store().recovery.disk_id); });
+    s.election_deadline = now + self->election_timeout();
+    return arm_timer(self);
+  }
+  auto reason = self->leader().is_none() ? std::string{"no leader was known"}
+                                         : self->name_of(self->leader()) + " was unreachable for " +
+                                               std::to_string((now - s.last_contact) / 1ms) + " ms";
+  if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
+  if (!self->configuration().is_voter(self->node().id))
+    coverage_mark(coverage_point::campaigned_while_removed);
+  self->transition_to(role::candidate, std::move(reason));
+}
+
+void arm_timer(follower_actor* self) {
+  const auto due = self->state.election_deadline + priority_delay(self);
+  self->state.timer_armed = true;
+  self->after(due - self->now(), [self, due] { on_timer(self, due); });
+}
+
+}  // namespace
+
+void start(follower_actor* self) {
+  auto& s = self->state;
+  s.started_at = s.last_contact = self->now();
+  s.election_deadline =
+      s.last_contact + self->election_timeout() + leader_balancer::initial_campaign_delay(*self);
+  arm_timer(self);
+  post(self->group().monitor, watch_nodes{self->handle()});
+}
+
+void reset(follower_actor* self) {
+  self->state.election_deadline = self->now() + self->election_timeout();
+}
+
+void on_leader_contact(follower_actor* self) {
+  auto& s = self->state;
+  s.last_contact = self->now();
+  s.leader_suspected = false;
+  s.election_deadline = s.last_contact + self->election_timeout();
+}
+
+bool is_leader_alive(follower_actor* self, node_id requester) {
+  const auto& s = self->state;
+  if (self->leader().is_none() || s.leader_suspected) return false;
+  if (s.quiescent && !mutant(bug::quiescent_grants_pre_vote))
+    return requester != self->leader() || mutant(bug::quiescent_rejects_former_leader);
+  return self->now() - last_sign_of_life(self) < leader_timeout(self);
+}
+
+/// Learners, non-members and witnesses never campaign. Learners and non-members still grant votes,
+/// because such a node may not have received the entry that made the node a voter (Raft thesis,
+/// 4.1). A replica that lacks the entries which complete its snapshot has no usable state, and
+/// could win if the other disks were rolled back.
+bool can_campaign(follower_actor* self) {
+  const auto& store = self->store();
+  return store.recovery.can_vote() && store.log->last_index() >= store.consistent_index &&
+         !(store.recovery.witness && !mutant(bug::witness_campaigns)) &&
+         store.configurations.can_campaign(self->node().id, store.commit) &&
+         !awaits_kept_replica(self->group(), store, self->node().id);
+}
+
+/// The heartbeat monitor usually detects a failed leader before the election timeout expires. The
+/// follower then campaigns after a short random delay, which avoids split votes. The delay is
+/// longer while a node with a higher priority is alive.
+void on_node_status(follower_actor* self, const node_status_changed& change) {
+  auto& s = self->state;
+  if (change.state == node_state::alive)
+    s.alive_nodes.insert(change.node);
+  else
+    s.alive_nodes.erase(change.node);
+  if (change.node != self->leader() || self->leader().is_none()) return;
+  unquiesce(self);  // The leader's node is suspected or has restarted.
+  s.leader_suspected = change.state == node_state::suspected;
+  if (!s.leader_suspected) return;
+  s.suspicion_reason = self->name_of(self->leader()) + " " + change.reason;
+  const auto jitter_max =
+      static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
+  const duration jitter{
+      static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
+  self->after(jitter + priority_delay(self), [self, leader = self->leader()] {
+    auto& current = self->state;
+    if (self->is_ending() || self->leader() != leader || !current.leader_suspected ||
+        !can_campaign(self))
+      return;
+    self->transition_to(role::candidate, current.suspicion_reason);
+  });
+}
+
+bool can_quiesce(follower_actor* self) {
+  const auto& s = self->state;
+  return self->group().monitor && !s.leader_suspected && s.alive_nodes.contains(self->leader());
+}
+
+void unquiesce(follower_actor* self) {
+  auto& s = self->state;
+  if (!std::exchange(s.quiescent, false)) return;
+  s.election_deadline = self->now() + self->election_timeout();
+  if (!s.timer_armed) arm_timer(self);
+}
+
+}  // namespace understudy::raft::election_timer

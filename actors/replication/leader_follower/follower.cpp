@@ -1,0 +1,384 @@
+#include "actors/replication/leader_follower/follower.hpp"
+
+#include "actors/replication/leader_follower/election/election_timer.hpp"
+#include "actors/replication/leader_follower/election/vote_messages.hpp"
+#include "actors/replication/leader_follower/log/log_appender.hpp"
+#include "actors/replication/leader_follower/log/log_matching.hpp"
+#include "actors/replication/leader_follower/membership/move_rules.hpp"
+#include "actors/replication/leader_follower/membership/witness.hpp"
+#include "actors/replication/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
+#include "actors/replication/leader_follower/snapshots/snapshot_receiver.hpp"
+#include "actors/replication/replica/leader_tracker.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include "messages/leader_follower.capnp.h"
+#include "messages/request.capnp.h"
+
+namespace understudy::raft {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+void follow(follower_actor* self, node_id leader) {
+  auto& s = self->state;
+  if (self->leader() != leader) {
+    s.log_matched = false;
+    self->announce_leader(leader);
+    follower_reads::serve_ready(self, s.reads);
+  }
+  election_timer::on_leader_contact(self);
+}
+
+/// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
+/// of another. It has no leader nevertheless once that leader is silent.
+void add_leader_silence(follower_actor* self, replica_facts& facts) {
+  const auto silence = self->now() - self->state.last_contact;
+  if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
+  if (mutant(bug::witness_names_ended_leader) && silence <= election_grace(self->node().timing))
+    return;
+  facts.leaderless_for = silence;
+}
+
+/// Enters a newer epoch and persists `new_vote`, which may name no candidate. Calls `on_done` when
+/// the vote is durable.
+void adopt_epoch(
+    follower_actor* self, const vote& new_vote, std::function<void()> on_done = [] {}) {
+  auto& s = self->state;
+  election_timer::unquiesce(self);
+  self->store_vote(new_vote, std::move(on_done));
+  s.log_matched = false;
+  // The next leader numbers its heartbeat rounds from 1. Echoing a round number of the former
+  // leader would confirm rounds that this follower never received.
+  if (!mutant(bug::read_confirmed_by_former_leader)) s.round = 0;
+  self->announce_leader({});
+}
+
+/// Grants the leader a read lease, if leases are enabled. The grant starts when the append request
+/// arrives, not when the follower replies.
+void grant_lease(follower_actor* self) {
+  if (!self->group().acknowledge.read_lease) return;
+  auto& until = self->store().lease_granted_until;
+  until = std::max(until, self->now() + self->lease_grant_duration());
+}
+
+/// Returns true if the follower can accept the leader's request to quiesce: the follower has made
+/// durable, committed and applied the leader's whole log, and the leader's node is alive.
+bool can_quiesce(follower_actor* self, const log_appender::append_request& content,
+                 log_index verified) {
+  const auto& store = self->store();
+  const auto last = store.log->last_index();
+  const bool committed = content.commit == last && store.commit == last && store.applied == last &&
+                         store.log->durable_index() == last;
+  return content.quiesce && content.entries.empty() && verified == last &&
+         (committed || mutant(bug::quiesces_with_uncommitted)) &&
+         store.recovery.counts_for_quorum() && election_timer::can_quiesce(self);
+}
+
+/// Copies the vote from the quarantined log of a diverged replica into the new log. A replica that
+/// forgets its vote may not vote again until a leader readmits the replica. If a majority forgot
+/// their votes, no leader could be elected.
+void restore_salvaged_vote(follower_actor* self) {
+  const auto salvaged = self->store().salvaged;
+  if (!salvaged) return;
+  // The vote becomes durable before the recovery state.
+  self->log().store_vote(salvaged->last_vote, nullptr);
+  auto next = self->store().recovery;
+  next.votes_intact = salvaged->votes_intact;
+  next.rolled_back = salvaged->rolled_back;
+  persist_recovery_state(self, std::move(next), [self] {
+    self->store().salvaged.reset();
+    self->store().last_vote_intact = true;
+  });
+}
+bool is_restoring_vote(follower_actor* self) {
+  return self->store().salvaged.has_value();
+}
+
+/// Compares the replica with the leader's commit index. That index is meaningful only once the
+/// leader has committed an entry of its own epoch.
+void track_catch_up(follower_actor* self, log_index leader_commit) {
+  auto& store = self->store();
+  store.catch_up.update(leader_commit, self->now(), [&](log_index target) {
+    return std::min(store.applied, store.log->durable_index()) >= target &&
+           store.applied >= store.consistent_index &&
+           store.log->epoch_at(store.applied) == self->epoch() &&
+           store.recovery.counts_for_quorum();
+  });
+}
+
+void record_leader_status(follower_actor* self, message::AppendRequest::Reader request) {
+  auto& store = self->store();
+  store.leader_cannot_commit = request.getCannotCommit();
+  // The group commits without this replica, so it could not spare another voter.
+  if (store.log->is_full() && log_index{request.getCommit()} > store.log->last_index())
+    store.catch_up.restart();
+  if (!request.hasVoters()) return;
+  store.is_named_voter = false;
+  for (const auto each : request.getVoters())
+    if (each == self->node().id.value) store.is_named_voter = true;
+}
+
+/// Returns true if the log can take the entries of `request` now. Otherwise sends the rejection.
+bool admit_entries(follower_actor* self, const log_appender::append_request& request,
+                   node_id leader) {
+  auto& s = self->state;
+  const auto bytes = log_appender::log_bytes_of(request.entries);
+  // A snapshot installation would discard the entries without recording them in the loss journal.
+  const bool is_installing = s.incoming_snapshot && s.incoming_snapshot->installing;
+  const bool is_full = !is_installing && !self->log().has_room(bytes);
+  if (!is_installing && !is_full && self->store().backlog->accepts_from_peer(bytes)) return true;
+  log_appender::send_rejection(self, leader, self->log().last_index().next(), request.round,
+                               is_full);
+  return false;
+}
+
+void handle_append(follower_actor* self, const frame& f, const sender& from) {
+  opened_frame opened{f};
+  const auto request = opened.body<message::AppendRequest>();
+  auto content = log_appender::read_request(request, f);
+  if (!content || is_restoring_vote(self)) return;
+  const bool is_stale = from.epoch < self->epoch() && !mutant(bug::stale_epoch_append_accepted);
+  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
+  if (is_stale) {
+    coverage_mark(coverage_point::append_stale_epoch);
+    // Reply with round 0. The request's round number belongs to the old epoch. If the same node
+    // leads the current epoch, an echo could confirm a heartbeat round that has not been sent yet.
+    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
+  }
+  if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
+  follow(self, from.node);
+  record_leader_status(self, request);
+  if (self->state.diverged || !witness::check_directory_kind(self, request.getWitness()) ||
+      !rollback_detector::check_local_disk(self, request.getDurablePositions()))
+    return;
+  self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
+  grant_lease(self);
+  auto& s = self->state;
+  election_timer::unquiesce(self);
+  auto& store = self->store();
+  if (!content->entries.empty() && !admit_entries(self, *content, from.node)) return;
+  auto verdict =
+      rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
+  if (verdict.diverged)
+    return truncation_journal::handle_divergence(self, store.log->first_index());
+  if (!verdict.accepted) {
+    track_catch_up(self, content->commit);
+    return log_appender::send_rejection(self, from.node, verdict.hint, content->round, false);
+  }
+  const auto last_matched = log_appender::append_entries(self, *content);
+  if (!last_matched) return;
+  const auto verified = *last_matched;
+  s.verified_index = s.log_matched ? std::max(s.verified_index, verified) : verified;
+  s.log_matched = true;
+  s.matched_at = s.last_contact;
+  s.round = std::max(s.round, content->round);
+  const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
+  if (content->commit > commit_limit) coverage_mark(coverage_point::commit_held_back);
+  if (mutant(bug::follower_stops_applying))
+    store.commit = std::max(store.commit, std::min(content->commit, commit_limit));
+  else
+    store.commit_up_to(std::min(content->commit, commit_limit));
+  self->maintain_state();
+  follower_reads::serve_ready(self, s.reads);
+  track_catch_up(self, content->commit);
+  if (can_quiesce(self, *content, verified)) s.quiescent = true;
+  if (mutant(bug::acknowledged_before_durable))
+    return log_appender::send_ack(self, from.node, s.verified_index, content->round);
+  // New entries are acknowledged later, by on_durable(). A heartbeat is acknowledged immediately
+  // with the current durable index.
+  if (store.log->durable_index() >= verified || content->entries.empty())
+    log_appender::send_ack(self, from.node, log_appender::durable_match(self), content->round);
+}
+
+void on_durable(follower_actor* self) {
+  auto& s = self->state;
+  self->maintain_state();
+  follower_reads::serve_ready(self, s.reads);
+  if (!s.log_matched || self->leader().is_none()) return;
+  log_appender::send_ack(self, self->leader(), log_appender::durable_match(self), s.round);
+}
+
+void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request,
+                         const sender& from) {
+  const auto ballot = read_ballot(request, from);
+  if (self->state.diverged || !self->store().recovery.can_vote() ||
+      !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
+    coverage_mark(coverage_point::vote_rejected_recovering);
+    return send_vote_reply(self, ballot, request.getPreVote(), false);
+  }
+  const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
+  if (request.getPreVote())
+    return send_vote_reply(
+        self, ballot, true,
+        rules::should_grant_pre_vote(
+            self->epoch(), self->log_end(),
+            election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
+  election_timer::unquiesce(self);
+  if (lease_granted) coverage_mark(coverage_point::vote_rejected_by_lease);
+  if (ballot.epoch < self->epoch() || lease_granted)
+    return send_vote_reply(self, ballot, false, false);
+  const auto is_newer_epoch = ballot.epoch > self->epoch();
+  if (!rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
+    if (is_newer_epoch) adopt_epoch(self, {ballot.epoch, {}});
+    return send_vote_reply(self, ballot, false, false);
+  }
+  const auto on_vote_durable = [self, ballot] {
+    if (self->epoch() != ballot.epoch) return;
+    send_vote_reply(self, ballot, false, true);
+    if (!self->is_ending()) election_timer::reset(self);
+  };
+  if (is_newer_epoch)
+    adopt_epoch(self, {ballot.epoch, ballot.candidate}, on_vote_durable);
+  else
+    self->store_vote({ballot.epoch, ballot.candidate}, on_vote_durable);
+  election_timer::reset(self);
+  if (mutant(bug::vote_sent_before_durable)) send_vote_reply(self, ballot, false, true);
+}
+
+/// Forwards a local client's frame unchanged to the leader, which replies directly to the client. A
+/// frame from another node is redirected instead, so that no frame is forwarded twice.
+void forward_to_leader(follower_actor* self, const frame& f, const sender& from) {
+  const auto leader = self->leader();
+  const bool is_local = from.node == self->node().id;
+  // A live leader resumes heartbeats on receiving the forwarded frame.
+  election_timer::unquiesce(self);
+  if (is_local && !leader.is_none() && self->node().send(leader, f) == errc::none) return;
+  redirect(*self, f, from, is_local ? node_id{} : leader);
+}
+
+template <class Body>
+typed_handler forwarding_handler(follower_actor* self) {
+  return on_frame<Body>([self](const frame& f, const sender& from) {
+    if (!try_proxy(*self, f, from)) forward_to_leader(self, f, from);
+  });
+}
+
+/// Serves or forwards a batch of client requests.
+void serve_or_forward(follower_actor* self, const frame& f, const sender& from) {
+  if (try_proxy(*self, f, from)) return;
+  const bool has_records = !self->store().recovery.witness;
+  if (!has_records || !follower_reads::try_enqueue(self, self->state.reads, f, from))
+    forward_to_leader(self, f, from);
+}
+
+/// Advances the local commit index to the read index, but not beyond the part of the log that is
+/// known to match the leader's log. Then serves the reads that were waiting for the reply.
+void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Reader reply,
+                             const sender& from) {
+  auto& s = self->state;
+  if (from.node == self->leader() && from.epoch == self->epoch() && s.log_matched) {
+    self->store().commit_up_to(std::min(log_index{reply.getIndex()}, s.verified_index));
+    self->maintain_state();
+  }
+  follower_reads::handle_read_index_reply(self, s.reads, reply);
+}
+
+void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
+                           const sender& from) {
+  if (is_restoring_vote(self)) return;
+  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
+  if (from.epoch < self->epoch())
+    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
+  if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
+  follow(self, from.node);
+  election_timer::unquiesce(self);
+  // Overload alone can push a follower beyond the retained log, and must not make its node unready.
+  // A snapshot matters only once the follower has been unable to take entries for as long as a
+  // request would wait for it.
+  const auto matched_at = self->state.matched_at;
+  const bool is_brief =
+      matched_at && self->now() - *matched_at < self->node().timing.request_timeout;
+  if (log_index{chunk.getIndex()} > self->log().last_index() && !is_brief)
+    self->store().catch_up.restart();
+  if (witness::check_directory_kind(self, chunk.getWitness()))
+    snapshot_receiver::handle_chunk(self, chunk, from);
+}
+
+/// Handles the leader's confirmation that this recovering replica has caught up and counts toward
+/// quorums again. The replica may have voted in the current epoch before losing its disk. To rule
+/// out a second vote, the replica records a vote for the current leader, which has already won.
+void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, const sender& from) {
+  auto& s = self->state;
+  auto next = self->store().recovery;
+  const bool applies = from.epoch == self->epoch() && from.node == self->leader() &&
+                       admitted.getDiskId() == next.disk_id && !next.counts_for_quorum();
+  if (!applies || s.admission_pending) return;
+  s.admission_pending = true;
+  // Keep an existing vote: a replica with a rolled-back disk may have voted for another candidate
+  // in this epoch.
+  const bool has_voted = !self->log().vote().candidate.is_none();
+  if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
+  next.admit();
+  if (!mutant(bug::initial_members_not_inherited))
+    next.initial_members = read_initial_members(admitted);
+  persist_recovery_state(self, std::move(next), [self] {
+    coverage_mark(coverage_point::admitted);
+    const bool is_joining =
+        rules::is_joining(self->group().assignment_or_all_nodes(), self->node().id);
+    self->node().ports.log->write(
+        is_joining ? severity::info : self->group().partition_event_severity(),
+        self->node().name + " has caught up and counts toward the quorum again");
+  });
+}
+
+void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request,
+                        const sender& from) {
+  if (!self->store().recovery.counts_for_quorum() || !election_timer::can_campaign(self)) return;
+  const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
+  if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
+  if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
+  self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
+  self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership", {},
+                      true);
+}
+
+/// Watches the committed entries that the records can take. The follower applies entries whenever
+/// it accepts an append, so they count only while the accepted heartbeat rounds advance.
+void watch_applying(follower_actor* self) {
+  const auto sample = [self, round = std::uint64_t{0}]() mutable -> progress_mark {
+    if (self->is_ending() || std::exchange(round, self->state.round) == self->state.round)
+      return std::nullopt;
+    const auto& store = self->store();
+    const bool has_work = store.applied < store.commit && !store.log->is_full() &&
+                          store.state->prepare_apply(store.log->synced_index());
+    return has_work ? progress_mark{store.applied.value} : std::nullopt;
+  };
+  watch_progress(*self, self->key(), "committed entries", sample);
+}
+
+}  // namespace
+
+void follower_state::check_invariants(const replica_store& store) const {
+  if (log_matched) ensure(verified_index <= store.log->last_index(), verified_index.value);
+}
+
+caf::behavior follower(follower_actor* self) {
+  self->attach_log([self] { on_durable(self); });
+  watch_progress(*self, self->key(), "reads", [self] {
+    return self->is_ending() ? std::nullopt : self->state.reads.ready.progress();
+  });
+  watch_applying(self);
+  restore_salvaged_vote(self);
+  election_timer::start(self);
+  dispatch_table table{{
+      on_frame<message::AppendRequest>(std::bind_front(handle_append, self)),
+      on<message::VoteRequest>(std::bind_front(handle_vote_request, self)),
+      on<message::TimeoutNow>(std::bind_front(handle_timeout_now, self)),
+      on<message::SnapshotChunk>(std::bind_front(handle_snapshot_chunk, self)),
+      on<message::Admitted>(std::bind_front(handle_admitted, self)),
+      on_frame<message::SubmitBatch>(std::bind_front(serve_or_forward, self)),
+      on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
+      forwarding_handler<message::OpenSession>(self),
+  }};
+  return self->serve_role(
+      std::move(table),
+      {.on_node_status =
+           [self](const node_status_changed& m) { election_timer::on_node_status(self, m); },
+       .add_facts = std::bind_front(add_leader_silence, self)});
+}
+
+}  // namespace understudy::raft

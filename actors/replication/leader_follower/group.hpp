@@ -1,0 +1,155 @@
+#pragma once
+/// The immutable settings of a Raft group, which consists of the replicas of one partition of one
+/// service. Every replica holds its own copy of the settings.
+
+#include <understudy/commit_hook.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/replica/reporting.hpp"
+#include "actors/replication/replica/requests/idempotency_cache.hpp"
+#include "runtime/config/live_rate.hpp"
+#include "runtime/core/calls/acknowledgement.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/handler_timer.hpp"
+#include "runtime/storage/log/change_log.hpp"
+#include "runtime/storage/state/state_engine.hpp"
+
+#include <caf/actor.hpp>
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace understudy::raft {
+
+/// Size and rate limits of one Raft group.
+struct group_limits {
+  std::size_t window_bytes = 4u << 20;  ///< Maximum unacknowledged bytes in flight to one follower.
+  std::size_t append_bytes = 1u << 20;  ///< Maximum bytes of entries in one append request.
+  /// Maximum bytes of uncommitted entries. Beyond this limit, the leader rejects large
+  /// writes as overloaded.
+  std::size_t uncommitted_bytes = 64u << 20;
+  /// Bytes of applied entries that trigger a snapshot. If the previous snapshot is larger, the size
+  /// of that snapshot is the threshold instead.
+  std::uint64_t snapshot_bytes = 128u << 20;
+  /// Bytes per second at which a snapshot is written, or sent to one follower.
+  live_rate snapshot_rate = 64u << 20;
+  /// Bytes of a snapshot that are written or sent in one step.
+  std::size_t snapshot_chunk_bytes = 256u << 10;
+  /// Maximum number of snapshots that a leader sends concurrently.
+  std::size_t snapshot_transfers_max = 1;
+  /// How much of the log to keep even though a snapshot covers the entries.
+  log_retention retention{};
+  log_options log{};
+  /// Maximum size of the loss journal, the on-disk record of discarded writes.
+  std::uint64_t loss_journal_bytes = 64u << 20;
+  std::size_t frame_bytes = 64u << 20;  ///< Maximum size of a frame on a link between nodes.
+  /// Size at which the leader closes a log entry or a reply message and starts the next.
+  std::size_t entry_bytes = 16u << 20;
+  /// Maximum bytes of one request's record changes plus its reply. See request_bytes_max().
+  std::size_t request_bytes = 40u << 20;
+  /// What this replica writes into its entries as a leader. Already the share of one partition.
+  idempotency_limits idempotency{};
+};
+
+/// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit
+/// has a lower bound, so that a partition can still operate.
+inline group_limits partition_limits(group_limits limits, std::uint32_t partitions) {
+  if (partitions <= 1) return limits;
+  const auto share = [partitions](auto total, std::uint64_t minimum) {
+    return static_cast<decltype(total)>(
+        std::max<std::uint64_t>(total / partitions, std::min<std::uint64_t>(total, minimum)));
+  };
+  limits.log.segment_bytes = share(limits.log.segment_bytes, 64u << 10);
+  limits.log.cache_bytes = share(limits.log.cache_bytes, 256u << 10);
+  limits.snapshot_bytes = share(limits.snapshot_bytes, 64u << 10);
+  limits.retention.bytes = share(limits.retention.bytes, 0);
+  limits.loss_journal_bytes = share(limits.loss_journal_bytes, 64u << 10);
+  limits.uncommitted_bytes = share(limits.uncommitted_bytes, 8u << 20);
+  return limits;
+}
+
+/// Determines when the leader replies to a client. A request may override `mode`.
+struct acknowledge_policy {
+  acknowledgement mode = acknowledgement::quorum;
+  /// Maximum time by which a follower may lag behind the leader and still count as in sync. A write
+  /// with acknowledgement `all` waits only for in-sync followers.
+  duration in_sync_lag = std::chrono::seconds{1};
+  /// Enables lease reads: the leader serves reads without a heartbeat round to confirm its
+  /// leadership. Safe only if no clock drifts from real time by more than `clock_drift_ppm`
+  /// (lease.hpp).
+  bool read_lease = false;
+  std::uint32_t clock_drift_ppm = 10'000;
+};
+
+struct group {
+  understudy::service service;
+  partition_id partition = {};  ///< The partition of `service` that the group stores.
+  std::string name = {};        ///< For example "kv" or "kv/5"; see group_name().
+  std::string directory = {};   ///< The directory of the change log on the node's disk.
+  actor_key replica = {};
+  caf::actor monitor = {};  ///< This node's heartbeat monitor. May be null in tests.
+  group_limits limits = {};
+  acknowledge_policy acknowledge{};
+  engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
+  /// The node's cluster view, which provides the assignment and the election priorities.
+  std::shared_ptr<const view_cell> views = std::make_shared<view_cell>();
+  /// The assignment version that has added this replica. Tells the replica apart from a former
+  /// replica on the same node.
+  std::uint64_t added_at = 0;
+  /// If true, the group is expected to have data and never bootstraps as an empty group.
+  bool existing = false;
+  bool is_only_service = true;  ///< True if the program runs no other service.
+  commit_hook on_commit = {};
+  /// The metrics that the roles of the replica update, on the event loop.
+  mutable handler_timer handler_times = {};
+  mutable metrics::histogram commit_times = {};
+
+  /// Returns the metric labels of the group, merged with `extra`.
+  metrics::labels labels(metrics::labels extra = {}) const {
+    return group_labels(service.name(), partition, std::move(extra));
+  }
+  /// Returns the partition's assignment in the node's current view, or null if there is none.
+  std::shared_ptr<const assignment> current_assignment() const {
+    auto view = views->current();
+    const auto* found = view->find_assignment(service.name(), partition.index);
+    return {std::move(view), found};
+  }
+  /// Returns the partition's assignment, or an assignment to all nodes if the view has none.
+  assignment assignment_or_all_nodes() const {
+    if (const auto found = current_assignment()) return *found;
+    return {.replicas = views->current()->replicas_of(service.name(), partition.index)};
+  }
+  /// Returns the election priorities, which do not apply to the metadata group.
+  rules::priority_map priorities() const {
+    if (service.name() == metadata_group_name) return {};
+    return views->current()->priorities;
+  }
+  unsigned priority(node_id node) const { return rules::priority_of(node, priorities()); }
+
+  /// Returns true if `node` enters the group as a witness, a voter that stores no records. The
+  /// metadata group has no witnesses.
+  bool is_witness(node_id node) const {
+    const auto view = views->current();
+    const auto* found = view->find(node);
+    return found != nullptr && found->is_witness && service.name() != metadata_group_name;
+  }
+  /// Returns the log severity for events that occur in each partition independently, such as a
+  /// leader change. With several partitions, the severity is lowered to avoid flooding the
+  /// operator's log.
+  severity partition_event_severity() const {
+    return partition.is_sole() ? severity::event : severity::info;
+  }
+  /// Returns the log severity for conditions that all partitions of a node detect at the same time.
+  /// Only partition 0 logs such a condition as an operator event.
+  severity node_event_severity() const {
+    return partition.index == 0 ? severity::event : severity::info;
+  }
+};
+
+using group_ptr = std::shared_ptr<const group>;
+
+}  // namespace understudy::raft

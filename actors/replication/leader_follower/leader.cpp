@@ -1,0 +1,375 @@
+#include "actors/replication/leader_follower/leader.hpp"
+
+#include "actors/replication/leader_follower/election/vote_messages.hpp"
+#include "actors/replication/leader_follower/log/in_sync.hpp"
+#include "actors/replication/leader_follower/log/replicator.hpp"
+#include "actors/replication/leader_follower/membership/replica_mover.hpp"
+#include "actors/replication/leader_follower/reads/follower_reads.hpp"
+#include "actors/replication/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/replication/leader_follower/snapshots/snapshot_sender.hpp"
+#include "actors/replication/replica/requests/client_messages.hpp"
+#include "actors/replication/replica/scheduling/periodic_tasks.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace understudy::raft {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Serves reads whose policy allows any replica to reply. Local reads use the committed state, if
+/// that state is recent enough. All other reads are served linearizably, which satisfies every
+/// staleness bound. The committed state alone would not suffice, because a new leader's commit
+/// index may lag behind the commit index of its followers.
+void handle_reads(leader_actor* self, request_slice& slice) {
+  const auto batch = slice.batch();
+  const auto& from = slice.client();
+  auto& s = self->state;
+  const auto& store = self->store();
+  const bool has_applied =
+      store.applied.value >= batch.getMinIndex() && store.applied >= store.consistent_index;
+  if (batch.getReads() == message::ReadMode::LOCAL && has_applied) {
+    const auto as_of = store.staleness.as_of();
+    const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
+    return s.pipeline.enqueue_reply(
+        {{},
+         0,
+         from.reply_address(),
+         follower_reads::execute_reads(self, slice, age, self->group_time_ms())});
+  }
+  const auto last = self->log().last_index();
+  const auto index = s.batch->empty() ? last : last.next();
+  s.pipeline.enqueue_reply({index, 0, from.reply_address(),
+                            follower_reads::execute_reads(self, *s.uncommitted, slice, index),
+                            acknowledgement::quorum});
+}
+
+/// Replies to a follower's ReadIndex request once the leadership is confirmed (Raft thesis, 6.4).
+/// Every previously committed write is at or below the commit index or belongs to an earlier epoch,
+/// so the read index is at least the index of this epoch's first entry.
+void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, const sender& from) {
+  const auto commit = self->store().commit;
+  const auto index = std::max(commit, self->state.epoch_start_index);
+  const auto reply_frame = make_frame<message::ReadIndexReply>(
+      {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), true},
+      [&](message::ReadIndexReply::Builder reply) {
+        reply.setNonce(request.getNonce());
+        reply.setTimeMillis(self->group_time_ms());
+        reply.setIndex(mutant(bug::read_index_unconfirmed) ? commit.value : index.value);
+      },
+      8);
+  if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
+  self->state.pipeline.enqueue_reply(
+      {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
+}
+
+void execute_slice(leader_actor* self, request_slice& slice) {
+  if (slice.batch().getReads() != message::ReadMode::LEADER) return handle_reads(self, slice);
+  auto& s = self->state;
+  const auto flush_entry = [&] {
+    coverage_mark(coverage_point::batch_split);
+    s.pipeline.append_batch();
+    return self->log().last_index().next();
+  };
+  s.pipeline.enqueue_reply(s.batch->execute(slice, self->epoch(), self->log().last_index().next(),
+                                            s.pipeline.current_limits(), flush_entry));
+  s.pipeline.count_memory();
+}
+
+/// Returns true if a leadership transfer makes the leader redirect `batch`.
+bool redirects(leader_actor* self, message::SubmitBatch::Reader batch) {
+  return self->state.transfer.is_active() && batch.getReads() == message::ReadMode::LEADER;
+}
+
+/// Gives up a batch that has waited for its turn. The client resends the batch to the next leader.
+///
+/// A redirect lets the client trust a rejection by that leader (attempt_history.hpp). But it says
+/// that no request of the attempt was executed, so the rest of a started batch gets no reply.
+void abandon_batch(leader_actor* self, const request_slice& slice) {
+  if (!slice.progress.is_continued)
+    redirect_batch(*self, slice.batch(), slice.client(), {.epoch = self->epoch()});
+}
+
+void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
+  // The client may have accepted a rejection by the leader of that epoch (attempt_history.hpp).
+  if (!from.epoch.is_none() && from.epoch != self->epoch() && !mutant(bug::pinned_retry_executed))
+    return;
+  opened_frame opened{encoded};
+  if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
+    whole_batch slice{batch, from};
+    return execute_slice(self, slice);
+  }
+  self->state.requests.submit(*self, encoded, from, [self](request_slice& slice) {
+    if (self->is_ending() || redirects(self, slice.batch())) return abandon_batch(self, slice);
+    self->state.quiescence.unquiesce();
+    execute_slice(self, slice);
+  });
+}
+
+void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
+                         const sender& from) {
+  auto& s = self->state;
+  if (s.pipeline.current_limits().stopping) return;  // The client will retry.
+  s.pipeline.enqueue_reply(
+      s.batch->open_session(request, from, self->epoch(), self->log().last_index().next()));
+}
+
+void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
+                         const sender& from) {
+  switch (replicator::handle_append_reply(self, reply, from)) {
+    case replicator::reply_effect::none: return;
+    case replicator::reply_effect::newer_epoch:
+      coverage_mark(coverage_point::newer_epoch_seen);
+      return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
+    case replicator::reply_effect::advanced: break;
+  }
+  auto& s = self->state;
+  s.quiescence.on_append_reply(reply.getQuiescent(), reply.getRound());
+  s.pipeline.advance_commit();
+  replicator::send_missing_entries(self);
+  s.conf_changes.resume();
+  s.transfer.resume();
+}
+
+/// Shifts the leader's timeouts by `pause`, the time for which this node was busy or not scheduled.
+/// The leader could not process follower replies or disk completions during the pause, so the pause
+/// must not count against the followers or the disk.
+void discount_local_pause(leader_actor* self, duration pause) {
+  auto& s = self->state;
+  const auto now = self->now();
+  for (auto& f : s.followers) {
+    f.contact.discount_local_pause(pause, now);
+    f.sync.discount_local_pause(pause, now);
+  }
+  s.transfer.discount_local_pause(pause);
+}
+
+/// Suppose that slow handlers occupy all nodes, and that b and c finish before the leader a. They
+/// then neither report that they are busy, nor have a heartbeat to answer. If they were busy during
+/// a's pause, a therefore gives them until `grace_end` to respond.
+void schedule_heartbeat(leader_actor* self, time_point grace_end = {}) {
+  const duration interval = self->node().timing.leader_heartbeat;
+  self->after(interval, [self, grace_end, due = self->now() + interval]() mutable {
+    if (self->is_ending()) return;
+    const auto pause = self->now() - due;
+    discount_local_pause(self, pause);
+    const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
+    if (replicator::has_quorum_contact(self, quorum_timeout + pause))
+      grace_end = std::max(grace_end, self->now() + std::min(pause, quorum_timeout));
+    if (self->now() >= grace_end && !replicator::has_quorum_contact(self, quorum_timeout)) {
+      coverage_mark(coverage_point::quorum_lost);
+      return self->transition_to(role::follower, "no contact with a majority for " +
+                                                     std::to_string(quorum_timeout / 1ms) + " ms");
+    }
+    auto& s = self->state;
+    if (!s.transfer.tick()) return;
+    s.balancer.tick();
+    for (auto& f : s.followers) {
+      f.progress.retry_full_disk();
+      if (replicator::time_since_contact(self, f) > quorum_timeout) f.progress.reset_inflight();
+    }
+    s.conf_changes.erase_removed_followers(quorum_timeout);
+    s.quorum_loss.check_followers(self);
+    s.is_moving = replica_mover::is_moving(*self);
+    snapshot_sender::tick(self, quorum_timeout);
+    s.conf_changes.resume();
+    replica_mover::advance(self);
+    if (in_sync::update_set(self)) s.pipeline.release_replies();
+    rollback_detector::tick(self);
+    if (s.quiescence.try_quiesce()) return;
+    replicator::broadcast_heartbeat(self, true);
+    replicator::send_missing_entries(self);
+    schedule_heartbeat(self, grace_end);
+  });
+}
+
+std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
+                                                      const service::periodic_task& periodic) {
+  if (self->is_ending()) return std::nullopt;
+  const auto limits = self->state.pipeline.current_limits();
+  if (limits.is_overloaded() || limits.disk_full || limits.stopping)
+    return periodic_task_result{};  // Skip this run of the task.
+  auto& batch = *self->state.batch;
+  auto outcome = batch.run_periodic_task(periodic, self->log().last_index().next(), limits);
+  if (!batch.empty()) {
+    self->state.quiescence.unquiesce();
+    self->state.pipeline.schedule_flush();
+  }
+  return outcome;
+}
+
+/// Idempotency keys expire only when an entry is applied, so a group without writes needs an empty
+/// entry. The check is rare, because that entry wakes a quiescent group.
+void schedule_key_expiry(leader_actor* self) {
+  const std::chrono::milliseconds age{self->group().limits.idempotency.age_ms()};
+  self->after(std::min<duration>(age, 1min), [self, age] {
+    if (self->is_ending()) return;
+    schedule_key_expiry(self);
+    auto& s = self->state;
+    const auto& store = self->store();
+    if (!s.batch->empty() || !store.unapplied.empty() ||
+        store.sessions.key_usage(self->group_time_ms()).oldest_age_ms <= age.count())
+      return;
+    if (const auto limits = s.pipeline.current_limits(); limits.disk_full || limits.stopping)
+      return;
+    s.quiescence.unquiesce();
+    s.pipeline.propose({});
+  });
+}
+
+void handle_transfer_request(leader_actor* self, message::TransferRequest::Reader request,
+                             const sender& from) {
+  if (from.node != self->node().id && !self->node().has_node(from.node) &&
+      self->configuration().find(from.node) == nullptr)
+    return;
+  const node_id target{request.getNode()};
+  const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
+  const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);
+  send_transfer_reply(self, reason, from);
+}
+
+/// Wakes a quiescent group, whose heartbeats then apply the new assignment and leader order.
+void on_view_changed(leader_actor* self) {
+  self->state.conf_changes.apply_configuration();
+  self->state.quiescence.unquiesce();
+}
+
+std::vector<typed_handler> leader_handlers(leader_actor* self) {
+  std::vector<typed_handler> handlers{
+      on_frame<message::SubmitBatch>(std::bind_front(handle_submit_batch, self)),
+      on<message::ReadIndex>(std::bind_front(handle_read_index, self)),
+      on<message::AppendReply>(std::bind_front(handle_append_reply, self)),
+      on<message::OpenSession>(std::bind_front(handle_open_session, self)),
+      on<message::TransferRequest>(std::bind_front(handle_transfer_request, self)),
+      snapshot_sender::reply_handler(self),
+      // Listed here so that a RecoveryStateRequest unquiesces the leader.
+      recovery_state_handler(self),
+  };
+  std::ranges::move(rival_handlers(self), std::back_inserter(handlers));
+  return handlers;
+}
+
+/// Marks a newly elected leader as fully recovered. A replica that had forgotten committed entries
+/// could not have won the election.
+void finish_recovery(leader_actor* self) {
+  auto next = self->store().recovery;
+  if (next.counts_for_quorum()) return;
+  next.admit();
+  persist_recovery_state(self, std::move(next), [] {});
+}
+
+void start_group_clock(leader_actor* self) {
+  const auto last = self->log().last_index();
+  const auto newest_ms = last.is_none() ? 0 : self->entry_time_ms(last).value_or(0);
+  self->store().clock.become_leader(newest_ms, *self->node().ports.clock, *self->node().clocks);
+}
+
+void init_leader_state(leader_actor* self) {
+  auto& s = self->state;
+  ensure(self->log().last_index() >= self->store().consistent_index, self->log().last_index().value,
+         self->store().consistent_index.value);
+  s.conf_changes.apply_configuration();
+  start_group_clock(self);
+  s.uncommitted.emplace(self->store());
+  s.batch.emplace(self->node(), self->group(), *s.uncommitted);
+  s.epoch_start_index = self->log().last_index().next();
+}
+
+/// Returns the no-op entry that starts an epoch. Committing this entry also commits the entries of
+/// earlier epochs (Raft thesis, 3.6.2). The group's very first entry additionally records the
+/// initial members.
+entry_content make_epoch_start_entry(leader_actor* self) {
+  entry_content content;
+  if (self->configuration().index().is_none()) content.members = self->configuration().members();
+  return content;
+}
+
+}  // namespace
+
+leader_state::leader_state(leader_actor* self)
+    : started_at(self->now()),
+      rounds(started_at, self->node().timing.election_timeout_min),
+      pipeline(self),
+      conf_changes(self),
+      transfer(self),
+      balancer(self),
+      quiescence(self) {}
+
+tracked_follower* leader_state::find(node_id node) {
+  const auto it = std::ranges::find(followers, node, &tracked_follower::node);
+  return it == followers.end() ? nullptr : &*it;
+}
+
+void leader_state::check_invariants(const replica_store& store) const {
+  const auto last = store.log->last_index();
+  for (const auto& f : followers)
+    ensure(f.progress.match() <= last, f.progress.match().value, last.value);
+  ensure(rounds.confirmed() <= rounds.last_sent(), rounds.confirmed(), rounds.last_sent());
+  ensure(pipeline.released_index() <= last, pipeline.released_index().value, last.value);
+  ensure(epoch_start_index <= last.next(), epoch_start_index.value, last.value);
+  // At most one membership change proposed by this leader may be uncommitted.
+  const auto changes = store.configurations.count_after(std::max(store.commit, epoch_start_index));
+  ensure(changes <= 1, changes, store.commit.value);
+  ensure(changes == 0 || store.commit >= epoch_start_index, store.commit.value,
+         epoch_start_index.value);
+}
+
+caf::behavior leader(leader_actor* self) {
+  init_leader_state(self);
+  auto& s = self->state;
+  self->inspect_backlog("entries and replies of a leader",
+                        [self] { return self->is_ending() || !self->state.pipeline.is_idle(); });
+  watch_progress(*self, self->key(), "requests", [self] {
+    return self->is_ending() ? std::nullopt : self->state.requests.progress();
+  });
+  watch_progress(*self, self->key(), "commits", [self] {
+    return self->is_ending() ? std::nullopt : self->state.pipeline.progress();
+  });
+  watch_progress(*self, self->key(), "appends", [self] {
+    return self->is_ending() ? std::nullopt : replicator::send_progress(self);
+  });
+  self->attach_log([self, &s] {
+    s.pipeline.flush();
+    // Witnesses receive entries only after the entries are durable.
+    if (!self->is_ending()) replicator::send_missing_entries(self);
+  });
+  self->announce_leader(self->node().id);
+  finish_recovery(self);
+  self->store().catch_up.finish();
+  s.pipeline.propose(make_epoch_start_entry(self));
+  in_sync::update_gauge(self);
+  start_heartbeats(self);
+  s.quiescence.subscribe();
+  schedule_key_expiry(self);
+  start_periodic_tasks(
+      *self, s.requests, self->group().service, self->group().name,
+      [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
+  return self->serve_role(
+      s.quiescence.unquiescing_handlers(leader_handlers(self)),
+      {.on_node_status =
+           [&s](const node_status_changed& change) { s.quiescence.on_node_status(change); },
+       .on_stop =
+           [&s] {
+             s.quiescence.unquiesce();
+             s.transfer.start_to_any();
+           },
+       .on_status = [self](auto status) { replicator::fill_status(self, status); },
+       .add_facts =
+           [self](replica_facts& facts) {
+             facts.quorum_problem = self->state.quorum_loss.problem(*self);
+           },
+       .on_view_changed = [self] { on_view_changed(self); }});
+}
+
+void start_heartbeats(leader_actor* self) {
+  self->state.transfer.restart_disk_stall_timeout();
+  replicator::broadcast_heartbeat(self);
+  schedule_heartbeat(self);
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,273 @@
+#include "actors/replication/leader_follower/log/commit_pipeline.hpp"
+
+#include "actors/replication/leader_follower/leader.hpp"
+#include "actors/replication/leader_follower/log/in_sync.hpp"
+#include "actors/replication/leader_follower/log/replicator.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Group commit spreads this many entries over the time of one commit. A saturated leader thus
+/// writes fewer entries, and a write on a slow link waits for only a part of a round trip.
+constexpr int entries_per_commit_time = 4;
+constexpr duration group_commit_delay_min = 2ms;
+/// The minimum interval between two sends of lingering entries. The first entry after an idle
+/// period is sent immediately. Under load, each batch checks the interval, so no timer is needed.
+constexpr duration entry_linger_interval = 2ms;
+/// The delay of the timer that sends the last entries of a burst. Timers are expensive, so the
+/// leader does not set a new timer for each batch.
+constexpr duration entry_linger_max = 4ms;
+constexpr std::size_t entry_linger_bytes_max = 64u << 10;
+/// The leader holds a write in the log entry and in the uncommitted state.
+constexpr std::size_t uncommitted_copies = 2;
+
+/// Returns true if two entries are waiting for the local disk. With interval syncing and a small
+/// batch, one waiting entry suffices, because passing an entry to the disk thread then costs more
+/// than the write.
+bool is_leader_disk_busy(leader_actor* self) {
+  constexpr std::size_t small_batch_bytes = 16u << 10;
+  const bool synced = self->group().limits.log.sync_interval == duration{0};
+  const bool one_is_enough = !synced && self->state.batch->bytes() < small_batch_bytes;
+  const auto waiting = self->log().last_index().value - self->log().durable_index().value;
+  return waiting > (one_is_enough ? 0 : 1);
+}
+
+/// Returns how many entries may wait for their commit, if `count` entries have just taken `time`.
+/// They get the fifth of the timeout that the request_scheduler leaves. The minimum is twice what
+/// group commit needs.
+std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
+  const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, 8));
+}
+
+void send_pending_reply(leader_actor* self, const pending_reply& reply) {
+  for (const auto& msg : reply.frames) (void)self->node().send(reply.to.node, msg);
+}
+
+}  // namespace
+
+commit_pipeline::commit_pipeline(leader_actor* self)
+    : self_(self), memory_(&self->node(), memory_use::replication) {}
+
+void commit_pipeline::count_memory() {
+  const auto& batch = self_->state.batch;
+  memory_.set(uncommitted_copies * (backlog_bytes_ + (batch ? batch->bytes() : 0)));
+}
+
+void commit_pipeline::append(const entry_content& content) {
+  const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content,
+                                  self_->group().limits.idempotency);
+  self_->store().append(entry);
+  flush_.last_append_at = self_->now();
+  backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at, backlog_.size()});
+  backlog_bytes_ += entry.bytes->size();
+  linger_.bytes += entry.bytes->size();
+  count_memory();
+}
+
+void commit_pipeline::append_batch() {
+  append(self_->state.batch->seal());
+}
+
+void commit_pipeline::propose_batch() {
+  if (self_->state.batch->empty()) return;
+  append_batch();
+  release_entries();
+}
+
+void commit_pipeline::propose(entry_content content) {
+  content.created_ms = self_->group_time_ms();
+  content.leader = self_->node().id;
+  append(content);
+  if (!content.members.empty()) self_->state.conf_changes.apply_configuration();
+  release_entries();
+}
+
+void commit_pipeline::release_entries() {
+  linger_.released_index = self_->log().last_index();
+  linger_.bytes = 0;
+  linger_.released_at = self_->now();
+  replicator::send_missing_entries(self_);
+}
+
+/// Sends new entries immediately if a client is waiting for replication, and otherwise after a
+/// short linger period that combines several entries.
+void commit_pipeline::release_entries_if_due() {
+  if (linger_.released_index == self_->log().last_index()) return;
+  if (replies_.has_quorum_waiters() || self_->state.transfer.is_active() ||
+      linger_.bytes > entry_linger_bytes_max ||
+      self_->now() - linger_.released_at >= entry_linger_interval)
+    return release_entries();
+  coverage_mark(coverage_point::entries_lingered);
+  if (std::exchange(linger_.timer_armed, true)) return;
+  self_->after(entry_linger_max, [this] {
+    linger_.timer_armed = false;
+    if (!self_->is_ending()) release_entries_if_due();
+  });
+}
+
+/// Returns true if the batch should stay open because clients are waiting for earlier entries to
+/// commit, and starts a timer that bounds the delay. Returns false while async requests are waiting
+/// or some entries are unsent.
+bool commit_pipeline::defer_for_group_commit() {
+  if (backlog_.empty() || !replies_.has_quorum_waiters()) return false;
+  if (replies_.has_async_waiters() || released_index() < self_->log().last_index()) return false;
+  // The upper bound keeps one stalled commit from arming a long timer.
+  const auto delay = std::min<duration>(commit_time_ / entries_per_commit_time,
+                                        self_->node().timing.leader_heartbeat);
+  const auto remaining =
+      std::max(delay, group_commit_delay_min) - (self_->now() - flush_.last_append_at);
+  if (remaining <= duration{0}) return false;
+  if (!std::exchange(flush_.timer_armed, true))
+    self_->after(remaining, [this] {
+      flush_.timer_armed = false;
+      if (!self_->is_ending()) flush();
+    });
+  return true;
+}
+
+bool commit_pipeline::can_append_batch() {
+  const bool large = self_->state.batch->bytes() >= self_->group().limits.append_bytes / 4;
+  if (large || self_->state.transfer.is_active()) return true;
+  if (!is_leader_disk_busy(self_) && !defer_for_group_commit()) return true;
+  coverage_mark(coverage_point::batch_kept_open);
+  return false;
+}
+
+void commit_pipeline::flush() {
+  if (std::exchange(heartbeat_requested_, false)) replicator::broadcast_heartbeat(self_);
+  if (!self_->state.batch->empty() && can_append_batch()) append_batch();
+  release_entries_if_due();
+  advance_commit();
+}
+
+void commit_pipeline::schedule_flush() {
+  if (std::exchange(flush_.scheduled, true)) return;
+  self_->defer([this] {
+    flush_.scheduled = false;
+    if (!self_->is_ending()) flush();
+  });
+}
+
+void commit_pipeline::advance_commit() {
+  auto& s = self_->state;
+  const auto index = replicator::committable_index(self_);
+  if (index && self_->store().commit.next() < s.epoch_start_index)
+    coverage_mark(coverage_point::old_epoch_committed);
+  self_->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
+    s.uncommitted->on_applied(entry.index);
+  });
+  if (index && !backlog_.empty()) {
+    while (!backlog_.empty() && backlog_.front().index <= *index) {
+      commit_time_ = self_->now() - backlog_.front().appended_at;
+      self_->group().commit_times.observe(commit_time_);
+      backlog_bytes_ -= backlog_.front().bytes;
+      backlog_entries_max_ = committable_entries(backlog_.front().ahead + 1, commit_time_,
+                                                 self_->node().timing.request_timeout);
+      backlog_.pop_front();
+    }
+    count_memory();
+    if (backlog_.empty() && !s.batch->empty()) schedule_flush();
+  }
+  s.conf_changes.on_commit();
+  self_->maintain_state();
+  s.rounds.confirm(replicator::confirmed_round(self_));
+  release_replies();
+}
+
+void commit_pipeline::enqueue_reply(pending_reply reply) {
+  const auto& s = self_->state;
+  if (reply.frames.empty()) return;
+  if (reply.index.is_none()) return send_pending_reply(self_, reply);
+  // The local disk alone does not suffice if another leader may have been elected. Nor does it
+  // while the followers respond but store nothing, because the writes that a failover loses would
+  // have no bound.
+  if (reply.mode == acknowledgement::async &&
+      (s.rounds.is_unconfirmed_after_pause(self_->now()) || s.quorum_loss.cannot_commit()))
+    reply.mode = acknowledgement::quorum;
+  // Entries of earlier epochs are known to be committed only once this epoch's first entry is
+  // committed (Raft thesis, 6.4).
+  reply.index = std::max(reply.index, s.epoch_start_index);
+  // If the reply waits for an entry that is appended after the request arrived, the commit of that
+  // entry confirms the leadership. Other replies need a lease or a new heartbeat round, except in
+  // async mode.
+  if (reply.index > self_->log().last_index() || reply.mode == acknowledgement::async) {
+    // The reply waits only for its index.
+  } else if (replicator::holds_lease(self_)) {
+    coverage_mark(coverage_point::read_by_lease);
+  } else {
+    reply.round = s.rounds.last_sent() + (mutant(bug::read_confirmed_by_earlier_round) ? 0 : 1);
+    if (mutant(bug::read_unconfirmed)) reply.round = 0;
+    if (mutant(bug::read_of_uncommitted))
+      reply.index = std::min(reply.index, std::max(self_->store().commit, s.epoch_start_index));
+    heartbeat_requested_ = true;
+    coverage_mark(coverage_point::read_waited);
+  }
+  replies_.push(std::move(reply), self_->store().commit);
+  schedule_flush();
+}
+
+reply_watermarks commit_pipeline::watermarks() const {
+  return {self_->log().last_index(), self_->log().durable_index(), self_->store().commit,
+          in_sync::min_match(self_), self_->state.rounds.confirmed()};
+}
+
+void commit_pipeline::release_replies() {
+  if (replies_.empty()) return;
+  const auto commit = self_->store().commit;
+  replies_.release(watermarks(), [&](const pending_reply& reply) {
+    ++released_reply_count_;
+    if (reply.index > commit) coverage_mark(coverage_point::replied_before_commit);
+    send_pending_reply(self_, reply);
+  });
+}
+
+batch_limits commit_pipeline::current_limits() const {
+  constexpr std::size_t reserve = 64u << 10;
+  const auto& limits = self_->group().limits;
+  const auto& log = self_->log();
+  const auto batch_bytes = self_->state.batch->bytes();
+  const auto capacity = std::min(limits.uncommitted_bytes, memory_.limit() / uncommitted_copies);
+  // However scarce memory is, the node takes one large write at a time, which may be a delete.
+  const auto& account = memory_.account();
+  const bool is_within_share = account.held(memory_use::replication) <= account.guaranteed();
+  // The followers can commit without the leader's disk, so the limit on uncommitted entries does
+  // not bound the unwritten ones. Only large batches overtake a busy disk (can_append_batch()).
+  const bool has_room = self_->store().backlog->has_room(limits.append_bytes / 4);
+  const log_index timely{log.last_index().value - backlog_.size() + backlog_entries_max_};
+  return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
+          .withheld_bytes = limits.uncommitted_bytes - capacity,
+          .may_overshoot = capacity == limits.uncommitted_bytes || is_within_share,
+          .entry_bytes = limits.entry_bytes,
+          .request_bytes = limits.request_bytes,
+          .reply_bytes = 2 * limits.frame_bytes,
+          .disk_full = log.is_full(),
+          .reserve_bytes = log.has_room(batch_bytes + 2 * reserve) ? reserve : 0,
+          .has_spare_reserve = log.has_room(batch_bytes + limits.log.segment_bytes / 2),
+          .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
+          .members = &self_->configuration(),
+          .last_timely_index = has_room ? timely : log_index{}};
+}
+
+progress_mark commit_pipeline::progress() const {
+  const auto reached = watermarks();
+  const bool can_append =
+      !self_->state.batch->empty() && backlog_.empty() && reached.durable == reached.written;
+  if (can_append || replicator::committable_index(self_)) return reached.commit.value;
+  return replies_.has_ready(reached) ? progress_mark{released_reply_count_} : std::nullopt;
+}
+
+bool commit_pipeline::is_idle() const {
+  return self_->state.batch->empty() && !heartbeat_requested_ &&
+         (replies_.empty() || mutant(bug::quiesces_with_uncommitted));
+}
+
+}  // namespace understudy::raft

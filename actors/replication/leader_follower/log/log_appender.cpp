@@ -1,0 +1,135 @@
+#include "actors/replication/leader_follower/log/log_appender.hpp"
+
+#include "actors/replication/leader_follower/log/log_matching.hpp"
+#include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::raft::log_appender {
+
+namespace {
+
+/// Adds the replica's backlog, recovery state and lease grant to `reply`. A replica that may have
+/// forgotten votes requests readmission only after those votes have expired at every candidate.
+void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
+  const auto& recovery = self->store().recovery;
+  const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
+  reply.setBacklogged(self->store().backlog->is_refusing());
+  reply.setDiskId(recovery.disk_id);
+  reply.setIncarnation(self->store().incarnation);
+  reply.setRecovering(!recovery.counts_for_quorum());
+  reply.setVotesIntact(recovery.votes_intact);
+  reply.setLastVoteIntact(self->store().last_vote_intact);
+  if (!self->configuration().is_voter(self->node().id)) reply.setAddedAt(self->group().added_at);
+  reply.setRequestsAdmission(
+      recovery.votes_intact ||
+      (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));
+  if (self->group().acknowledge.read_lease)
+    reply.setLeaseGrantMicros(
+        static_cast<std::uint32_t>(self->lease_grant_duration() / std::chrono::microseconds{1}));
+}
+
+/// Returns true if the entries from `first_new` onward are in the loss journal and may be
+/// truncated. Otherwise starts the journal write and afterwards asks the leader to resend the
+/// entries.
+bool prepare_truncation(follower_actor* self, log_index first_new) {
+  if (self->state.journaling) return false;
+  const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
+                      to_string(self->epoch()) + " does not have it";
+  return truncation_journal::ensure_journaled_after(
+      self, first_new.previous(), reason, [self, first_new](bool journaled) {
+        auto& s = self->state;
+        if (self->leader().is_none()) return;
+        const auto from = std::min(first_new, self->log().last_index().next());
+        send_rejection(self, self->leader(), from, s.round, !journaled);
+      });
+}
+
+void report_conf_change_reverted(follower_actor* self) {
+  coverage_mark(coverage_point::conf_change_reverted);
+  self->node().ports.log->write(severity::event,
+                                "a membership change of " + self->group().name +
+                                    " was not committed and was reverted: the members are " +
+                                    to_string(self->configuration()));
+}
+
+}  // namespace
+
+std::optional<append_request> read_request(message::AppendRequest::Reader request,
+                                           const frame& from) {
+  append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()},
+                        {request.getCommit()},        request.getRound(),
+                        request.getQuiesce(),         {}};
+  auto expected = parsed.previous.next();
+  auto last_epoch = parsed.previous_epoch;
+  for (auto bytes : request.getEntries()) {
+    auto entry = decode_entry(bytes, from);
+    if (!entry || entry->index != expected || entry->epoch < last_epoch) return std::nullopt;
+    last_epoch = entry->epoch;
+    expected = expected.next();
+    parsed.entries.push_back(std::move(*entry));
+  }
+  return parsed;
+}
+
+std::size_t log_bytes_of(const std::vector<log_entry>& entries) {
+  std::size_t sum = 0;
+  // Allow 64 bytes for the log record header.
+  for (const auto& entry : entries) sum += entry.bytes->size() + 64;
+  return sum;
+}
+
+std::optional<log_index> append_entries(follower_actor* self, const append_request& request) {
+  auto& store = self->store();
+  const auto last = log_index{request.previous.value + request.entries.size()};
+  auto skip = rules::count_already_present(*store.log, request.entries);
+  if (mutant(bug::late_append_truncates) && last < store.log->last_index())
+    store.truncate_after(std::max(last, store.commit));
+  if (skip < request.entries.size()) {
+    const auto first_new = request.entries[skip].index;
+    if (first_new <= store.commit) {
+      truncation_journal::handle_divergence(self, first_new);
+      return std::nullopt;
+    }
+    if (first_new <= store.log->last_index()) {
+      if (!prepare_truncation(self, first_new)) return std::nullopt;
+      coverage_mark(coverage_point::conflict_truncated);
+      if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);
+    }
+    for (; skip < request.entries.size(); ++skip) store.append(request.entries[skip]);
+  } else if (skip > 0) {
+    coverage_mark(coverage_point::append_duplicate);
+  }
+  return last;
+}
+
+log_index durable_match(follower_actor* self) {
+  const auto durable = self->log().durable_index();
+  return mutant(bug::unverified_acknowledged) ? durable
+                                              : std::min(durable, self->state.verified_index);
+}
+
+void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round) {
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setMatch(match.value);
+    body.setRound(round);
+    body.setDiskFull(self->log().is_full());
+    body.setQuiescent(self->state.quiescent);
+    fill_replica_state(self, body);
+  });
+}
+
+void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round,
+                    bool disk_full) {
+  self->send_to<message::AppendReply>(to, [&](message::AppendReply::Builder body) {
+    body.setRejected(true);
+    body.setRejectHint(hint.value);
+    body.setRound(round);
+    body.setDiskFull(disk_full);
+    fill_replica_state(self, body);
+  });
+}
+
+}  // namespace understudy::raft::log_appender

@@ -1,0 +1,51 @@
+#include "actors/replication/leader_follower/log/log_matching.hpp"
+
+#include "actors/replication/leader_follower/log/commit_rules.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <functional>
+
+namespace understudy::raft::rules {
+
+append_verdict match_previous(const change_log& log, log_index previous,
+                              understudy::epoch previous_epoch, log_index commit) {
+  if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
+  if (previous > log.last_index()) coverage_mark(coverage_point::append_after_gap);
+  if (previous > log.last_index()) return {false, log.last_index().next()};
+  auto local_epoch = log.epoch_at(previous);
+  if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked)))
+    return {true, {}};
+  coverage_mark(coverage_point::append_conflict);
+  // A compacted entry was committed, and is not of a newer epoch than the last compacted entry.
+  if (!local_epoch && previous_epoch > *log.epoch_at(log.first_index().previous()))
+    return {false, log.first_index(), true};
+  // Skip back over the whole conflicting epoch in one step. Stop at the commit index, unless the
+  // conflict is in the committed entries.
+  const bool diverged = local_epoch && previous <= commit;
+  const auto floor = diverged ? log_index{} : commit;
+  auto conflict_start = previous;
+  while (local_epoch && conflict_start > floor && conflict_start > log.first_index() &&
+         log.epoch_at(conflict_start.previous()) == local_epoch)
+    conflict_start = conflict_start.previous();
+  return {false, std::max(std::max(conflict_start, floor.next()), log.first_index()),
+          diverged && previous < log.first_index()};
+}
+
+log_index majority_match(std::vector<log_index> matches) {
+  if (matches.empty()) return {};
+  std::ranges::sort(matches, std::greater<>{});
+  return matches[majority(matches.size()) - 1];
+}
+
+std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries) {
+  std::size_t count = 0;
+  for (const auto& entry : entries) {
+    if (entry.index > log.last_index() || log.epoch_at(entry.index) != entry.epoch) break;
+    ++count;
+  }
+  return count;
+}
+
+}  // namespace understudy::raft::rules

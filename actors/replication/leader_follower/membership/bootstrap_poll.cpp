@@ -1,0 +1,79 @@
+#include "actors/replication/leader_follower/membership/bootstrap_poll.hpp"
+
+#include "actors/replication/leader_follower/membership/move_rules.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::raft {
+
+namespace {
+
+using bootstrap_action = bootstrap_step::action;
+
+/// Returns false if a move has added `node`, or if a forced recovery has replaced the members.
+bool may_be_initial_member(const assignment& assigned, node_id node) {
+  return mutant(bug::moved_group_bootstrapped) ||
+         (assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0);
+}
+
+}  // namespace
+
+void bootstrap_poll::on_reply(node_id peer, std::uint64_t poll_id, recovery_state reported) {
+  if (poll_id != id() && poll_id != local_.disk_id) return;
+  const auto known = peer_states_.find(peer);
+  if (known == peer_states_.end() || known->second.kind != reported.kind ||
+      known->second.disk_id != reported.disk_id)
+    confirmation_.reset();
+  else if (confirmation_ && poll_id == confirmation_->id)
+    confirmation_->repliers.insert(peer);
+  peer_states_[peer] = std::move(reported);
+}
+
+std::vector<node_id> bootstrap_poll::missing_peers(const assignment& assigned) const {
+  auto nodes = assigned.involved_nodes();
+  std::erase_if(nodes, [&](node_id node) {
+    return node == local_.node ||
+           (confirmation_ ? confirmation_->repliers.contains(node) : peer_states_.contains(node));
+  });
+  return nodes;
+}
+
+bootstrap_step bootstrap_poll::next_step(const assignment& assigned) const {
+  if (!may_be_initial_member(assigned, local_.node)) return {bootstrap_action::recover};
+  if (auto step = decide_by_one_reply(assigned); step.what != bootstrap_action::wait) return step;
+  if (!missing_peers(assigned).empty()) return {bootstrap_action::wait};
+  const bool has_peers = assigned.involved_nodes().size() > 1;
+  if (has_peers && !confirmation_ && !mutant(bug::bootstrap_poll_not_confirmed))
+    return {bootstrap_action::confirm};
+  return decide_by_all_replies(assigned);
+}
+
+bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) const {
+  bool has_voter = false;
+  for (const auto& [peer, state] : peer_states_) {
+    if (!assigned.involves(peer)) continue;
+    // The list also counts if the peer is recovering, as after a power failure.
+    if (std::ranges::count(state.initial_members, local_) > 0)
+      return {bootstrap_action::join, state.initial_members};
+    has_voter |= state.can_vote();
+  }
+  if (!has_voter) return {bootstrap_action::wait};
+  return {mutant(bug::votes_after_disk_loss) ? bootstrap_action::create
+                                             : bootstrap_action::recover};
+}
+
+bootstrap_step bootstrap_poll::decide_by_all_replies(const assignment& assigned) const {
+  const auto creators = rules::initial_replicas(assigned);
+  if (creators.empty()) return {bootstrap_action::recover};
+  std::vector members{local_};
+  for (const auto& [peer, state] : peer_states_) {
+    // A node that a move has added starts as recovering even if the group was never created.
+    if (std::ranges::count(creators, peer) == 0) continue;
+    if (state.kind != recovery_kind::fresh) return {bootstrap_action::recover};
+    members.push_back({peer, state.disk_id});
+  }
+  return {bootstrap_action::create, std::move(members)};
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,101 @@
+#include "actors/replication/leader_follower/membership/move_rules.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <optional>
+
+namespace understudy::raft::rules {
+
+namespace {
+
+using move_action = raft_move_step::action;
+
+std::optional<raft_move_step> next_addition(const assignment& target,
+                                            const group_configuration& latest) {
+  auto wanted = target.joining;
+  if (!mutant(bug::assigned_replica_not_added))
+    wanted.insert(wanted.end(), target.replicas.begin(), target.replicas.end());
+  for (const auto node : wanted) {
+    if (latest.find(node) == nullptr) return raft_move_step{move_action::add_learner, node};
+    if (!latest.is_voter(node) && !mutant(bug::replica_removed_before_promotion))
+      return raft_move_step{move_action::promote, node};
+  }
+  return std::nullopt;
+}
+
+/// A disk rollback can bring back a member that the view has dropped. That member goes first: its
+/// replica no longer runs, so the group may have no quorum without the retiring nodes.
+std::optional<raft_move_step> next_removal(const assignment& target,
+                                           const group_configuration& latest, node_id leader) {
+  for (const auto node : latest.nodes())
+    if (node != leader && !target.involves(node)) return raft_move_step{move_action::remove, node};
+  for (const auto node : target.retiring)
+    if (node != leader && latest.find(node) != nullptr)
+      return raft_move_step{move_action::remove, node};
+  if (is_retiring(target, leader)) return raft_move_step{move_action::hand_over, leader};
+  return std::nullopt;
+}
+
+/// Returns the next step for a group that has no move, but other members than the view assigns.
+std::optional<raft_move_step> next_correction(const assignment& target,
+                                              const group_configuration& latest) {
+  if (target.is_moving() || target.version < latest.assignment_version()) return std::nullopt;
+  if (const auto step = next_addition(target, latest)) return step;
+  for (const auto node : latest.nodes())
+    if (!target.involves(node)) return raft_move_step{move_action::remove, node};
+  return std::nullopt;
+}
+
+}  // namespace
+
+raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
+                              const raft_move_context& context) {
+  if (const auto step = next_correction(target, latest)) return *step;
+  if (target.step != move_step::switching) return {};
+  if (target.version < latest.assignment_version() && !mutant(bug::older_assignment_followed))
+    return {};
+  if (const auto step = next_addition(target, latest)) return *step;
+  if (const auto step = next_removal(target, latest, context.leader)) return *step;
+  if (latest.assignment_version() < target.version) return {move_action::record_version};
+  if (latest.index() > context.commit && !mutant(bug::move_reported_before_commit))
+    return {move_action::await_commit};
+  return {move_action::report_done};
+}
+
+assignment without_removed_nodes(assignment target, const group_configuration& latest,
+                                 const std::function<bool(node_id)>& is_removed) {
+  if (!target.is_moving()) return target;
+  const auto is_witness = [&](node_id node) {
+    return latest.find(node) != nullptr && latest.find(node)->kind == member_kind::witness;
+  };
+  for (const auto node : std::vector{target.replicas}) {
+    const bool is_needed =
+        latest.is_voter(node) && !is_witness(node) &&
+        2 * std::ranges::count_if(target.replicas, is_witness) >= std::ssize(target.replicas);
+    if (is_removed(node) && !is_needed) std::erase(target.replicas, node);
+  }
+  return target;
+}
+
+bool differs_from_assignment(const assignment& target, const group_configuration& latest) {
+  return next_correction(target, latest).has_value();
+}
+
+bool is_joining(const assignment& target, node_id node) {
+  return std::ranges::count(target.joining, node) > 0;
+}
+
+bool is_retiring(const assignment& target, node_id node) {
+  return std::ranges::count(target.retiring, node) > 0;
+}
+
+std::vector<node_id> initial_replicas(const assignment& target) {
+  auto nodes = target.involved_nodes();
+  if (mutant(bug::moved_group_bootstrapped)) return nodes;
+  std::erase_if(nodes,
+                [&](node_id node) { return target.is_bootstrapped || target.since(node) > 1; });
+  return nodes;
+}
+
+}  // namespace understudy::raft::rules

@@ -1,0 +1,452 @@
+#include "actors/replication/leader_follower/open_store.hpp"
+
+#include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
+#include "actors/replication/leader_follower/snapshots/snapshot_loader.hpp"
+#include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/open_log.hpp"
+#include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+/// Returns the path of `name` in the parent directory of the log directory.
+std::string sibling_path(const std::string& log_directory, const char* name) {
+  const auto parent = parent_of(log_directory);
+  return parent.empty() ? name : parent + "/" + name;
+}
+
+/// Returns the service's top directory: "kv/partitions/5/log" -> "kv". Used only by mutants.
+std::string service_directory_of(const std::string& log_directory) {
+  return log_directory.substr(0, log_directory.find('/'));
+}
+
+class store_loader {
+ public:
+  store_loader(const ports& node_ports, std::string directory, const group_limits& limits,
+               const state_engine& engine)
+      : ports_(node_ports), directory_(std::move(directory)), limits_(limits), engine_(engine) {}
+
+  result<std::unique_ptr<replica_store>> run() {
+    auto files = acquire_directory(ports_.disk, snapshot_directory(directory_));
+    // Opening the log syncs the common parent, which makes the snapshot directory durable too.
+    if (auto created = ports_.disk->make_directory(files->directory); !created)
+      return created.error();
+    auto opened = open_log_after_damage(ports_, directory_, limits_.log);
+    if (!opened) return opened.error();
+    store_->log = std::move(opened->log);
+    auto losses =
+        loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
+    if (!losses) return losses.error();
+    store_->losses = std::move(*losses);
+    snapshot_loader loader{
+        ports_, *files, *store_->log, engine_, {ports_.disk, record_directory(directory_)}};
+    auto snapshot = loader.run();
+    if (!snapshot)
+      return snapshot.error().code == errc::corrupted ? opened->damage.value_or(snapshot.error())
+                                                      : snapshot.error();
+    if (opened->damage) ports_.log->write(severity::event, covered_damage_text(*opened->damage));
+    if (auto restored = restore(std::move(*snapshot)); !restored) return restored.error();
+    if (auto cleaned = loader.clean_up(*store_->state); !cleaned) return cleaned.error();
+    store_->snapshots =
+        std::make_unique<snapshot_manager>(ports_, std::move(files), loader.take_usable());
+    return std::move(store_);
+  }
+
+ private:
+  /// Initializes the store from `snapshot`. Returns true if the log was reset to start after the
+  /// snapshot, in which case there are no entries to replay.
+  bool restore_snapshot(loaded_snapshot snapshot) {
+    auto& store = *store_;
+    auto& log = *store.log;
+    store.state = std::move(snapshot.state);
+    store.sessions = std::move(snapshot.sessions);
+    store.history = std::move(snapshot.epochs);
+    store.configurations.restore(std::move(snapshot.members));
+    const auto& info = snapshot.info;
+    store.applied =
+        mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
+    // Every entry that a disk-based engine has already applied was committed.
+    store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
+    store.commit = std::max({store.commit, store.applied, store.state->applied().index});
+    // The consistent index of a local snapshot was committed in this log. For a snapshot received
+    // from a leader, the local entries after the snapshot index may differ from the leader's
+    // entries.
+    if (!info.installed) store.commit = std::max(store.commit, store.consistent_index);
+    if (info.installed) resolve_covered_losses();
+    if (snapshot.use != rules::snapshot_use::resets_log) return false;
+    coverage_mark(coverage_point::snapshot_without_log);
+    store.commit = store.applied;
+    // A log that has lost its end may have lost the snapshot's epoch too.
+    if (log.vote().epoch < info.id.epoch) log.store_vote({info.id.epoch, {}}, nullptr);
+    log.reset_after(info.id.index, info.id.epoch);
+    store.resolve_losses_from_snapshot();
+    return true;
+  }
+
+  /// Re-evaluates the open losses in the loss journal against an installed snapshot. A crash may
+  /// have lost the journal updates made during the installation, and log replay cannot repeat the
+  /// updates, because the log does not contain the entries that the snapshot covers.
+  void resolve_covered_losses() {
+    auto& store = *store_;
+    if (!store.losses || !store.losses->has_open_losses()) return;
+    store.losses->reevaluate(
+        [&](const loss_key& key, session_id session, request_sequence sequence) {
+          if (key.index > store.applied) return loss_state::LOST;
+          return rules::loss_state_from_snapshot(key, session, sequence, store.applied,
+                                                 store.history, store.sessions);
+        });
+  }
+
+  status restore(std::optional<loaded_snapshot> snapshot) {
+    auto& store = *store_;
+    auto& log = *store.log;
+    store.commit = std::min(log.stored_commit_index(), log.last_index());
+    if (snapshot) {
+      if (restore_snapshot(std::move(*snapshot))) return done{};
+    } else {
+      auto created =
+          engine_.create({ports_.disk, record_directory(directory_)}, ports_.random->next() | 1);
+      if (!created) return created.error();
+      store.state = std::move(*created);
+      store.applied = log.first_index().previous();
+    }
+    const auto last = log.last_index();
+    if (mutant(bug::restored_past_commit)) store.commit = last;
+    auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
+      store.track_metadata(entry);
+      if (entry.index > store.commit) return store.unapplied.push_back(entry);
+      (void)store.state->prepare_apply(last);  // All replayed entries are already synced.
+      store.apply(entry);
+    });
+    if (restored && last >= log.first_index())
+      restored = log.replay(last, last, [&](const log_entry& entry) {
+        store.clock.observe_entry(created_ms_of(entry));
+      });
+    if (mutant(bug::sessions_not_restored)) store.sessions = client_sessions{};
+    return restored;
+  }
+
+  const ports& ports_;
+  std::string directory_;
+  const group_limits& limits_;
+  const state_engine& engine_;
+  std::unique_ptr<replica_store> store_ = std::make_unique<replica_store>();
+};
+
+/// Returns what happened to entries that the previous incarnation may have acknowledged without
+/// syncing: none exist, the entries are still in the page cache (same boot), or a reboot lost them.
+unsynced_tail unsynced_tail_of(disk& storage, const recovery_state& previous) {
+  if (previous.boot_id == 0) return unsynced_tail::none;
+  const auto boot_id = storage.boot_id();
+  return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
+}
+
+result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
+                                                        const std::string& directory,
+                                                        const group_limits& limits,
+                                                        const state_engine& engine) {
+  return retry_if_corrupted([&]() -> result<std::unique_ptr<replica_store>> {
+    try {
+      return store_loader{node_ports, directory, limits, engine}.run();
+    } catch (const state_failure& e) {
+      return e.error();
+    }
+  });
+}
+
+/// Opens the store and determines the replica's recovery state from the files that are present,
+/// missing, copied or corrupted. The recovery state decides whether the replica may vote and count
+/// toward quorums.
+class startup_recovery {
+ public:
+  startup_recovery(const ports& node_ports, const std::string& directory,
+                   const group_limits& limits, const state_engine& engine, peer_replicas peers)
+      : ports_(node_ports),
+        directory_(directory),
+        limits_(limits),
+        engine_(engine),
+        peers_(peers),
+        recovery_path_(recovery_state_file(directory_)) {
+    const auto boot = ports_.disk->boot_id();
+    if (limits_.log.sync_interval > duration{0}) boot_id_ = boot != 0 ? boot : unknown_boot_id;
+  }
+
+  result<std::unique_ptr<replica_store>> run() {
+    // The log may be scanned and quarantined without being opened.
+    if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
+      return flushed.error();
+    if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
+      return finished.error();
+    auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
+    const auto load_error = recovery ? errc::none : recovery.error().code;
+    if (load_error == errc::corrupted) return replace_recovery_state(recovery.error().text);
+    if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
+    if (recovery) limits_.log.tail_state = unsynced_tail_of(*ports_.disk, *recovery);
+    if (recovery && recovery->diverged) return set_last_copy_aside(*recovery);
+    auto opened = open();
+    if (!opened && opened.error().code == errc::corrupted)
+      return rebuild(opened.error().text, quarantine_state::unexamined);
+    if (!opened) return opened;
+    auto copied = is_log_copied(*ports_.disk, directory_);
+    if (!copied) return copied.error();
+    auto lost_end = describe_lost_end(*ports_.disk, directory_);
+    if (!lost_end) return lost_end.error();
+    lost_end_ = std::move(*lost_end);
+    // A replica writes to its log before it may vote. A received snapshot loads without a log.
+    if (recovery && recovery->can_vote() && (*opened)->log->disk_bytes() == 0)
+      lost_end_ = directory_ + ": the change log is missing";
+    // A replica in the `fresh` state accepts no entries. A `fresh` state file next to a non-empty
+    // log must therefore be older than the log.
+    const bool recovery_is_stale =
+        recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
+                                           !(*opened)->log->last_index().is_none()));
+    maybe_rolled_back_ =
+        (*copied || lost_end_ || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
+    const bool empty = is_empty(**opened);
+    if (!recovery) return initialize(std::move(*opened), empty);
+    if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
+      return rebuild(directory_ + ": the change log is missing");
+    return resume(std::move(*opened), std::move(*recovery));
+  }
+
+ private:
+  static bool is_empty(const replica_store& store) {
+    return store.log->disk_bytes() == 0 && store.applied.is_none();
+  }
+
+  /// Rebuilds a replica whose log has diverged from the leader's. After a crash, the log may be set
+  /// aside already, and its vote is then unknown.
+  result<std::unique_ptr<replica_store>> set_last_copy_aside(const raft::recovery_state& recovery) {
+    const auto reason = directory_ + ": the leader lacked entries that this replica had committed";
+    auto segments = list_segments(*ports_.disk, directory_);
+    if (!segments) return segments.error();
+    if (segments->empty()) return rebuild(reason);
+    auto old_log = scan_log(*ports_.disk, directory_);
+    auto rebuilt = rebuild(reason, quarantine_state::last_copy);
+    if (rebuilt && old_log)
+      (*rebuilt)->salvaged = {old_log->vote, recovery.votes_intact, recovery.rolled_back};
+    return rebuilt;
+  }
+
+  /// A damaged file beside an empty log says no more than an empty directory. If the replica
+  /// recovered, its peers would conclude that the group exists, and no replica would create it.
+  result<std::unique_ptr<replica_store>> replace_recovery_state(const std::string& damage) {
+    auto rebuilt = rebuild(damage);
+    if (!rebuilt || !is_empty(**rebuilt)) return rebuilt;
+    return initialize(std::move(*rebuilt), true);
+  }
+
+  /// Updates an existing recovery state after a possible power loss or rollback. The log on disk is
+  /// synced at this point. The current boot id is persisted before the replica can acknowledge any
+  /// further unsynced entry.
+  result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
+                                                raft::recovery_state recovery) {
+    const bool lost_unsynced =
+        limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
+    if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
+      return with_recovery_state(std::move(store), recovery);
+    recovery.boot_id = boot_id_;
+    if (maybe_rolled_back_) {
+      // A copy of a new directory says no more than an empty directory. If the replica recovered,
+      // its peers would conclude that the group exists, and no replica would ever create it.
+      const bool is_new =
+          store->log->last_index().is_none() &&
+          (recovery.kind == recovery_kind::fresh || is_copy_without_data(*store, recovery));
+      mark_rolled_back(recovery);
+      if (is_new) recovery.kind = recovery_kind::fresh;
+      if (lost_end_ && !is_new && is_only_voter(*store, recovery)) refuse_to_vote(recovery);
+    } else if (lost_unsynced && recovery.kind != recovery_kind::fresh) {
+      coverage_mark(coverage_point::power_lost);
+      recovery.votes_intact = recovery.can_vote() && !recovery.rolled_back;
+      recovery.kind = recovery_kind::recovering;
+      recovery.disk_id = new_disk_id();
+      ports_.log->write(severity::event,
+                        directory_ +
+                            ": the machine went down before everything was synced (durability = "
+                            "\"interval\"): this replica rejoins the quorum after catching up");
+    }
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
+      return stored.error();
+    return with_recovery_state(std::move(store), std::move(recovery));
+  }
+
+  /// Returns true if the files are a copy of a replica that has never received anything, such as
+  /// one that a move has added before the group was created.
+  bool is_copy_without_data(const replica_store& store,
+                            const raft::recovery_state& recovery) const {
+    if (!recovery.is_copy || recovery.can_vote() || lost_end_ || peers_ == peer_replicas::none ||
+        !store.applied.is_none() || !store.epoch().is_none())
+      return false;
+    const auto set_aside = list_quarantines(*ports_.disk, parent_of(directory_));
+    return set_aside && (*set_aside).empty();
+  }
+
+  /// Marks the replica as rolled back because the files are a restored backup or a copy from
+  /// another replica.
+  void mark_rolled_back(raft::recovery_state& recovery) {
+    coverage_mark(coverage_point::disk_rolled_back);
+    recovery.mark_rolled_back(new_disk_id());
+    ports_.log->write(
+        severity::event,
+        lost_end_.value_or(directory_ + ": these files are a copy or damaged,") +
+            " and may lack writes that this replica has acknowledged" +
+            (peers_ == peer_replicas::none ? ""
+                                           : ": the replica rejoins the quorum after catching up"),
+        {{"event", lost_end_ ? "log_damaged" : "files_copied"}});
+  }
+
+  static bool is_only_voter(const replica_store& store, const raft::recovery_state& recovery) {
+    const auto& members = store.configurations.latest();
+    return (members.index().is_none() ? recovery.initial_members.size() : members.voter_count()) <
+           2;
+  }
+
+  /// An uncertain vote wins if all voters agree, so the only voter would elect itself and serve
+  /// without the lost writes. The operator must decide that.
+  void refuse_to_vote(raft::recovery_state& recovery) {
+    recovery.rolled_back = false;
+    ports_.log->write(
+        severity::event,
+        directory_ +
+            ": no other voter is known, so the replica does not serve. Run `recover` to "
+            "continue without the lost writes, or restore a backup "
+            "(docs/operate/recovery.md)");
+  }
+
+  result<std::unique_ptr<replica_store>> open() {
+    return run_store_loader(ports_, directory_, limits_, engine_);
+  }
+
+  result<std::unique_ptr<replica_store>> with_recovery_state(std::unique_ptr<replica_store> store,
+                                                             raft::recovery_state recovery) {
+    store->recovery = std::move(recovery);
+    store->recovery_path = recovery_path_;
+    return store;
+  }
+
+  /// Creates the recovery state file in a directory that has none. If `empty` is true, the
+  /// directory is new. Otherwise the file was lost. The lost file may have recorded a data loss, so
+  /// the replica must recover, as after a corruption of the file.
+  result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store,
+                                                    bool empty) {
+    raft::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::recovering,
+                                 .disk_id = new_disk_id(),
+                                 .initial_members = {},
+                                 .boot_id = boot_id_};
+    if (mutant(bug::votes_after_disk_loss)) initial.kind = recovery_kind::member;
+    if (maybe_rolled_back_)
+      mark_rolled_back(initial);
+    else if (!empty)
+      ports_.log->write(severity::event,
+                        recovery_path_ + ": is missing" +
+                            (peers_ == peer_replicas::none
+                                 ? ", and there is no other replica to catch up with"
+                                 : ": this replica rejoins the quorum after catching up"));
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, initial); !stored)
+      return stored.error();
+    return with_recovery_state(std::move(store), std::move(initial));
+  }
+
+  /// Restarts the replica in the `recovering` state, to be rebuilt from the leader. With `aside`,
+  /// sets the old files aside in that state. The non-voting state is persisted before any old file
+  /// is touched.
+  result<std::unique_ptr<replica_store>> rebuild(const std::string& reason,
+                                                 std::optional<quarantine_state> aside = {}) {
+    coverage_mark(coverage_point::data_corrupted);
+    raft::recovery_state next{.kind = recovery_kind::recovering,
+                              .disk_id = new_disk_id(),
+                              .initial_members = {},
+                              .boot_id = boot_id_};
+    // An intact log would open normally after a crash, so the flag must outlast its quarantine.
+    next.diverged = aside == quarantine_state::last_copy;
+    if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
+    if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
+      return stored.error();
+    std::string text = peers_ == peer_replicas::some
+                           ? "data is damaged and will be rebuilt from the other replicas"
+                           : "data is damaged, and there is no other replica to rebuild it from";
+    if (aside) {
+      auto files = quarantine_replica(ports_.disk, parent_of(directory_), *aside);
+      if (!files) return failure{files.error().code, reason + "; " + files.error().text};
+      text += "; the old files are kept in " + files->pattern();
+    }
+    ports_.log->write(severity::event, text + ": " + reason, {{"event", "log_damaged"}});
+    if (std::exchange(next.diverged, false))
+      if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
+        return stored.error();
+    auto opened = open();
+    if (!opened) return opened;
+    return with_recovery_state(std::move(*opened), std::move(next));
+  }
+
+  std::uint64_t new_disk_id() { return ports_.random->next() | 1; }
+
+  static constexpr std::uint64_t unknown_boot_id = UINT64_MAX;
+
+  const ports& ports_;
+  const std::string& directory_;
+  group_limits limits_;
+  const state_engine& engine_;
+  peer_replicas peers_;
+  std::string recovery_path_;
+  /// The boot id to store in the recovery state; 0 if every entry is synced.
+  std::uint64_t boot_id_ = 0;
+  bool maybe_rolled_back_ = false;       ///< True if the files may be an older copy.
+  std::optional<std::string> lost_end_;  ///< Describes the loss if the log has lost its end.
+};
+
+}  // namespace
+
+std::string recovery_state_file(const std::string& log_directory) {
+  return manifest_path(parent_of(log_directory));
+}
+
+std::string snapshot_directory(const std::string& log_directory) {
+  if (mutant(bug::snapshots_shared_by_partitions))
+    return service_directory_of(log_directory) + "/snapshots";
+  return sibling_path(log_directory, "snapshots");
+}
+
+std::string loss_directory(const std::string& log_directory) {
+  if (mutant(bug::losses_shared_by_partitions))
+    return service_directory_of(log_directory) + "/losses";
+  return sibling_path(log_directory, "losses");
+}
+
+std::string record_directory(const std::string& log_directory) {
+  return sibling_path(log_directory, "records");
+}
+
+result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
+                                                  const std::string& directory,
+                                                  const group_limits& limits,
+                                                  const engine_ptr& engine, peer_replicas peers) {
+  auto store = startup_recovery{node_ports, directory, limits, *engine, peers}.run();
+  if (!store) return store;
+  auto held = load_quarantines(node_ports.disk, parent_of(directory), *engine);
+  if (!held) return held.error();
+  // A fresh replica may create the group again, whose entries then repeat the old epochs and
+  // indexes.
+  for (auto& each : *held) {
+    if ((*store)->recovery.kind != recovery_kind::fresh ||
+        each.files.state != quarantine_state::unexamined)
+      continue;
+    each.files.state = quarantine_state::kept;
+    const auto kept = conclude_quarantine(*node_ports.disk, each.files, each.files.state);
+    if (!kept && kept.error().code != errc::not_found) return kept.error();
+  }
+  (*store)->quarantines = std::move(*held);
+  return store;
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,307 @@
+#include "actors/replication/leader_follower/reads/follower_reads.hpp"
+
+#include "actors/replication/replica/requests/client_messages.hpp"
+#include "actors/replication/replica/requests/prefetch.hpp"
+#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/service/import_records.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+constexpr std::size_t batches_max = 4096;
+
+/// A view of the records for a read-only request. execute() stops the request before a write
+/// reaches the view.
+template <class Base>
+class read_view final : public request_view_base {
+ public:
+  read_view(const Base& base, std::int64_t now_ms, const partition_id& partition)
+      : request_view_base(now_ms, partition), base_(base) {}
+
+  record_bytes get(std::string_view key) override { return base_.get(key); }
+  void put(std::string_view, std::string) override {}
+  void erase(std::string_view) override {}
+  void clear() override {}
+  std::uint64_t size() override { return base_.size(); }
+  bool empty() override { return base_.empty(); }
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget,
+                     const record_callback& visit) override {
+    return base_.scan(from, budget, visit);
+  }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return base_.ordered_keys(range, count_max);
+  }
+
+ private:
+  const Base& base_;
+};
+
+/// Returns the read policy of a batch whose read mode is not `leader`.
+read_policy policy_of(message::SubmitBatch::Reader batch) {
+  constexpr std::uint64_t micros_max = 3'600'000'000;
+  if (batch.getReads() == message::ReadMode::LOCAL)
+    return {.mode = read_policy::kind::local, .min_index = {batch.getMinIndex()}};
+  // Treat an unknown mode from a newer version as the strictest mode, zero staleness.
+  const bool is_bounded = batch.getReads() == message::ReadMode::BOUNDED;
+  const std::uint64_t micros = is_bounded ? std::min(batch.getStalenessMicros(), micros_max) : 0;
+  return {.mode = read_policy::kind::bounded,
+          .staleness = std::chrono::microseconds{micros},
+          .min_index = {batch.getMinIndex()}};
+}
+
+request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text,
+                            std::string code = {}) {
+  return {sequence, message::Outcome::REJECTED, reason, std::move(text), std::move(code)};
+}
+
+template <class Base>
+request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
+                           std::int64_t now_ms, std::size_t batch_reply_bytes) {
+  const request_sequence sequence{request.getSequence()};
+  const auto& group = self->group();
+  read_view<Base> view{base, now_ms, group.partition};
+  auto outcome = group.handler_times.run([&] {
+    return execute_within_memory(group.service, request, view, self->node(),
+                                 {group.limits.request_bytes, /*read_only=*/true},
+                                 batch_reply_bytes);
+  });
+  if (outcome.error)
+    return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text),
+                         outcome.error->code);
+  if (!view.is_read_only())
+    return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
+  return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
+}
+
+template <class Base>
+std::vector<frame> execute_all(role_base* self, const Base& base, request_slice& slice,
+                               const reply_batch_header& header, std::int64_t now_ms) {
+  std::vector<request_reply> replies;
+  const auto requests = slice.batch().getRequests();
+  replies.reserve(requests.size());
+  const auto bytes_max = 2 * self->group().limits.frame_bytes;
+  auto& bytes = slice.progress.reply_bytes;
+  const auto* marked = marker_reason(base.get(restore_marker_key));
+  while (const auto next = slice.next()) {
+    prefetch_records(base, requests, next->position);
+    const auto request = requests[next->position];
+    auto refusal = reject_for_marker(marked, request);
+    if (next->refusal != nullptr) refusal = *next->refusal;
+    if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
+    replies.push_back(
+        refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
+                : execute_read(self, base, request, now_ms, bytes));
+    bytes += replies.back().body.size();
+  }
+  return track_replies(self->node(), encode_replies({self->node().id, self->group().replica},
+                                                    slice.client(), self->epoch(), header, replies,
+                                                    self->group().limits.entry_bytes));
+}
+
+/// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet
+/// consistent.
+log_index consistent_applied_index(role_base* self) {
+  const auto& store = self->store();
+  return store.applied >= store.consistent_index ? store.applied : log_index{};
+}
+
+/// Returns true if the local state satisfies the read's policy. A recovering replica serves no
+/// reads, not even local reads, until the replica has applied a read index from the leader.
+bool is_ready(role_base* self, const pending_reads::pending_read& read) {
+  const auto& store = self->store();
+  const auto applied = consistent_applied_index(self);
+  const auto as_of = store.staleness.as_of();
+  const bool consistent =
+      applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
+  return consistent && raft::can_serve_read(read.policy, read.arrived_at, applied, as_of);
+}
+
+void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
+  for (const auto& msg : frames) (void)self->node().send(to.node, msg);
+}
+
+/// Returns the group time at which to execute the read. A follower's group clock may be ahead
+/// because of clock drift, so a linearizable read uses the time from the leader's ReadIndexReply.
+std::int64_t read_time_ms(role_base* self, const pending_reads::pending_read& read) {
+  const bool linearizable =
+      read.policy.mode == read_policy::kind::bounded && read.policy.staleness == duration{0};
+  const auto leader_time_ms = linearizable ? self->store().staleness.time_ms() : 0;
+  return leader_time_ms != 0 ? leader_time_ms : self->group_time_ms();
+}
+
+void serve_read(role_base* self, const pending_reads::pending_read& read, request_slice& slice) {
+  // The replica may have started to load a snapshot while the batch was waiting for its turn.
+  if (self->is_ending() || !is_ready(self, read)) return;
+  const auto as_of = self->store().staleness.as_of();
+  const auto age = as_of ? std::optional{read.arrived_at - *as_of} : std::nullopt;
+  send_frames(self, read.from,
+              follower_reads::execute_reads(self, slice, age, read_time_ms(self, read)));
+}
+
+/// Returns the error text that explains which condition an expired read was waiting for.
+std::string timeout_reason(role_base* self, const pending_reads::pending_read& read) {
+  const auto applied = consistent_applied_index(self);
+  if (applied < read.policy.min_index)
+    return "this node has entries up to " + to_string(applied) +
+           ", but the request must see entry " + to_string(read.policy.min_index) +
+           " (after): is that the Understudy-Index of a reply from " + self->group().name + "?";
+  return "read timed out: no leader has confirmed how old this node's records are; use "
+         "reads=local to accept records of any age";
+}
+
+void expire(role_base* self, pending_reads& reads) {
+  const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
+    if (self->now() < read.deadline) return false;
+    coverage_mark(coverage_point::stale_read_expired);
+    follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
+                           timeout_reason(self, read));
+    return true;
+  };
+  std::erase_if(reads.batches, reject_if_expired);
+}
+
+/// Sends one ReadIndex request for all waiting reads, unless a request is outstanding or an earlier
+/// reply is recent enough.
+void maybe_request_read_index(role_base* self, pending_reads& reads) {
+  const duration timeout = 2 * self->node().timing.leader_heartbeat;
+  if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout)
+    reads.read_index_nonce = 0;
+  const auto leader = self->leader();
+  if (leader.is_none() || leader == self->node().id || reads.read_index_nonce != 0) return;
+  const auto newest = self->store().staleness.latest_sample_time();
+  const bool needed = std::ranges::any_of(reads.batches, [&](const auto& read) {
+    const auto required = required_as_of(read.policy, read.arrived_at);
+    return required && (!newest || *newest < *required);
+  });
+  if (!needed) return;
+  reads.read_index_nonce = self->node().ports.random->next() | 1;
+  reads.read_index_sent_at = self->now();
+  self->send_to<message::ReadIndex>(leader, [&](message::ReadIndex::Builder request) {
+    request.setNonce(reads.read_index_nonce);
+  });
+}
+
+void arm_timer(role_base* self, pending_reads& reads) {
+  if (reads.batches.empty() || std::exchange(reads.timer_armed, true)) return;
+  self->after(self->node().timing.leader_heartbeat, [self, &reads] {
+    reads.timer_armed = false;
+    if (self->is_ending()) return;
+    expire(self, reads);
+    follower_reads::serve_ready(self, reads);
+    arm_timer(self, reads);
+  });
+}
+
+}  // namespace
+
+void redirect(role_base& self, const frame& msg, const sender& from, node_id leader) {
+  const leader_notice notice{.leader = leader, .epoch = self.epoch()};
+  redirect_batch(self, msg, from, notice);
+  // A proxy may have missed the end of this replica's leadership.
+  if (from.node != self.node().id && self.configuration().find(from.node) == nullptr)
+    send_leader_changed(self, {from.node, self.key()}, notice);
+}
+
+bool try_proxy(role_base& self, const frame& msg, const sender& from) {
+  const auto& node = self.node();
+  if (from.node != node.id) return false;
+  const auto view = node.view();
+  const auto* assigned =
+      view->find_assignment(self.group().service.name(), self.group().partition.index);
+  if (assigned == nullptr) return false;
+  const auto& store = self.store();
+  const bool is_joining = assigned->since(node.id) > 1 &&
+                          !(store.catch_up.is_caught_up() && store.recovery.counts_for_quorum());
+  // The group may remove the replica before the node has the view that starts the move.
+  const bool is_leaving = !assigned->has_replica(node.id) || self.is_retired();
+  if (!is_joining && !is_leaving) return false;
+  post(node.registry->find(self.group().replica), proxied_request{msg, from});
+  return true;
+}
+
+void pending_reads::drain(std::vector<frame>& out) {
+  for (auto& read : batches) out.push_back(std::move(read.batch));
+  batches.clear();
+  ready.clear();
+}
+
+namespace follower_reads {
+
+void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
+            const std::string& text) {
+  opened_frame opened{batch};
+  const auto submitted = opened.body<message::SubmitBatch>();
+  std::vector<request_reply> replies;
+  for (auto request : submitted.getRequests())
+    replies.push_back(rejected_read({request.getSequence()}, reason, text));
+  send_frames(self, from,
+              encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
+                             {{submitted.getSession()}, {}, {}}, replies,
+                             self->group().limits.entry_bytes));
+}
+
+bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
+  opened_frame opened{f};
+  auto batch = opened.body<message::SubmitBatch>();
+  // A proxy sends local reads to any replica. All other requests of other nodes need the leader.
+  const bool may_serve = from.node == self->node().id
+                             ? batch.getReads() != message::ReadMode::LEADER
+                             : batch.getReads() == message::ReadMode::LOCAL;
+  if (!may_serve) return false;
+  const auto now = self->now();
+  pending_reads::pending_read read{f, from, policy_of(batch), now,
+                                   now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
+  if (reads.batches.size() >= batches_max) {
+    reject(self, f, from, message::Reason::OVERLOADED,
+           "too many reads are waiting for this replica to catch up, try again");
+    return true;
+  }
+  reads.batches.push_back(std::move(read));
+  serve_ready(self, reads);
+  if (!reads.batches.empty()) coverage_mark(coverage_point::stale_read_waited);
+  arm_timer(self, reads);
+  return true;
+}
+
+void serve_ready(role_base* self, pending_reads& reads) {
+  if (reads.batches.empty()) return;
+  self->store().staleness.on_applied(consistent_applied_index(self));
+  std::erase_if(reads.batches, [&](const pending_reads::pending_read& read) {
+    if (!is_ready(self, read)) return false;
+    reads.ready.submit(*self, read.batch, read.from, std::bind_front(serve_read, self, read));
+    return true;
+  });
+  if (reads.batches.empty()) return;
+  maybe_request_read_index(self, reads);
+}
+
+void handle_read_index_reply(role_base* self, pending_reads& reads,
+                             message::ReadIndexReply::Reader reply) {
+  if (reply.getNonce() != reads.read_index_nonce || reads.read_index_nonce == 0) return;
+  reads.read_index_nonce = 0;
+  self->store().staleness.add({reads.read_index_sent_at, {reply.getIndex()}, reply.getTimeMillis()},
+                              consistent_applied_index(self));
+  serve_ready(self, reads);
+}
+
+std::vector<frame> execute_reads(role_base* self, request_slice& slice, std::optional<duration> age,
+                                 std::int64_t now_ms) {
+  const auto applied = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
+  return execute_all(self, *self->store().state, slice,
+                     {{slice.batch().getSession()}, applied, age}, now_ms);
+}
+
+std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncommitted,
+                                 request_slice& slice, log_index index) {
+  return execute_all(self, uncommitted, slice, {{slice.batch().getSession()}, index, duration{0}},
+                     self->group_time_ms());
+}
+
+}  // namespace follower_reads
+}  // namespace understudy::raft

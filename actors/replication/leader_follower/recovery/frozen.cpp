@@ -1,0 +1,116 @@
+#include "actors/replication/leader_follower/recovery/frozen.hpp"
+
+#include "actors/replication/leader_follower/membership/move_rules.hpp"
+#include "actors/replication/leader_follower/reads/follower_reads.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
+
+namespace understudy::raft {
+
+namespace {
+
+/// The new epoch lies beyond the next multiple of this number, far above the epochs that the former
+/// members have reached. Their entries can then never be mistaken for entries of the recovered
+/// group.
+///
+/// A random offset keeps two recoveries apart. Suppose that node a recovers, writes entries, and
+/// sets its damaged log aside. A second recovery starts from an empty log, and would otherwise
+/// reuse the epoch. Its entries would then seem to replace those files (quarantine_release.hpp).
+constexpr std::uint64_t recovered_epoch_step = 1'000'000;
+
+void report_log_end(frozen_actor* self, const assignment& row) {
+  const auto& store = self->store();
+  const bool is_usable = !store.recovery.witness && !self->group().is_witness(self->node().id) &&
+                         store.log->last_index() >= store.consistent_index;
+  report_move(self->node(), {.group = self->group().service.name(),
+                             .partition = self->group().partition.index,
+                             .assignment_version = row.version,
+                             .is_done = true,
+                             .disk_id = is_usable ? store.recovery.disk_id : 0,
+                             .progress = store.log->last_index().value,
+                             .last_epoch = store.log->last_epoch()});
+}
+
+/// The last step gives the directory a new id, so the replica does this only once, and repeats it
+/// after a crash. Suppose instead that any directory on the node could. If the node lost its disk
+/// now, an empty log would become the group's log, and would replace the logs of the others.
+void become_only_member(frozen_actor* self, const assignment& row) {
+  self->state.is_forcing = true;
+  auto& store = self->store();
+  const auto& node = self->node();
+  const auto last = store.log->last_index();
+  const auto random = node.ports.random->next();
+  const epoch next{
+      (std::max(store.epoch(), store.log->last_epoch()).value / recovered_epoch_step + 1) *
+          recovered_epoch_step +
+      random % (recovered_epoch_step / 2)};
+  entry_content content;
+  content.members = {{node.id, node.name, member_kind::voter}};
+  content.assignment_version = row.version;
+  // The clock of this machine may be wrong, and the group's clock would never go back again.
+  content.created_ms = self->entry_time_ms(last).value_or(self->group_time_ms());
+  content.leader = node.id;
+  store.salvaged.reset();
+  self->store_vote({next, node.id}, [] {});
+  store.append(encode_entry(last.next(), next, content));
+  const recovery_state member{
+      .disk_id = random | 1, .initial_members = {}, .boot_id = store.recovery.boot_id};
+  persist_recovery_state(self, member, [self, last] {
+    self->node().ports.log->write(self->group().partition_event_severity(),
+                                  self->group().name + " continues with the log of " +
+                                      self->node().name + " up to entry " +
+                                      std::to_string(last.value));
+    self->transition_to(role::follower, "the group was recovered");
+  });
+}
+
+void follow_assignment(frozen_actor* self) {
+  if (self->is_ending() || self->state.is_forcing) return;
+  if (!must_freeze(self->group(), self->store()))
+    return self->transition_to(
+        self->store().recovery.kind == recovery_kind::fresh ? role::bootstrap : role::follower,
+        "the group was recovered on another node");
+  const auto row = self->group().current_assignment();
+  row->step == move_step::frozen ? report_log_end(self, *row) : become_only_member(self, *row);
+}
+
+void poll_assignment(frozen_actor* self) {
+  follow_assignment(self);
+  self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_assignment(self); });
+}
+
+}  // namespace
+
+bool must_freeze(const group& spec, const replica_store& store) {
+  const auto row = spec.current_assignment();
+  if (!row || row->step == move_step::frozen) return row != nullptr;
+  return row->surviving_disk != 0 &&
+         (row->surviving_disk == store.recovery.disk_id ||
+          (mutant(bug::any_directory_survives) && store.recovery.kind == recovery_kind::fresh));
+}
+
+bool awaits_kept_replica(const group& spec, const replica_store& store, node_id node) {
+  const auto row = spec.current_assignment();
+  return row && row->surviving_disk != 0 &&
+         (rules::is_joining(*row, node) || rules::is_retiring(*row, node)) &&
+         store.configurations.latest().assignment_version() < row->version;
+}
+
+caf::behavior frozen(frozen_actor* self) {
+  const auto reason = self->group().name + " is being recovered";
+  self->attach_log();
+  self->announce_leader({}, reason);
+  const auto redirect_request = [self](const frame& f, const sender& from) {
+    redirect(*self, f, from, {});
+  };
+  auto behavior =
+      self->serve_role(dispatch_table{{on_frame<message::SubmitBatch>(redirect_request),
+                                       on_frame<message::OpenSession>(redirect_request)}},
+                       {.on_status = [reason](message::ServiceStatus::Builder status) {
+                         status.setReason(reason);
+                       }});
+  poll_assignment(self);
+  return behavior;
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,133 @@
+#include "actors/replication/leader_follower/recovery/quarantine_release.hpp"
+
+#include "actors/replication/leader_follower/role_actor.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/snapshot/snapshot_files.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+/// Returns the entry that Raft considers more up to date.
+entry_id later_entry(const entry_id& first, const entry_id& second) {
+  return std::pair{first.epoch, first.index} < std::pair{second.epoch, second.index} ? second
+                                                                                     : first;
+}
+
+/// Returns the last entry that an intact record of the log names.
+result<entry_id> last_logged_entry(disk& storage, const std::string& directory) {
+  auto names = list_segments(storage, directory);
+  if (!names) return names.error();
+  std::ranges::reverse(*names);
+  entry_id last;
+  for (const auto& name : *names) {
+    auto bytes = read_segment(storage, path_in(directory, name));
+    if (!bytes) return bytes.error();
+    const auto seed = name.seed();
+    for (std::uint64_t offset = 0; offset < bytes->view().size();) {
+      const auto next = decode_record(bytes->view().subspan(offset), seed, offset);
+      offset += next ? next->total_bytes() : 8;  // Records are 8-byte aligned.
+      if (!next) continue;
+      const auto& record = next->record;
+      if (record.kind == record_kind::entry || record.kind == record_kind::segment ||
+          record.kind == record_kind::reset)
+        last = later_entry(last, {{record.index}, record.epoch});
+    }
+    if (!last.index.is_none()) break;
+  }
+  return last;
+}
+
+result<entry_id> last_snapshot_entry(disk& storage, const std::string& directory) {
+  const auto names = list_snapshots(storage, directory);
+  if (!names) return names.error();
+  entry_id last;
+  for (const auto& name : *names) {
+    const auto path = path_in(directory, name);
+    const auto header = read_whole_file(storage, path, snapshot_header_bytes);
+    if (!header) return header.error();
+    if (auto id = decode_snapshot_header(*header, path))
+      last = later_entry(last, {id->index, id->epoch});
+  }
+  return last;
+}
+
+result<entry_id> last_quarantined_entry(const std::shared_ptr<disk>& storage,
+                                        const quarantine& files, const state_engine& engine) {
+  const auto logged = last_logged_entry(*storage, files.path("log"));
+  if (!logged) return logged;
+  const auto in_snapshot = last_snapshot_entry(*storage, files.path("snapshots"));
+  if (!in_snapshot) return in_snapshot;
+  auto last = later_entry(*logged, *in_snapshot);
+  const state_location records{storage, files.path("records")};
+  const auto numbers = list_states(records);
+  if (!numbers) return numbers.error();
+  for (const auto number : *numbers)
+    if (const auto applied = engine.read_applied(records, number))
+      last = later_entry(last, *applied);
+  return last;
+}
+
+void store_conclusion(role_base& self, const held_quarantine& held) {
+  const auto& name = self.node().name;
+  const auto text = held.files.state == quarantine_state::replaced
+                        ? name + " has received all entries of " + held.files.pattern() +
+                              " again, and no longer needs these directories"
+                        : name + " keeps " + held.files.pattern() + ", because " +
+                              self.group().name + " continues without their entry " +
+                              to_string(held.last_entry.index) +
+                              ". Delete these directories once you no longer need them";
+  // After an error, the next start examines the files again.
+  self.run_job(
+      lane::bulk,
+      [storage = self.node().ports.disk, files = held.files] {
+        return conclude_quarantine(*storage, files, files.state);
+      },
+      [log = self.node().ports.log, text](const status& stored) {
+        if (stored) return log->write(severity::event, text);
+        log->write(severity::warning, "quarantine_not_concluded", {{"error", stored.error().text}});
+      });
+}
+
+}  // namespace
+
+result<std::vector<held_quarantine>> load_quarantines(const std::shared_ptr<disk>& storage,
+                                                      const std::string& directory,
+                                                      const state_engine& engine) {
+  const auto found = list_quarantines(*storage, directory);
+  if (!found) return found.error();
+  std::vector<held_quarantine> held;
+  for (const auto& each : *found) {
+    if (each.state == quarantine_state::replaced) continue;
+    held.push_back({each});
+    if (each.state != quarantine_state::unexamined) continue;
+    // Files that cannot be read stay unexamined, and must not stop the rebuilt replica.
+    if (const auto last = last_quarantined_entry(storage, each, engine))
+      held.back().last_entry = *last;
+  }
+  return held;
+}
+
+void release_quarantines(role_base& self) {
+  auto& store = self.store();
+  const auto stored = std::min(store.applied, store.log->synced_index());
+  if (!store.recovery.counts_for_quorum() || stored < store.consistent_index) return;
+  for (auto& each : store.quarantines) {
+    const auto& last = each.last_entry;
+    if (each.files.state != quarantine_state::unexamined || last.index.is_none()) continue;
+    // After an entry of a later epoch, the group can no longer commit the entry.
+    if (stored < last.index && store.history.epoch_at(stored) <= last.epoch) continue;
+    each.files.state = store.history.epoch_at(last.index) == last.epoch ? quarantine_state::replaced
+                                                                        : quarantine_state::kept;
+    store_conclusion(self, each);
+  }
+  std::erase_if(store.quarantines, [](const held_quarantine& each) {
+    return each.files.state == quarantine_state::replaced;
+  });
+}
+
+}  // namespace understudy::raft

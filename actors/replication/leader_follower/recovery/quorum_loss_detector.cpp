@@ -1,0 +1,146 @@
+#include "actors/replication/leader_follower/recovery/quorum_loss_detector.hpp"
+
+#include "actors/replication/leader_follower/election/vote_messages.hpp"
+#include "actors/replication/leader_follower/leader.hpp"
+#include "actors/replication/leader_follower/log/replicator.hpp"
+
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+constexpr std::uint64_t attempts_before_poll = 3;
+/// How long a quorum loss must last before being reported. Replicas that lost only unsynced entries
+/// are readmitted within this time.
+constexpr duration report_delay = std::chrono::seconds{5};
+
+std::string join_member_names(const role_base& self, const std::set<node_id>& nodes) {
+  std::string names;
+  for (const auto& member : self.configuration().members())
+    if (nodes.contains(member.node)) names += (names.empty() ? "" : ", ") + member.name;
+  return names;
+}
+
+std::string quorum_loss_text(const role_base& self, const std::set<node_id>& recovering) {
+  return self.group().name + " has lost its quorum: " + join_member_names(self, recovering) +
+         " lost their disks or unsynced writes";
+}
+
+/// Names the voters that keep `self` from committing, each with the cause.
+std::string describe_followers(leader_actor* self) {
+  std::string text;
+  for (const auto& f : self->state.followers) {
+    const bool lags = f.progress.match() <= self->store().commit &&
+                      self->store().commit < self->log().last_index();
+    const bool is_silent = replicator::is_silent(self, f);
+    if (!f.is_voter() || !(lags || is_silent || f.disk.is_recovering())) continue;
+    const auto name = self->name_of(f.node);
+    text += (text.empty() ? "" : ", ") + (f.disk.is_recovering() ? name + " is recovering"
+                                          : is_silent            ? name + " does not reply"
+                                          : f.disk.is_full() ? "the disk of " + name + " is full"
+                                                             : name + " stores no entries");
+  }
+  return text.empty() ? "the disk of " + self->node().name + " stores no entries" : text;
+}
+
+}  // namespace
+
+void quorum_loss_detector::evaluate(const role_base& self, std::size_t needed) {
+  if (recovering_.empty() || recovering_.size() + needed <= self.configuration().voter_count()) {
+    lost_since_.reset();
+    reason_.clear();
+    return;
+  }
+  if (!lost_since_) lost_since_ = self.now();
+  if (!reason_.empty() || self.now() - *lost_since_ < report_delay) return;
+  reason_ = quorum_loss_text(self, recovering_);
+  self.node().ports.log->write(self.group().node_event_severity(),
+                               reason_ +
+                                   ". Restore these disks. If the disks are permanently lost, run "
+                                   "`recover` (docs/operate/recovery.md)");
+}
+
+void quorum_loss_detector::check_followers(leader_actor* self) {
+  const auto voters = self->configuration().voter_count();
+  const auto commit = self->store().commit;
+  auto counting = voters;
+  std::size_t silent = 0;
+  recovering_.clear();
+  for (const auto& f : self->state.followers) {
+    if (!f.is_voter()) continue;
+    if (f.disk.is_recovering()) {
+      --counting;
+      if (!f.disk.has_intact_votes()) recovering_.insert(f.node);
+    } else if (replicator::is_silent(self, f)) {
+      ++silent;
+    }
+  }
+  // A leader steps down if a majority is silent. But if b is recovering and c is silent, then b's
+  // replies keep a in office, although a can neither commit nor admit b.
+  if (counting < voters) counting -= silent;
+  evaluate(*self, commit >= self->state.epoch_start_index ? rules::admission_quorum(voters)
+                                                          : rules::majority(voters));
+  if (std::exchange(commit_, commit) != commit || commit == self->log().last_index())
+    committed_at_.reset();
+  if (!committed_at_ && commit < self->log().last_index()) committed_at_ = self->now();
+  const auto announced = std::exchange(commit_obstacle_, {});
+  if (counting < rules::majority(voters) ||
+      (committed_at_ && self->now() - *committed_at_ >= report_delay))
+    commit_obstacle_ = self->group().name + " cannot commit: " + describe_followers(self);
+  if (commit_obstacle_ != announced) self->announce_leader(self->node().id, commit_obstacle_);
+}
+
+void quorum_loss_detector::poll_voters(role_base& self, std::uint64_t attempt) {
+  if (attempt < attempts_before_poll) return;
+  unreachable_.clear();
+  const bool polled_before = std::exchange(polled_, true);
+  for (const auto voter : self.configuration().voters())
+    if (polled_before && voter != self.node().id && !responded_.contains(voter))
+      unreachable_.insert(voter);
+  responded_.clear();
+  self.broadcast<message::RecoveryStateRequest>(
+      self.configuration().voters(), [&self](message::RecoveryStateRequest::Builder request) {
+        request.setDiskId(self.store().recovery.disk_id);
+      });
+}
+
+void quorum_loss_detector::handle_reply(const role_base& self,
+                                        message::RecoveryStateReply::Reader reply,
+                                        const sender& from) {
+  const auto peer_state = read_recovery_state(reply);
+  if (!peer_state || reply.getRequesterDiskId() != self.store().recovery.disk_id ||
+      !self.configuration().is_voter(from.node))
+    return;
+  responded_.insert(from.node);
+  unreachable_.erase(from.node);
+  if (peer_state->counts_for_quorum())
+    recovering_.erase(from.node);
+  else
+    recovering_.insert(from.node);
+  evaluate(self, rules::majority(self.configuration().voter_count()));
+}
+
+condition_cause quorum_loss_detector::problem(const role_base& self) const {
+  if (!reason_.empty()) return condition_cause::QUORUM_LOST;
+  if (cannot_commit()) return condition_cause::CANNOT_COMMIT;
+  const auto voters = self.configuration().voter_count();
+  return unreachable_.size() + rules::majority(voters) > voters ? condition_cause::NO_QUORUM
+                                                                : condition_cause::NONE;
+}
+
+void quorum_loss_detector::fill_status(const role_base& self,
+                                       message::ServiceStatus::Builder status) const {
+  const auto voters = self.configuration().voter_count();
+  const auto needed = rules::majority(voters);
+  status.setCannotCommit(cannot_commit());
+  status.setQuorumLost(!reason_.empty());
+  if (!reason_.empty()) return status.setReason(reason_);
+  if (cannot_commit()) return status.setReason(commit_obstacle_);
+  if (problem(self) != condition_cause::NO_QUORUM) return;
+  status.setReason(self.group().name + " has no leader: " + join_member_names(self, unreachable_) +
+                   (unreachable_.size() == 1 ? " is" : " are") + " unreachable, and " +
+                   std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed");
+}
+
+}  // namespace understudy::raft

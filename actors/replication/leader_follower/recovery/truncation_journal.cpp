@@ -1,0 +1,290 @@
+#include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
+
+#include "actors/replication/leader_follower/follower.hpp"
+#include "actors/replication/leader_follower/log/entry.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
+#include "runtime/storage/state/records_digest.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <stdexcept>
+#include <unordered_map>
+
+namespace understudy::raft {
+
+namespace {
+
+/// Returns the distinct keys of the selected changes, in order of first occurrence.
+std::vector<std::string> keys_of(capnp::List<message::Change>::Reader changes,
+                                 const std::vector<bool>& selected) {
+  std::vector<std::string> keys;
+  for (unsigned i = 0; i < changes.size(); ++i) {
+    if (!selected[i]) continue;
+    std::string key{text_of(changes[i].getKey())};
+    if (std::find(keys.begin(), keys.end(), key) == keys.end()) keys.push_back(std::move(key));
+  }
+  return keys;
+}
+
+}  // namespace
+
+std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
+                            const partition_id& partition, const node_context& node,
+                            const std::string& reason) {
+  loss base;
+  base.service = service;
+  base.partition = partition;
+  base.origin_node = node.name_of({entry_reader{entry}.get().getLeader()});
+  base.node = node.name;
+  base.reason = reason;
+  base.lost_at_ms = node.ports.clock->wall_ms();
+  return losses_of(entry, std::move(base));
+}
+
+std::vector<loss> losses_of(const log_entry& entry, loss base) {
+  entry_reader opened{entry};
+  auto content = opened.get();
+  const auto changes = content.getChanges();
+  const auto outcomes = content.getOutcomes();
+  base.key = {entry.epoch, entry.index, rest_of_entry};
+  base.kind = loss_kind::UNACKNOWLEDGED;
+  base.executed_at_ms = content.getCreatedMillis();
+  std::vector<loss> losses;
+  std::vector<bool> unclaimed(changes.size(), true);
+  for (auto request : content.getAsyncRequests()) {
+    if (request.getOutcomeIndex() >= outcomes.size() || request.getChangesEnd() > changes.size() ||
+        request.getChangesBegin() > request.getChangesEnd())
+      continue;  // Malformed request: the changes count toward the entry's unacknowledged loss.
+    auto body = body_of(request, changes);
+    if (!body) continue;
+    auto lost = base;
+    lost.key.position = request.getOutcomeIndex();
+    lost.kind = loss_kind::ACKNOWLEDGED;
+    lost.session = {outcomes[request.getOutcomeIndex()].getSession()};
+    lost.sequence = {outcomes[request.getOutcomeIndex()].getSequence()};
+    std::vector<bool> claimed(changes.size(), false);
+    for (auto i = request.getChangesBegin(); i < request.getChangesEnd(); ++i) {
+      claimed[i] = true;
+      unclaimed[i] = false;
+    }
+    lost.keys = keys_of(changes, claimed);
+    lost.type = request.getType();
+    lost.body = std::move(*body);
+    losses.push_back(std::move(lost));
+  }
+  // If the entry has no other requests, the remaining changes come from periodic tasks, which the
+  // next leader repeats.
+  std::size_t requests = 0;
+  for (auto outcome : outcomes) requests += is_idempotency_session({outcome.getSession()}) ? 0 : 1;
+  if (requests == losses.size()) return losses;
+  base.keys = keys_of(changes, unclaimed);
+  if (!base.keys.empty()) losses.push_back(std::move(base));
+  return losses;
+}
+
+void count_journaled_losses(metrics& registry, const std::string& service,
+                            const partition_id& partition, loss_kind kind, std::size_t count) {
+  registry
+      .make_counter("understudy_lost_writes_journaled_total",
+                    "Lost writes recorded in the loss journal",
+                    group_labels(service, partition, {{"kind", understudy::to_string(kind)}}))
+      .add(static_cast<double>(count));
+}
+
+namespace rules {
+
+loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
+                                    request_sequence sequence, log_index snapshot_index,
+                                    const epoch_history& history, const client_sessions& sessions) {
+  const bool covered = key.index <= snapshot_index;
+  const auto committed = covered ? history.epoch_at(key.index) : std::nullopt;
+  if (committed == key.epoch) return loss_state::SURVIVED;
+  const bool epoch_unknown = covered && !committed;
+  if (session.is_none()) return epoch_unknown ? loss_state::UNCERTAIN : loss_state::LOST;
+  const bool executed = sessions.find(session, sequence) != nullptr;
+  const bool evicted = !sessions.contains(session) || sessions.first_open(session) > sequence;
+  return epoch_unknown || executed || evicted ? loss_state::UNCERTAIN : loss_state::LOST;
+}
+
+}  // namespace rules
+}  // namespace understudy::raft
+
+namespace understudy::raft::truncation_journal {
+
+namespace {
+
+/// A view of the records that remain after a truncation: the applied state plus the unapplied
+/// entries up to `last`.
+class surviving_records {
+ public:
+  surviving_records(const replica_store& store, log_index last) : store_(store) {
+    for (const auto& entry : store.unapplied) {
+      if (entry.index > last) break;
+      auto effects = effects_of(entry);
+      for (auto& c : effects.changes) apply(std::move(c));
+    }
+  }
+  /// Returns the digest of the given records for loss::etag, or 0 if the digest cannot be
+  /// determined.
+  std::uint64_t digest_of(const std::vector<std::string>& keys) const {
+    if (store_.applied < store_.consistent_index) return 0;
+    records_digest sum;
+    for (const auto& key : keys) {
+      if (key.empty()) return 0;  // An empty key may denote a change that clears all records.
+      sum.add(key, get(key));
+    }
+    return sum.value();
+  }
+
+ private:
+  void apply(change&& c) {
+    if (c.kind == change_kind::cleared) {
+      cleared_ = true;
+      return overlay_.clear();
+    }
+    const bool is_put = c.kind == change_kind::put;
+    overlay_.insert_or_assign(std::move(c.key),
+                              is_put ? std::optional{std::move(c.value)} : std::nullopt);
+  }
+  record_bytes get(const std::string& key) const {
+    const auto it = overlay_.find(key);
+    if (it == overlay_.end()) return cleared_ ? record_bytes{std::nullopt} : store_.state->get(key);
+    return it->second ? record_bytes{std::string_view{*it->second}} : record_bytes{std::nullopt};
+  }
+
+  const replica_store& store_;
+  std::unordered_map<std::string, std::optional<std::string>, keyed_hash> overlay_;
+  bool cleared_ = false;
+};
+
+std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last,
+                                           const std::string& reason) {
+  const auto& store = self->store();
+  std::vector<loss> found;
+  for (const auto& entry : store.unapplied) {
+    if (entry.index <= last) continue;
+    for (auto& lost : losses_of(entry, self->group().service.name(), self->group().partition,
+                                self->node(), reason))
+      if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
+  }
+  if (found.empty()) return found;
+  const surviving_records surviving{store, last};
+  for (auto& lost : found)
+    if (!lost.body.empty()) lost.etag = surviving.digest_of(lost.keys);
+  return found;
+}
+
+void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
+  const auto& node = self->node();
+  const auto acknowledged = std::count_if(journaled.begin(), journaled.end(), [](const loss& lost) {
+    return lost.kind == loss_kind::ACKNOWLEDGED;
+  });
+  const auto unacknowledged = static_cast<std::ptrdiff_t>(journaled.size()) - acknowledged;
+  const auto& group = self->group();
+  if (node.metrics)
+    for (const auto& [kind, count] : {std::pair{loss_kind::ACKNOWLEDGED, acknowledged},
+                                      std::pair{loss_kind::UNACKNOWLEDGED, unacknowledged}})
+      count_journaled_losses(*node.metrics, group.service.name(), group.partition, kind,
+                             static_cast<std::size_t>(count));
+  if (acknowledged > 0)
+    node.ports.log->write(severity::event,
+                          node.name + " discards " + std::to_string(acknowledged) +
+                              " acknowledged writes of " + group.name +
+                              " that the leader does not have: `losses` lists them",
+                          {{"event", "lost_writes"}});
+  else if (unacknowledged > 0)
+    node.ports.log->write(severity::info, "unacknowledged_tail_truncated",
+                          {{"service", group.name}, {"losses", unacknowledged}});
+}
+
+}  // namespace
+
+bool ensure_journaled_after(follower_actor* self, log_index last, const std::string& reason,
+                            std::function<void(bool journaled)> on_done) {
+  auto& s = self->state;
+  if (!self->store().losses) return true;
+  auto found = unjournaled_losses_after(self, last, reason);
+  if (found.empty()) return true;
+  s.journal_waiters.push_back(std::move(on_done));
+  if (std::exchange(s.journaling, true)) return false;
+  self->store().losses->add(std::move(found), [self](result<std::vector<loss>> journaled) {
+    if (self->is_ending()) return;
+    auto& current = self->state;
+    current.journaling = false;
+    auto waiters = std::exchange(current.journal_waiters, {});
+    const bool full = !journaled && journaled.error().code == errc::disk_full;
+    if (!journaled && !full) throw std::runtime_error{journaled.error().text};
+    if (journaled) {
+      coverage_mark(coverage_point::loss_journaled);
+      report_losses(self, *journaled);
+    }
+    for (auto& each : waiters) each(!full);
+  });
+  return mutant(bug::journal_written_after_truncation);
+}
+
+namespace {
+
+/// Persists the `diverged` flag and terminates the role with an exception. The next start reads the
+/// flag and quarantines the files.
+void mark_diverged_and_restart(follower_actor* self) {
+  auto next = self->store().recovery;
+  next.votes_intact = next.can_vote() && !next.rolled_back;
+  next.kind = recovery_kind::recovering;
+  next.diverged = true;
+  persist_recovery_state(self, std::move(next), [] { throw std::runtime_error{diverged_text}; });
+}
+
+/// Journals the log from index `first` in chunks, then restarts the replica. Entries that cannot be
+/// read or journaled remain available in the quarantined files.
+void journal_from(follower_actor* self, log_index first, const std::string& reason) {
+  if (first > self->log().last_index()) return mark_diverged_and_restart(self);
+  self->log().read(first, self->group().limits.snapshot_chunk_bytes,
+                   [self, reason](result<std::vector<log_entry>> entries) {
+                     if (self->is_ending()) return;
+                     if (!entries || entries->empty()) return mark_diverged_and_restart(self);
+                     const auto& store = self->store();
+                     std::vector<loss> found;
+                     for (const auto& entry : *entries)
+                       for (auto& lost : losses_of(entry, self->group().service.name(),
+                                                   self->group().partition, self->node(), reason)) {
+                         if (entry.index <= store.commit) lost.kind = loss_kind::ACKNOWLEDGED;
+                         if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
+                       }
+                     const auto next = entries->back().index.next();
+                     if (found.empty()) return journal_from(self, next, reason);
+                     self->store().losses->add(
+                         std::move(found),
+                         [self, next, reason](result<std::vector<loss>> journaled) {
+                           if (self->is_ending()) return;
+                           if (journaled) report_losses(self, *journaled);
+                           journal_from(self, next, reason);
+                         });
+                   });
+}
+
+}  // namespace
+
+void handle_divergence(follower_actor* self, log_index first) {
+  auto& s = self->state;
+  if (std::exchange(s.diverged, true)) return;
+  coverage_mark(coverage_point::committed_log_diverged);
+  const auto& store = self->store();
+  const auto from = std::max(first, store.log->first_index());
+  const auto leader =
+      "leader " + self->name_of(self->leader()) + " of epoch " + to_string(self->epoch());
+  self->node().ports.log->write(
+      severity::event,
+      self->node().name + " has entries " + to_string(from) + " to " + to_string(store.commit) +
+          " of " + self->group().name + ", which were committed, and " + leader +
+          " does not: too many disks were lost or restored from older copies. The affected keys "
+          "are recorded in this node's loss journal, the files are kept under names ending in "
+          ".damaged, and this replica is rebuilt");
+  if (!store.losses) return mark_diverged_and_restart(self);
+  journal_from(self, from, "committed here; " + leader + " does not have it");
+}
+
+}  // namespace understudy::raft::truncation_journal

@@ -1,0 +1,88 @@
+#include "actors/replication/leader_follower/requests/group_clock.hpp"
+
+#include <chrono>
+#include <utility>
+
+namespace understudy::raft {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// The clock is slewed by at most 1 ms for every slew_divisor elapsed milliseconds.
+constexpr std::int64_t slew_divisor = 128;
+/// If the group clock is behind by more than this threshold, the clock steps forward instead of
+/// slewing. Such an offset occurs only if the machines booted without a valid clock or were
+/// suspended. No lock lasts that long, and slewing would take years.
+constexpr std::int64_t step_threshold_ms = milliseconds{std::chrono::hours{24}}.count();
+
+}  // namespace
+
+void group_clock::tick(time_point now) {
+  if (!updated_at_) updated_at_ = now;
+  const auto elapsed = std::max<std::int64_t>(0, (now - *updated_at_) / milliseconds{1});
+  *updated_at_ += milliseconds{elapsed};
+  ms_ += elapsed;
+  ms_since_slew_ += elapsed;
+}
+
+void group_clock::set(std::int64_t ms) {
+  if (!std::exchange(synced_, true) && has_entry_) {
+    first_set_ms_ = ms;
+    first_jump_ms_ = std::max<std::int64_t>(ms - ms_, 0);
+  }
+  ms_ = ms;
+}
+
+std::int64_t group_clock::earliest_ms(std::int64_t now_ms, std::int64_t age_ms) const {
+  const auto drift_ms = age_ms / 50;  // The group clock may run faster than real time.
+  const auto then_ms = now_ms - age_ms - drift_ms;
+  return then_ms < first_set_ms_ ? then_ms - first_jump_ms_ : then_ms;
+}
+
+std::int64_t group_clock::take_slew_budget() {
+  return std::exchange(ms_since_slew_, ms_since_slew_ % slew_divisor) / slew_divisor;
+}
+
+void group_clock::sync_to_leader(std::int64_t ms, time_point now) {
+  if (ms <= 0) return;
+  tick(now);
+  // A delayed message must not set the clock back, but a fast local clock needs correction. Limit
+  // any backward change to the slew budget.
+  set(std::max(ms, ms_ - take_slew_budget()));
+  is_leader_ = false;
+}
+
+void group_clock::advance_to(std::int64_t ms, time_point now) {
+  if (ms <= 0) return;
+  tick(now);
+  set(std::max(ms, ms_));
+}
+
+void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock,
+                                const wall_clocks& peer_clocks) {
+  tick(local_clock.now());
+  observe_entry(newest_ms);
+  ms_since_slew_ = 0;
+  is_leader_ = true;
+  if (synced_) return;
+  auto readings = peer_clocks.readings(local_clock);
+  // Wall clocks behind the group time are certainly wrong.
+  std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });
+  set(readings.empty() ? ms_ : median_of(std::move(readings)).low_ms);
+}
+
+std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {
+  tick(local_clock.now());
+  // A follower that has not received the group time since starting uses the median wall clock.
+  if (!synced_ && !is_leader_)
+    return std::max(ms_, median_of(peer_clocks.readings(local_clock)).low_ms);
+  if (!is_leader_ || ms_since_slew_ < slew_divisor) return ms_;
+  const auto median = median_of(peer_clocks.readings(local_clock));
+  const auto offset = std::clamp(ms_, median.low_ms, median.high_ms) - ms_;
+  const auto slew_max = take_slew_budget();
+  ms_ += offset > step_threshold_ms ? offset : std::clamp(offset, -slew_max, slew_max);
+  return ms_;
+}
+
+}  // namespace understudy::raft

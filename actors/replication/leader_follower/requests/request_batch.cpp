@@ -1,0 +1,422 @@
+#include "actors/replication/leader_follower/requests/request_batch.hpp"
+
+#include "actors/replication/replica/requests/client_messages.hpp"
+#include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "actors/replication/replica/requests/prefetch.hpp"
+#include "actors/replication/replica/scheduling/disk_admission.hpp"
+#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/service/import_records.hpp"
+
+#include <capnp/any.h>
+
+#include <algorithm>
+
+namespace understudy::raft {
+
+namespace {
+
+constexpr const char* leader_disk_full_text =
+    "no space left on the leader's disk, free some space: reads and deletes still work";
+constexpr const char* backlog_full_text =
+    "the writes that wait for their commit have reached their limit, which follows memory_max: "
+    "send fewer large writes at a time";
+
+/// Returns true if a write of `bytes` needs the reserve of a backlog that holds
+/// `backlog_bytes_max`. Every write waits for the commit of all earlier ones, so large writes may
+/// fill only a quarter of the backlog. Small writes are bounded for the sake of memory alone, and
+/// may fill all of it. The last write may overshoot, unless memory is scarce.
+bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
+                           std::size_t backlog_bytes_max) {
+  constexpr std::size_t small_write_bytes_max = 64u << 10;
+  constexpr std::size_t large_share_bytes_min = 4u << 20;
+  if (!limits.may_overshoot && bytes > limits.available_bytes) return true;
+  const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
+  return limits.is_overloaded() || (bytes > small_write_bytes_max &&
+                                    limits.available_bytes + large_share <= backlog_bytes_max);
+}
+
+/// On a full disk, delete-only requests may use a reserve, because deleting is how users free
+/// space. Writes without effect, such as polling for a lock, must leave enough of the reserve
+/// unused.
+bool may_use_disk_reserve(const request_view& view, std::size_t bytes, const batch_limits& limits) {
+  return view.counts_as_delete() && bytes < limits.reserve_bytes &&
+         (view.has_changes() || limits.has_spare_reserve);
+}
+
+std::uint64_t fingerprint_of(message::Request::Reader request) try {
+  return request_fingerprint(request);
+} catch (const kj::Exception&) {
+  return 0;  // The body is malformed in a part that the handler did not read.
+}
+
+/// Returns true if the reply depends on the records. A rejection does not, unless the request's
+/// handler or precondition has caused the rejection.
+bool observes_state(const request_reply& reply) {
+  return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
+         reply.reason == message::Reason::INTERNAL_ERROR ||
+         reply.reason == message::Reason::PRECONDITION_FAILED || reply.is_repeated_write;
+}
+
+/// Returns the reply to a request that this leader does not execute. A retry whose key may be
+/// forgotten is not *rejected*, because an earlier attempt may have run.
+request_reply refusal_reply(request_sequence sequence, rejection cause) {
+  const bool may_have_run =
+      cause.reason == message::Reason::FORGOTTEN && !mutant(bug::forgotten_retry_rejected);
+  return {sequence, may_have_run ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
+          cause.reason, std::move(cause.text), std::move(cause.code)};
+}
+
+/// Returns what `replies` wait for, if the client has asked for `mode`.
+acknowledgement reply_mode_of(const std::vector<request_reply>& replies, acknowledgement mode,
+                              bool is_pinned) {
+  // The rejection of a retry must rule out an execution by an earlier leader (attempt_history.hpp).
+  if (mode == acknowledgement::async && is_pinned &&
+      std::ranges::count(replies, message::Outcome::REJECTED, &request_reply::outcome) > 0)
+    return acknowledgement::quorum;
+  // A read-only batch need not wait for all followers. The data read is either fully replicated, or
+  // the reply to the corresponding write is still waiting.
+  const auto is_write = [](const auto& each) {
+    return each.body_ref != nullptr || each.is_repeated_write;
+  };
+  return mode == acknowledgement::all && std::ranges::none_of(replies, is_write)
+             ? acknowledgement::quorum
+             : mode;
+}
+
+/// Returns a predicate that is true for the members that store records.
+auto stores_records(const batch_limits& limits) {
+  return [members = limits.members](node_id node) {
+    return members != nullptr && members->find(node) != nullptr && !members->is_witness(node);
+  };
+}
+
+/// Returns the rejection for `view` if the members lack the memory or the disk space, or nullopt.
+std::optional<rejection> check_room(const node_context& node, const request_view& view,
+                                    std::uint64_t request_type, const batch_limits& limits) {
+  auto refused = check_memory(node, view, request_type, stores_records(limits));
+  return refused || limits.members == nullptr
+             ? refused
+             : check_disks(node, view, request_type,
+                           std::span{limits.members->nodes()}.first(limits.members->voter_count()));
+}
+
+}  // namespace
+
+pending_reply request_batch::execute(request_slice& slice, understudy::epoch epoch,
+                                     log_index next_index, batch_limits limits,
+                                     const std::function<log_index()>& flush_entry) {
+  const auto submitted = slice.batch();
+  const auto& from = slice.client();
+  const session_id session{submitted.getSession()};
+  const request_sequence first_open{submitted.getFirstPending()};
+  auto requests = submitted.getRequests();
+  std::vector<reply_type> replies;
+  replies.reserve(requests.size());
+  const auto outcomes_before = outcomes_added_;
+  const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
+  limits.read_only = submitted.getReadOnly();
+  limits.is_pinned = !from.epoch.is_none();
+  limits.marker_reason = marker_reason(uncommitted_.get(restore_marker_key));
+  const bool session_known = uncommitted_.has_session(session);
+  const auto replied_below = uncommitted_.first_open(session);
+  limits.replied_bytes = slice.progress.reply_bytes;
+  // A rejection would make the client repeat the whole batch in a new session, including the
+  // requests of earlier slices whose replies have not arrived yet.
+  const auto outcome_of_expiry =
+      slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
+  while (const auto next = slice.next()) {
+    prefetch_records(uncommitted_, requests, next->position);
+    const auto request = requests[next->position];
+    const request_sequence sequence{request.getSequence()};
+    if (!session_known)
+      replies.push_back({sequence, outcome_of_expiry, message::Reason::SESSION_EXPIRED, {}, {}});
+    else if (sequence < replied_below && !mutant(bug::late_request_executed))
+      coverage_mark(coverage_point::late_request_dropped);  // The client already has the reply.
+    else {
+      const auto bytes_before = bytes_;
+      replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
+      limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
+      limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
+      limits.replied_bytes += replies.back().bytes().size();
+      slice.progress.reply_bytes = limits.replied_bytes;
+      if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
+    }
+  }
+  if (session_known && outcomes_added_ > outcomes_before && first_open > replied_below)
+    uncommitted_.add(session_update{session, first_open}, next_index);
+  // The state that the requests observed must be committed before the leader replies.
+  const bool observed_state = std::ranges::any_of(replies, observes_state);
+  // So must the writes of earlier slices. Suppose a pipeline writes x and then reads y, and the
+  // leader loses the write. The client repeats it at the next leader, and must repeat the read
+  // after it.
+  auto& earlier = slice.progress.required_commit;
+  if (mutant(bug::slice_overtakes_write)) earlier = {};
+  const auto required_commit =
+      observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
+  earlier = std::max(earlier, required_commit);
+  return {required_commit, 0, from.reply_address(),
+          track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
+                                              {session, required_commit, {}}, replies,
+                                              group_.limits.entry_bytes)),
+          reply_mode_of(replies, mode, limits.is_pinned)};
+}
+
+log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,
+                                            log_index next_index) const {
+  // At least 1, because index 0 would mean "do not wait".
+  auto required = std::max(uncommitted_.commit(), log_index{1});
+  for (const auto& a : replies) {
+    const bool executed = observes_state(a);
+    if (executed && !a.required_commit) return empty() ? next_index.previous() : next_index;
+    if (executed) required = std::max(required, *a.required_commit);
+  }
+  return required;
+}
+
+request_batch::reply_type request_batch::execute_one(session_id session,
+                                                     message::Request::Reader request,
+                                                     const rejection* refusal, log_index next_index,
+                                                     const batch_limits& limits,
+                                                     acknowledgement mode) {
+  const request_sequence sequence{request.getSequence()};
+  const auto* reply =
+      mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
+  if (reply != nullptr)
+    coverage_mark(uncommitted_.committed_sessions().find(session, sequence) != nullptr
+                      ? coverage_point::retry_deduplicated
+                      : coverage_point::retry_before_commit);
+  if (reply != nullptr)
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
+  const auto* rejected = mutant(bug::rejected_duplicate_executed)
+                             ? nullptr
+                             : uncommitted_.rejected().find(session, sequence);
+  if (rejected != nullptr) return refusal_reply(sequence, *rejected);
+  if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
+    return {sequence,
+            message::Outcome::UNKNOWN,
+            message::Reason::OVERLOADED,
+            "the leader has rejected too many requests to remember this one; retry later",
+            {}};
+  const auto key = scoped_idempotency_key(group_.service, request);
+  if (key != 0)
+    if (auto cached = find_idempotent_reply(session, key, request, limits)) return *cached;
+  if (limits.stopping)
+    return {.sequence = sequence,
+            .outcome = message::Outcome::REDIRECTED,
+            .reason = message::Reason::STOPPING,
+            .text = {},
+            .body = {},
+            .is_final = !limits.is_pinned};
+  if (refusal != nullptr) return reject(session, sequence, *refusal);
+  if (auto cause = reject_for_marker(limits.marker_reason, request))
+    return reject(session, sequence, std::move(*cause));
+  if (limits.replied_bytes >= limits.reply_bytes)
+    return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
+  auto result = run_handler(session, request, next_index, limits, mode);
+  if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
+    record_idempotent_reply(key, request, *result.body_ref, next_index);
+  if (result.body_ref != nullptr && begins_restore(request) && !mutant(bug::restore_keeps_keys))
+    uncommitted_.add(session_update{all_keys_session, {}}, next_index);
+  return result;
+}
+
+std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
+    session_id session, std::uint64_t key, message::Request::Reader request,
+    const batch_limits& limits) {
+  const auto* stored =
+      uncommitted_.find_reply(idempotency_session(key), idempotent_outcome::sequence);
+  const request_sequence sequence{request.getSequence()};
+  if (stored == nullptr) {
+    const std::int64_t age_ms = request.getRetryAgeMillis();
+    if (age_ms == 0 || !uncommitted_.committed_sessions().may_have_forgotten_key(
+                           key_owner(request), uncommitted_.clock().earliest_ms(now_ms(), age_ms)))
+      return std::nullopt;
+    rejection forgotten{
+        message::Reason::FORGOTTEN,
+        "the retry was not executed, because the service may have forgotten an earlier "
+        "attempt under this Idempotency-Key; check whether that attempt has run"};
+    const auto lookup = make_late_reply_lookup(request, {});
+    return lookup ? find_late_reply(session, *lookup, std::move(forgotten), limits)
+                  : reject(session, sequence, std::move(forgotten));
+  }
+  const auto first = idempotent_outcome::decode(*stored);
+  if (first.fingerprint != fingerprint_of(request))
+    return reject(session, sequence,
+                  is_retry_across_responder_change(request, first.fingerprint)
+                      ? rejection{message::Reason::FORGOTTEN, lost_reply_text}
+                      : rejection{message::Reason::MALFORMED, idempotency_conflict_text});
+  if (const auto lookup = make_late_reply_lookup(request, first.reply))
+    return find_late_reply(session, *lookup, {message::Reason::FORGOTTEN, lost_reply_text}, limits);
+  auto reply = repeated_reply(sequence, first.reply);
+  reply.is_repeated_write = true;
+  return reply;
+}
+
+/// An open request and its reply are records, which last longer or shorter than the key. The kept
+/// reply would say "open" even after the entity has replied and that reply has expired.
+request_batch::reply_type request_batch::find_late_reply(session_id session,
+                                                         capnp::MessageBuilder& lookup,
+                                                         rejection if_missing,
+                                                         const batch_limits& limits) {
+  const auto request = lookup.getRoot<message::Request>().asReader();
+  const request_sequence sequence{request.getSequence()};
+  request_view view{uncommitted_, now_ms(), group_.partition};
+  auto found = execute_within_memory(group_.service, request, view, node_,
+                                     {limits.request_bytes, true}, limits.replied_bytes);
+  if (found.error && found.error->reason == message::Reason::MALFORMED)  // A different request.
+    return reject(session, sequence, std::move(*found.error));
+  if (found.error)
+    return {sequence, message::Outcome::UNKNOWN, found.error->reason, found.error->text, {}};
+  if (entities::stored_record<message::LateReply> { found.reply } -> isMissing())
+    return reject(session, sequence, std::move(if_missing));
+  return {
+      .sequence = sequence, .text = {}, .body = std::move(found.reply), .is_repeated_write = true};
+}
+
+/// Adds the outcome of the key's artificial session to the log entry being built.
+void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
+                                            const std::string& reply, log_index next_index) {
+  auto bytes = idempotent_outcome{key_owner(request), fingerprint_of(request),
+                                  kept_reply(reply, group_.limits.idempotency)}
+                   .encode();
+  bytes_ += bytes.size();
+  uncommitted_.add(
+      request_outcome{idempotency_session(key), idempotent_outcome::sequence, std::move(bytes)},
+      next_index);
+}
+
+request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
+                                                rejection cause) {
+  uncommitted_.rejected().add(session, sequence, cause);
+  return refusal_reply(sequence, std::move(cause));
+}
+
+request_batch::reply_type request_batch::run_handler(session_id session,
+                                                     message::Request::Reader request,
+                                                     log_index next_index,
+                                                     const batch_limits& limits,
+                                                     acknowledgement mode) {
+  const request_sequence sequence{request.getSequence()};
+  request_view view{uncommitted_, now_ms(), group_.partition};
+  auto outcome = group_.handler_times.run([&] {
+    return execute_within_memory(group_.service, request, view, node_,
+                                 {limits.request_bytes, limits.read_only}, limits.replied_bytes);
+  });
+  if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
+  if (limits.read_only && !view.is_read_only())
+    return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
+  const bool conditional = request.getIfMatch() != 0 && view.has_changes();
+  const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
+  if (conditional && etags.before != request.getIfMatch())
+    return reject(
+        session, sequence,
+        {message::Reason::PRECONDITION_FAILED,
+         "a record that the request changes has been modified since the If-Match ETag was issued"});
+  auto& bytes = outcome.reply;
+  // Log the outcome even of a write that changed no record. Otherwise an in-flight retry could be
+  // executed again, with a different effect, after the client has accepted this reply. Only
+  // read-only requests need no log entry.
+  const bool must_log = request.getCacheReply() && !limits.disk_full;
+  const bool repeatable = !view.has_changes() && !must_log &&
+                          (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
+  if (repeatable)
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
+            nullptr,  view.required_commit()};
+  std::optional<small_message_builder> body;  // A copy of an async request, for the loss journal.
+  if (mode == acknowledgement::async && view.has_changes()) try {
+      body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
+    } catch (...) {
+      // The body is malformed in a part that the handler did not read.
+      return reject(session, sequence, rejection_from_exception());
+    }
+  const auto body_bytes = body ? size_in_bytes(*body) : 0;
+  const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
+  if (total_bytes > limits.request_bytes)
+    return reject(session, sequence,
+                  {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
+  if (limits.disk_full && !may_use_disk_reserve(view, total_bytes, limits))
+    return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
+  if (auto refused = check_room(node_, view, request.getType(), limits))
+    return reject(session, sequence, std::move(*refused));
+  if (next_index > limits.last_timely_index &&
+      bytes_ + total_bytes >= group_.limits.append_bytes / 4)
+    return reject(session, sequence,
+                  {message::Reason::OVERLOADED,
+                   "the node is overloaded: the disks or links cannot commit further writes in "
+                   "time; retry later"});
+  const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
+  if (needs_backlog_reserve(total_bytes, limits, backlog_bytes_max) &&
+      !use_backlog_reserve(request.getUser(), total_bytes, backlog_bytes_max, next_index))
+    return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
+  if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
+  const auto changes = add_changes(view.take_changes(), next_index);
+  if (body) {
+    bytes_ += body_bytes;
+    uncommitted_.add({outcome_count(), changes.first, changes.second, request.getType()}, *body,
+                     next_index);
+  }
+  bytes_ += bytes.size();
+  const auto* stored_reply =
+      uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
+  ++outcomes_added_;
+  return {sequence,   message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {},
+          etags.after};
+}
+
+bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
+                                        std::size_t backlog_bytes_max, log_index next_index) {
+  constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
+  backlog_reserve_.release(0, uncommitted_.commit().value);
+  bytes += overhead_bytes;
+  if (bytes > backlog_reserve_.room(user, backlog_bytes_max)) return false;
+  backlog_reserve_.add(user, bytes, next_index.value);
+  return true;
+}
+
+std::size_t request_batch::outcome_count() const {
+  return empty() ? 0 : uncommitted_.open_entry()->outcomes.size();
+}
+
+std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<change> changes,
+                                                               log_index next_index) {
+  const auto first_change = empty() ? 0 : uncommitted_.open_entry()->changes.size();
+  for (auto& c : changes) {
+    bytes_ += c.key.size() + c.value.size() + 32;
+    uncommitted_.add(std::move(c), next_index);
+  }
+  return {first_change, first_change + changes.size()};
+}
+
+pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
+                                          understudy::epoch epoch, log_index next_index) {
+  auto session = propose_session_id(now_ms(), request.getNonce());
+  while (uncommitted_.has_session(session)) ++session.value;
+  uncommitted_.add(session_update{session, {1}}, next_index);
+  auto reply_frame =
+      make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
+  // Always wait for a quorum, regardless of the acknowledgement mode. Losing the session would lose
+  // the ids that deduplicate the session's requests.
+  return {next_index, 0, from.reply_address(), {std::move(reply_frame)}, acknowledgement::quorum};
+}
+
+periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic,
+                                                      log_index next_index,
+                                                      const batch_limits& limits) {
+  request_view view{uncommitted_, now_ms(), group_.partition};
+  auto outcome = understudy::execute(group_.service, periodic, view, node_, limits.request_bytes);
+  if (outcome.error) return outcome;
+  if (check_room(node_, view, 0, limits)) return {};  // Skip this run.
+  add_changes(view.take_changes(), next_index);
+  return outcome;
+}
+
+const entry_content& request_batch::seal() {
+  bytes_ = 0;
+  return uncommitted_.seal_entry(now_ms(), node_.id);
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,279 @@
+#include "actors/replication/leader_follower/requests/uncommitted_state.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/storage/state/records_digest.hpp"
+
+#include <algorithm>
+#include <unordered_set>
+#include <utility>
+
+namespace understudy::raft {
+
+uncommitted_state::uncommitted_state(replica_store& store)
+    : store_(store), revisions_(store.epoch()) {
+  if (mutant(bug::leader_ignores_uncommitted)) return;
+  for (const auto& pending : store.unapplied) {
+    const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
+    for (const auto& c : content.changes) add_to_index(c, pending.index);
+    for (const auto& o : content.outcomes) add_to_index(o);
+    for (const auto& m : content.sessions) add_to_index(m, pending.index);
+  }
+}
+
+uncommitted_state::lookup_result uncommitted_state::lookup(std::string_view key) const {
+  if (const auto* w = find_write(key)) {
+    if (!w->value) return {std::nullopt, w->index};
+    return {*w->value, w->index};
+  }
+  if (!cleared_index_.is_none()) return {std::nullopt, cleared_index_};
+  return {store_.state->get(key), {}};
+}
+
+std::uint64_t uncommitted_state::size() const {
+  const bool base_visible = cleared_index_.is_none();
+  auto count = base_visible ? store_.state->size() : 0;
+  for (const auto& shard : writes_)
+    for (const auto& [key, w] : shard) {
+      const bool existed = base_visible && store_.state->get(key).has_value();
+      count +=
+          static_cast<std::uint64_t>(w.value.has_value()) - static_cast<std::uint64_t>(existed);
+    }
+  return count;
+}
+
+bool uncommitted_state::empty() const {
+  if (cleared_index_.is_none() && store_.state->size() > write_count()) return false;
+  return size() == 0;
+}
+
+std::size_t uncommitted_state::write_count() const {
+  std::size_t sum = 0;
+  for (const auto& shard : writes_) sum += shard.size();
+  return sum;
+}
+
+const uncommitted_state::pending_write* uncommitted_state::find_write(std::string_view key) const {
+  const auto& shard_writes = writes_[shard_of(key)];
+  if (shard_writes.empty()) return nullptr;  // Saves the hash.
+  const auto it = shard_writes.find(key);
+  return it == shard_writes.end() ? nullptr : &it->second;
+}
+
+/// The scan of the committed state determines the slot range of each step. If an uncommitted clear
+/// hides the committed state, each step covers one shard.
+std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
+                                      const record_callback& visit) const {
+  constexpr auto shard_slots = state::slot_count / shard_count;
+  if (from >= state::slot_count) return 0;
+  auto next = (from / shard_slots + 1) * shard_slots % state::slot_count;
+  if (cleared_index_.is_none())
+    next = store_.state->scan(from, budget, [&](std::string_view key, std::string_view value) {
+      if (find_write(key) == nullptr) visit(key, value);
+    });
+  const auto end = next == 0 ? state::slot_count : next;
+  for (auto shard = from / shard_slots; shard * shard_slots < end; ++shard)
+    for (const auto& [key, w] : writes_[shard]) {
+      const auto slot = state::slot_of(key);
+      if (!w.value || slot < from || slot >= end) continue;
+      visit(key, *w.value);
+      budget.spend(1);
+    }
+  return next;
+}
+
+std::vector<std::string> uncommitted_state::ordered_keys(const key_range& range,
+                                                         std::size_t count_max) const {
+  return keys_through_overlay(
+      ordered_writes_, range, count_max, [this](const key_range& rest, std::size_t count) {
+        return cleared_index_.is_none() ? store_.state->ordered_keys(rest, count)
+                                        : std::vector<std::string>{};
+      });
+}
+
+bool uncommitted_state::has_session(session_id session) const {
+  return store_.sessions.contains(session) || sessions_.contains(session);
+}
+
+request_sequence uncommitted_state::first_open(session_id session) const {
+  auto it = sessions_.find(session);
+  auto committed = store_.sessions.first_open(session);
+  return it == sessions_.end() ? committed : std::max(committed, it->second.first_open);
+}
+
+const std::string* uncommitted_state::find_reply(session_id session,
+                                                 request_sequence sequence) const {
+  auto it = replies_.find(session);
+  const auto* pending = it == replies_.end() ? nullptr : it->second.find(sequence);
+  if (pending != nullptr && !mutant(bug::retry_of_uncommitted_executed)) return *pending;
+  return store_.sessions.find(session, sequence);
+}
+
+entry_content& uncommitted_state::ensure_open_entry(log_index index) {
+  if (!std::exchange(has_open_entry_, true)) entries_.push_back({index, {}});
+  return entries_.back().content;
+}
+
+void uncommitted_state::add(change c, log_index index) {
+  auto& changes = ensure_open_entry(index).changes;
+  changes.push_back(std::move(c));
+  add_to_index(changes.back(), index);
+}
+
+const std::string* uncommitted_state::add(request_outcome outcome, log_index index) {
+  auto& outcomes = ensure_open_entry(index).outcomes;
+  outcomes.push_back(std::move(outcome));
+  add_to_index(outcomes.back());
+  return &outcomes.back().reply;
+}
+
+void uncommitted_state::add(const session_update& update, log_index index) {
+  ensure_open_entry(index).sessions.push_back(update);
+  add_to_index(update, index);
+}
+
+void uncommitted_state::add(async_request request, capnp::MessageBuilder& body, log_index index) {
+  auto& content = ensure_open_entry(index);
+  request.body_begin = content.async_bodies.size();
+  append_bytes(content.async_bodies, body);
+  request.body_end = content.async_bodies.size();
+  content.async_requests.push_back(request);
+}
+
+const entry_content& uncommitted_state::seal_entry(std::int64_t created_ms, node_id leader) {
+  auto& content = entries_.back().content;
+  content.created_ms = created_ms;
+  content.leader = leader;
+  has_open_entry_ = false;
+  return content;
+}
+
+void uncommitted_state::add_to_index(const change& c, log_index index) {
+  if (c.kind == change_kind::cleared) {
+    for (auto& shard : writes_) shard.clear();
+    ordered_writes_.clear();
+    cleared_index_ = index;
+    revisions_.on_cleared();
+    return;
+  }
+  revisions_.on_changed(c.key);
+  auto& shard_writes = writes_[shard_of(c.key)];
+  auto [it, added] = shard_writes.try_emplace(c.key);
+  if (!added) {  // Repoint the map key, which references an older entry that will be freed first.
+    auto node = shard_writes.extract(it);
+    node.key() = c.key;
+    it = shard_writes.insert(std::move(node)).position;
+  }
+  const bool exists = c.kind == change_kind::put;
+  it->second = {exists ? std::optional<std::string_view>{c.value} : std::nullopt, index};
+  if (is_ordered_key(c.key)) ordered_writes_[c.key] = exists;
+}
+
+void uncommitted_state::add_to_index(const request_outcome& outcome) {
+  replies_[outcome.session].put(outcome.sequence, &outcome.reply);
+}
+
+void uncommitted_state::add_to_index(const session_update& update, log_index index) {
+  sessions_.insert_or_assign(update.session, session_state{update.first_open, index});
+}
+
+void uncommitted_state::on_applied(log_index index) {
+  if (cleared_index_ <= index) cleared_index_ = {};
+  while (!entries_.empty() && entries_.front().index <= index) {
+    const auto& content = entries_.front().content;
+    for (const auto& c : content.changes) {
+      auto& shard_writes = writes_[shard_of(c.key)];
+      const auto it = shard_writes.find(c.key);
+      if (it == shard_writes.end() || it->second.index > index) continue;
+      shard_writes.erase(it);
+      if (is_ordered_key(c.key)) ordered_writes_.erase(c.key);
+    }
+    for (const auto& o : content.outcomes) {
+      auto it = replies_.find(o.session);
+      if (it == replies_.end()) continue;
+      it->second.erase(o.sequence);
+      if (it->second.empty()) replies_.erase(it);
+    }
+    for (const auto& m : content.sessions) {
+      auto it = sessions_.find(m.session);
+      if (it != sessions_.end() && it->second.index <= index) sessions_.erase(it);
+    }
+    entries_.pop_front();
+  }
+}
+
+record_bytes request_view::get(std::string_view key) {
+  if (const auto* local_change = changes_.find(key)) {
+    if (local_change->kind != change_kind::put) return std::nullopt;
+    return std::string_view{local_change->value};
+  }
+  if (changes_.is_cleared()) return std::nullopt;
+  auto found = base_.lookup(key);
+  required_commit_ = std::max(required_commit_, found.written_by);
+  return std::move(found.bytes);
+}
+
+bool request_view::adds_data() const {
+  return changes_.adds_data([this](std::string_view key) {
+    const auto found = base_.lookup(key);
+    return found.bytes ? std::optional{found.bytes->size()} : std::nullopt;
+  });
+}
+
+std::uint64_t request_view::revision(std::string_view key) {
+  if (changes_.is_cleared() || changes_.find(key) != nullptr) return 0;
+  const auto found = base_.lookup(key);
+  required_commit_ = std::max(required_commit_, found.written_by);
+  return base_.revision(key, found.bytes.has_value());
+}
+
+request_view::digests request_view::changed_record_digests() {
+  if (changes_.is_cleared()) return {};
+  records_digest before;
+  records_digest after;
+  std::unordered_set<std::string_view, keyed_hash> visited;
+  for (const auto& c : changes_.all()) {
+    if (!visited.insert(c.key).second) continue;
+    before.add(c.key, base_.get(c.key));
+    after.add(c.key, get(c.key));
+  }
+  return {before.value(), after.value()};
+}
+
+std::uint64_t request_view::size() {
+  read_all_ = true;
+  std::uint64_t count = changes_.is_cleared() ? 0 : base_.size();
+  changes_.for_each_latest([&](const change& each) {
+    const bool existed = !changes_.is_cleared() && base_.get(each.key).has_value();
+    const bool exists = each.kind == change_kind::put;
+    count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
+  });
+  return count;
+}
+
+bool request_view::empty() {
+  read_all_ = true;
+  return changes_.empty() ? base_.empty() : size() == 0;
+}
+
+std::vector<std::string> request_view::ordered_keys(const key_range& range, std::size_t count_max) {
+  read_all_ = true;  // The absence of a key may depend on any uncommitted entry.
+  return changes_.ordered_keys(base_, range, count_max);
+}
+
+std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,
+                                 const record_callback& visit) {
+  read_all_ = true;
+  std::uint32_t next = 0;
+  if (!changes_.is_cleared())
+    next = base_.scan(from, budget, [&](std::string_view key, std::string_view value) {
+      if (changes_.find(key) == nullptr) visit(key, value);
+    });
+  changes_.for_each_latest([&](const change& each) {
+    const auto slot = state::slot_of(each.key);
+    if (each.kind == change_kind::put && slot >= from && (next == 0 || slot < next))
+      visit(each.key, each.value);
+  });
+  return next;
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,54 @@
+#include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+namespace understudy::raft {
+
+namespace {
+
+/// Appends one block to `out`, which must hold the snapshot from file offset 0.
+template <class Fill>
+void add_block(const snapshot_info& info, snapshot_block_kind kind, std::string& out, Fill fill) {
+  const auto block_start = begin_block(out);
+  fill(out);
+  end_block(info.id, kind, out, block_start, block_start);
+}
+
+}  // namespace
+
+std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessions& sessions,
+                                   const epoch_history& epochs,
+                                   const group_configuration& members) {
+  std::string bytes;
+  encode_snapshot_header(
+      info.id, bytes,
+      info.contains_records() ? snapshot_records::embedded : snapshot_records::external);
+  add_block(info, snapshot_block_kind::sessions, bytes,
+            [&](std::string& out) { sessions.save(out); });
+  add_block(info, snapshot_block_kind::epochs, bytes, [&](std::string& out) { epochs.save(out); });
+  if (!mutant(bug::configuration_not_in_snapshot))
+    add_block(info, snapshot_block_kind::members, bytes,
+              [&](std::string& out) { members.save(out); });
+  return bytes;
+}
+
+void encode_snapshot_end(const snapshot_info& info, std::string& out, std::uint64_t offset) {
+  const auto block_start = begin_block(out);
+  encode_footer({info.consistent_index, info.records}, out);
+  end_block(info.id, snapshot_block_kind::end, out, block_start, offset);
+}
+
+std::string encode_snapshot_without_records(const snapshot_info& info,
+                                            const client_sessions& sessions,
+                                            const epoch_history& epochs,
+                                            const group_configuration& members) {
+  auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
+  add_block(info, snapshot_block_kind::store, bytes,
+            [&](std::string& out) { encode_store(info.store, out); });
+  auto empty_info = info;
+  empty_info.records = 0;  // The footer counts only the records embedded in the file.
+  encode_snapshot_end(empty_info, bytes, bytes.size());
+  return bytes;
+}
+
+}  // namespace understudy::raft

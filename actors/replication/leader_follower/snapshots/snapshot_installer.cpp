@@ -1,0 +1,95 @@
+#include "actors/replication/leader_follower/snapshots/snapshot_installer.hpp"
+
+#include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
+
+#include <span>
+#include <string>
+
+namespace understudy::raft {
+
+std::optional<status> snapshot_installer::step(const log_files& files, loaded_snapshot& snapshot) {
+  const auto loaded = load_next_block(files, snapshot);
+  if (!loaded) return std::nullopt;
+  if (*loaded) return finalize(files, snapshot);
+  if (loaded->error().code == errc::corrupted)
+    (void)files.storage->remove(path(files, snapshot_kind::incoming));
+  return loaded;
+}
+
+std::string snapshot_installer::path(const log_files& files, snapshot_kind kind) const {
+  return path_in(files.directory, {id_.index, id_.salt, kind});
+}
+
+std::optional<status> snapshot_installer::load_next_block(const log_files& files,
+                                                          loaded_snapshot& snapshot) try {
+  if (!reader_) return start_loading(files, snapshot);
+  const auto read = reader_->read_block();
+  if (!read) return std::nullopt;
+  if (!*read) return read->error();
+  auto info = **read;
+  if (!info.contains_records())
+    return failure{errc::corrupted, path(files, snapshot_kind::incoming) +
+                                        ": the leader sent a snapshot without records"};
+  snapshot.state->apply({}, {info.id.index, info.id.epoch});
+  snapshot.info = std::move(info);
+  return done{};
+} catch (const state_failure& e) {
+  return e.error();
+}
+
+std::optional<status> snapshot_installer::start_loading(const log_files& files,
+                                                        loaded_snapshot& snapshot) {
+  // Remove the states left by earlier installation attempts.
+  if (auto removed = remove_states_except(destination_.records, destination_.current_number);
+      !removed)
+    return removed;
+  auto created = destination_.engine->create(destination_.records, destination_.number);
+  if (!created) return created.error();
+  snapshot.state = std::move(*created);
+  const auto put = [this, &snapshot](std::span<const state_change> records) {
+    if (destination_.skips_records) return;
+    (void)snapshot.state->prepare_apply({UINT64_MAX});  // No snapshot references these records yet.
+    snapshot.state->apply(records, {});
+  };
+  reader_ = std::make_unique<snapshot_reader>(*files.storage, path(files, snapshot_kind::incoming),
+                                              loading_visitor(snapshot, put));
+  return std::nullopt;
+}
+
+/// Flushes a disk-based engine and writes a snapshot file that references the engine's files. This
+/// small file replaces the received snapshot.
+status snapshot_installer::write_metadata_snapshot(const log_files& files,
+                                                   persistent_state& records,
+                                                   loaded_snapshot& snapshot) const {
+  if (auto settled = records.flush_and_wait(); !settled) return settled;
+  snapshot.info.store = records.name();
+  const auto bytes = encode_snapshot_without_records(snapshot.info, snapshot.sessions,
+                                                     snapshot.epochs, snapshot.members);
+  auto& disk = *files.storage;
+  const auto partial_path = path(files, snapshot_kind::partial);
+  auto opened = disk.open(partial_path, open_mode::create);
+  if (!opened) return opened.error();
+  if (auto truncated = (*opened)->truncate(0); !truncated) return truncated;
+  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{bytes})); !written)
+    return written;
+  if (auto synced = (*opened)->sync(); !synced) return synced;
+  snapshot.info.bytes = bytes.size();
+  return disk.rename(partial_path, path(files, snapshot_kind::installed));
+}
+
+status snapshot_installer::finalize(const log_files& files, loaded_snapshot& snapshot) const {
+  snapshot.info.installed = true;
+  auto& disk = *files.storage;
+  const auto incoming_path = path(files, snapshot_kind::incoming);
+  auto* stored = snapshot.state->persistence();
+  auto renamed = stored != nullptr
+                     ? write_metadata_snapshot(files, *stored, snapshot)
+                     : disk.rename(incoming_path, path(files, snapshot_kind::installed));
+  if (!renamed) return renamed;
+  if (auto synced = disk.sync_directory(files.directory); !synced) return synced;
+  // If the removal fails, the next download deletes the file.
+  if (stored != nullptr) (void)disk.remove(incoming_path);
+  return done{};
+}
+
+}  // namespace understudy::raft

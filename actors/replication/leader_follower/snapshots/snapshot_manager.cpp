@@ -1,0 +1,464 @@
+#include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
+
+#include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "actors/replication/leader_follower/store.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::raft {
+
+namespace {
+
+constexpr auto retry_after = std::chrono::seconds{1};
+constexpr auto retry_when_full_after = std::chrono::seconds{10};
+constexpr auto flush_poll_interval = std::chrono::milliseconds{20};
+constexpr auto request_ttl = std::chrono::seconds{30};
+// Minimum interval between checks for log entries past the retention age.
+constexpr duration retention_check_min = std::chrono::seconds{1};
+constexpr duration retention_check_max = std::chrono::minutes{10};
+constexpr std::uint64_t force_snapshot_bytes =
+    UINT64_MAX / 2;  // Assigning this value to bytes_since_snapshot forces a snapshot.
+
+snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
+  return {info.id.index, info.id.salt, kind};
+}
+
+/// Deletes the partial files of abandoned snapshots, except the file `except`.
+status remove_abandoned(const log_files& files, const std::string& except) {
+  auto names = list_snapshots(*files.storage, files.directory);
+  if (!names) return names.error();
+  for (const auto& name : *names) {
+    const auto path = path_in(files.directory, name);
+    if (name.kind != snapshot_kind::partial || path == except) continue;
+    if (auto removed = files.storage->remove(path); !removed) return removed;
+  }
+  return done{};
+}
+
+}  // namespace
+
+/// The state shared with the executor job that writes a snapshot: the next chunk and the result of
+/// the write.
+struct snapshot_manager::chunk_writer {
+  std::shared_ptr<log_files> files;
+  std::string path;
+  std::shared_ptr<file> handle;
+  std::uint64_t offset = 0;
+  std::string bytes;
+  std::uint64_t records = 0;  ///< Number of records encoded so far.
+  bool is_last = false;
+  status outcome = done{};
+  /// The engine cursor from which the job reads records, or null if the role actor fills the
+  /// chunks.
+  std::shared_ptr<record_cursor> cursor = {};
+  snapshot_info info = {};    ///< Used only with `cursor`.
+  std::size_t bytes_max = 0;  ///< The chunk size. Used only with `cursor`.
+
+  void run() noexcept {
+    outcome = files->allocation_gate.enter([this]() -> status {
+      if (handle && cursor)
+        if (auto filled = fill_chunk(); !filled) return filled;
+      if (!handle) {
+        if (auto removed = remove_abandoned(*files, path); !removed) return removed;
+        auto opened = files->storage->open(path, open_mode::create);
+        if (!opened) return opened.error();
+        handle = std::move(*opened);
+        if (auto truncated = handle->truncate(0); !truncated) return truncated;
+      }
+      auto written = handle->write_at(offset, std::as_bytes(std::span{bytes}));
+      return written ? handle->sync() : written;
+    });
+  }
+
+  status fill_chunk() {
+    bytes.clear();
+    const auto block = begin_block(bytes);
+    auto has_more = cursor->read(bytes_max, [this](std::string_view key, std::string_view value) {
+      encode_record(key, value, bytes);
+      ++records;
+    });
+    if (!has_more) return has_more.error();
+    end_block(info.id, snapshot_block_kind::records, bytes, block, offset);
+    if (*has_more) return done{};
+    is_last = true;
+    info.records = records;
+    encode_snapshot_end(info, bytes, offset + bytes.size());
+    return done{};
+  }
+};
+
+snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
+                                   std::vector<snapshot_info> found)
+    : ports_(node_ports),
+      files_(std::move(files)),
+      retained_(std::move(found)),
+      newest_data_bytes_(retained_.empty() ? 0 : retained_.front().bytes) {}
+
+snapshot_manager::~snapshot_manager() {
+  if (owner_token_) owner_token_->self = nullptr;
+}
+
+void snapshot_manager::attach(caf::actor owner, replica_store& store, const group_limits& limits,
+                              std::shared_ptr<disk_limit> space) {
+  if (owner_token_) owner_token_->self = nullptr;
+  owner_token_ = std::make_shared<owner_token>(owner_token{this});
+  owner_ = std::move(owner);
+  store_ = &store;
+  limits_ = limits;
+  space_ = std::move(space);
+  pinned_.clear();
+  held_bytes_max_ = 0;
+  requested_until_ = {};
+  if (phase_ != phase::idle) coverage_mark(coverage_point::snapshot_aborted);
+  phase_ = phase::idle;
+  writer_.reset();
+  reserved_space_.reset();
+  schedule_retention_check();
+}
+
+/// Schedules periodic log compaction. Entries exceed the retention age even in an idle group, and
+/// the roles of a quiescent group have no other timer.
+void snapshot_manager::schedule_retention_check() {
+  const auto wait =
+      std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
+  ports_.clock->after(wait, owner_, owner_task([](snapshot_manager& self) {
+                        self.compact();
+                        self.schedule_retention_check();
+                      }));
+}
+
+std::string snapshot_manager::path_of(const log_files& files, const snapshot_info& info) {
+  return path_in(files.directory,
+                 name_of(info, info.installed ? snapshot_kind::installed : snapshot_kind::local));
+}
+
+persistent_state* snapshot_manager::stored() const {
+  return store_ != nullptr ? store_->state->persistence() : nullptr;
+}
+
+const snapshot_info* snapshot_manager::newest_sendable() const {
+  if (stored() == nullptr) return newest();
+  const auto first = store_->log->first_index();
+  const auto it = std::ranges::find_if(retained_, [&](const snapshot_info& each) {
+    return each.contains_records() && each.id.index.next() >= first;
+  });
+  return it == retained_.end() ? nullptr : &*it;
+}
+
+bool snapshot_manager::is_requested() const {
+  return ports_.clock->now() < requested_until_;
+}
+
+const snapshot_info* snapshot_manager::request_sendable() {
+  if (owner_ && stored() != nullptr) {
+    requested_until_ = ports_.clock->now() + request_ttl;
+    advance();
+  }
+  return newest_sendable();
+}
+
+bool snapshot_manager::is_redundant(const snapshot_info& info) const {
+  return stored() != nullptr && info.contains_records() && !pinned_.contains(info.id) &&
+         !is_requested();
+}
+
+bool snapshot_manager::is_disk_tight() const {
+  return store_->log->is_full() || (space_ && space_->is_exhausted());
+}
+
+/// Returns false if the snapshot must wait for disk space.
+bool snapshot_manager::reserve_space(bool has_records) {
+  // On a full disk, the reserve is gone, and a snapshot can only help.
+  if (!space_ || !has_records || store_->log->is_full()) return true;
+  reserved_space_ = space_->reserve_for_snapshot(store_->state->bytes());
+  return reserved_space_ != nullptr;
+}
+
+bool snapshot_manager::is_due() const {
+  const auto* last = newest();
+  // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
+  // the entries that the snapshot would compact.
+  if (store_->losses && !store_->losses->is_idle()) return false;
+  if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
+  if (last != nullptr && is_redundant(*last)) return true;
+  // After a failed flush, try again: a full disk may have free space by now.
+  if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->flushed_index()) return true;
+  if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
+    return false;
+  if (would_free_space()) return true;
+  const auto bytes_min = last != nullptr && stored() == nullptr ? last->bytes : 0;
+  return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
+}
+
+/// Returns true if the disk is tight, and a snapshot would free more space than it occupies. The
+/// snapshot of a disk-based engine holds no records, but flushes the deletes, whose space the
+/// engine then frees. Returns false during a snapshot transfer, which blocks compaction.
+bool snapshot_manager::would_free_space() const {
+  if (!is_disk_tight() || !pinned_.empty()) return false;
+  const auto data = store_->state->bytes();
+  if (stored() != nullptr)
+    return !store_->log->is_full() &&
+           (store_->log->sealed_bytes() > 0 || data + data / 32 < newest_data_bytes_);
+  return data + data / 32 + limits_.log.segment_bytes / 4 <
+         store_->log->sealed_bytes() + newest_data_bytes_;
+}
+
+void snapshot_manager::advance() {
+  if (!owner_) return;
+  if (stored() != nullptr)
+    newest_data_bytes_ = std::max(newest_data_bytes_, store_->state->bytes());
+  // On a full disk, drop the entries kept only for retention.
+  if (is_disk_tight()) compact();
+  const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
+  const bool can_start =
+      store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
+  if (phase_ == phase::idle && needs_sendable && can_start && reserve_space(true))
+    return start_full();
+  if (phase_ == phase::idle && is_due() && reserve_space(stored() == nullptr))
+    return start_periodic();
+  if (phase_ == phase::awaiting_log_sync &&
+      store_->log->synced_index() >= current_.consistent_index)
+    finalize();
+}
+
+void snapshot_manager::prepare(store_name records) {
+  const auto epoch = store_->log->epoch_at(store_->applied);
+  ensure(epoch.has_value(), store_->applied.value);
+  current_ = {};
+  current_.store = std::move(records);
+  current_.id = {store_->applied, *epoch, ports_.random->next()};
+  next_slot_ = 0;
+  bookmark_ = {};
+  writer_ = std::make_shared<chunk_writer>();
+  writer_->files = files_;
+  writer_->path = path_in(files_->directory, name_of(current_, snapshot_kind::partial));
+}
+
+void snapshot_manager::start_periodic() {
+  auto* on_disk = stored();
+  prepare(on_disk != nullptr ? on_disk->name() : store_name{});
+  store_->bytes_since_snapshot = 0;
+  newest_data_bytes_ = store_->state->bytes();
+  const auto& members = store_->configurations.at(current_.id.index);
+  if (on_disk == nullptr) {
+    writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history, members);
+    phase_ = phase::scanning;
+    return write_chunk();
+  }
+  current_.consistent_index = current_.id.index;
+  writer_->bytes =
+      encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
+  writer_->is_last = true;
+  phase_ = phase::flushing_state;
+  on_disk->request_flush();
+  await_state_flush();
+}
+
+/// Starts a full snapshot of a disk-based state. The executor jobs read the records through a
+/// point-in-time cursor.
+void snapshot_manager::start_full() {
+  prepare({});
+  current_.consistent_index = current_.id.index;
+  writer_->cursor = stored()->open_cursor();
+  writer_->info = current_;
+  writer_->bytes_max = limits_.snapshot_chunk_bytes;
+  writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
+                                          store_->configurations.at(current_.id.index));
+  phase_ = phase::scanning;
+  write_chunk();
+}
+
+void snapshot_manager::await_state_flush() {
+  (void)store_->state->prepare_apply(store_->log->synced_index());
+  const auto written = stored()->flushed_index();
+  if (!written) return abort(written.error());
+  if (*written < current_.id.index)
+    return ports_.clock->after(flush_poll_interval, owner_, owner_task([](snapshot_manager& self) {
+                                 self.await_state_flush();
+                               }));
+  phase_ = phase::scanning;
+  write_chunk();
+}
+
+/// Encodes the records of the next slots into the chunk buffer, followed by the end block if the
+/// scan is complete.
+void snapshot_manager::fill_chunk() {
+  auto& bytes = writer_->bytes;
+  bytes.clear();
+  const auto block = begin_block(bytes);
+  scan_budget budget{scan_budget::default_steps, bookmark_};
+  next_slot_ =
+      store_->state->scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
+        encode_record(key, value, bytes);
+        ++writer_->records;
+        if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
+      });
+  end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
+  if (next_slot_ != 0 || bookmark_.is_inside(0)) return;
+  writer_->is_last = true;
+  current_.records = writer_->records;
+  current_.consistent_index = store_->applied;
+  if (current_.consistent_index > current_.id.index) coverage_mark(coverage_point::snapshot_fuzzy);
+  encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
+}
+
+void snapshot_manager::write_chunk() {
+  chunk_started_at_ = ports_.clock->now();
+  ports_.executor->run(
+      lane::bulk, [job = writer_] { job->run(); }, owner_,
+      owner_task([](snapshot_manager& self) { self.on_chunk_written(); }));
+}
+
+void snapshot_manager::on_chunk_written() {
+  if (!writer_->outcome) return abort(writer_->outcome.error());
+  writer_->offset += writer_->bytes.size();
+  if (writer_->is_last) {
+    current_.bytes = writer_->offset;
+    current_.records = writer_->records;
+    phase_ = phase::awaiting_log_sync;
+    return advance();
+  }
+  const auto seconds = static_cast<double>(writer_->bytes.size()) /
+                       static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate.get(), 1));
+  const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
+                     (ports_.clock->now() - chunk_started_at_);
+  ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {
+                        if (!self.writer_->cursor) self.fill_chunk();
+                        self.write_chunk();
+                      }));
+}
+
+void snapshot_manager::finalize() {
+  phase_ = phase::renaming;
+  auto job = [files = files_, writer = writer_,
+              to = path_in(files_->directory, name_of(current_, snapshot_kind::local))] {
+    writer->outcome = files->allocation_gate.enter([&]() -> status {
+      writer->handle.reset();
+      writer->cursor.reset();
+      if (auto renamed = files->storage->rename(writer->path, to); !renamed) return renamed;
+      return files->storage->sync_directory(files->directory);
+    });
+  };
+  ports_.executor->run(lane::bulk, std::move(job), owner_,
+                       owner_task([](snapshot_manager& self) { self.on_finalized(); }));
+}
+
+void snapshot_manager::on_finalized() {
+  if (!writer_->outcome) return abort(writer_->outcome.error());
+  coverage_mark(coverage_point::snapshot_created);
+  phase_ = phase::idle;
+  writer_.reset();
+  reserved_space_.reset();
+  ports_.log->write(severity::info, "snapshot_taken",
+                    {{"index", current_.id.index.value},
+                     {"consistent_index", current_.consistent_index.value},
+                     {"records", current_.records},
+                     {"bytes", current_.bytes}});
+  retained_.insert(retained_.begin(), current_);
+  compact();
+}
+
+/// Takes a copy of `error`, which may belong to the writer that this function destroys.
+void snapshot_manager::abort(failure error) {
+  if (stored() != nullptr && error.code == errc::corrupted) throw state_failure{error};
+  ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
+  phase_ = phase::idle;
+  writer_.reset();
+  reserved_space_.reset();
+  store_->bytes_since_snapshot = force_snapshot_bytes;
+  const bool full = error.code == errc::disk_full;
+  not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
+  if (!full) return;
+  // Delete the partial snapshot to free disk space.
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_] {
+        (void)files->allocation_gate.enter([&] { return remove_abandoned(*files, {}); });
+      },
+      owner_, task{});
+}
+
+void snapshot_manager::add(snapshot_info installed) {
+  installed.installed = true;
+  // Abandon any snapshot in progress, because the installation has replaced the state.
+  if (owner_token_) attach(owner_, *store_, limits_, space_);
+  std::erase_if(retained_, [&](const snapshot_info& s) { return s.id == installed.id; });
+  retained_.insert(retained_.begin(), installed);
+  newest_data_bytes_ = installed.bytes;
+  store_->bytes_since_snapshot = 0;
+  compact();
+}
+
+void snapshot_manager::pin(const snapshot_id& id) {
+  pinned_.insert(id);
+}
+
+void snapshot_manager::unpin(const snapshot_id& id) {
+  if (auto it = pinned_.find(id); it != pinned_.end()) pinned_.erase(it);
+  compact();
+}
+
+void snapshot_manager::hold_log(log_index index, std::uint64_t bytes_max) {
+  held_bytes_max_ = bytes_max;
+  const auto before = std::exchange(held_after_, index);
+  if (index > before && newest() != nullptr && before < newest()->id.index) compact();
+}
+
+void snapshot_manager::discard(const snapshot_id& id) {
+  auto it = std::find_if(retained_.begin(), retained_.end(),
+                         [&](const snapshot_info& s) { return s.id == id; });
+  if (it == retained_.end()) return;
+  const auto path = path_of(*files_, *it);
+  ports_.log->write(severity::error, "snapshot_damaged", {{"file", path}});
+  retained_.erase(it);
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_, path] {
+        (void)files->allocation_gate.enter(
+            [&] { return files->storage->rename(path, path + ".damaged"); });
+      },
+      owner_, task{});
+  store_->bytes_since_snapshot = force_snapshot_bytes;
+  advance();
+}
+
+/// Compacts the log and deletes old snapshots. Keeps the newest snapshot, the second newest while
+/// the log reaches back to that snapshot, and the snapshots being sent.
+void snapshot_manager::compact() {
+  if (retained_.empty()) return;
+  auto up_to = retained_.front().id.index;
+  if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
+  if (mutant(bug::log_compacted_beyond_snapshot)) up_to = store_->log->synced_index();
+  up_to = std::min(up_to, store_->log->synced_index());
+  auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
+  if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {
+    store_->log->compact(held_after_, retention);
+    retention.bytes = held_bytes_max_;
+  }
+  store_->log->compact(up_to, retention);
+  const auto first = store_->log->first_index();
+  std::vector<std::string> obsolete;
+  for (std::size_t i = retained_.size(); i-- > 1;) {
+    const bool log_reaches = i == 1 && !is_disk_tight() && retained_[i].id.index.next() >= first;
+    const bool retain = log_reaches || (is_requested() && &retained_[i] == newest_sendable());
+    if (pinned_.contains(retained_[i].id) || (retain && !is_redundant(retained_[i]))) continue;
+    obsolete.push_back(path_of(*files_, retained_[i]));
+    retained_.erase(retained_.begin() + static_cast<std::ptrdiff_t>(i));
+  }
+  if (obsolete.empty()) return;
+  ports_.executor->run(
+      lane::bulk,
+      [files = files_, obsolete = std::move(obsolete)] {
+        // Files that cannot be removed now are deleted at the next start.
+        (void)files->allocation_gate.enter([&]() -> status {
+          for (const auto& path : obsolete) (void)files->storage->remove(path);
+          return files->storage->sync_directory(files->directory);
+        });
+      },
+      owner_, task{});
+}
+
+}  // namespace understudy::raft

@@ -1,0 +1,247 @@
+#include "actors/replication/leader_leader/leader.hpp"
+
+#include "actors/replication/leader_leader/session_barrier.hpp"
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/multi_writer/requests/write_quorum.hpp"
+#include "actors/replication/multi_writer/routing/request_router.hpp"
+#include "actors/replication/replica/requests/client_messages.hpp"
+#include "actors/replication/replica/scheduling/periodic_tasks.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::leader_leader {
+
+namespace {
+
+using multi_writer::readiness;
+using multi_writer::replica_phase;
+
+constexpr duration catch_up_timeout = std::chrono::seconds{1};
+
+class leader final : public node_actor {
+ public:
+  leader(caf::actor_config& config, node_ptr context, multi_writer::group replica_group)
+      : node_actor(config, std::move(context)), group_(std::move(replica_group)) {
+    set_stop_handler([this] {
+      core_->stop();
+      update_routing();
+    });
+  }
+
+  const char* name() const override { return "leader-leader replica"; }
+
+  void on_exit() override {
+    if (router_) router_->on_exit();
+    node_actor::on_exit();
+    if (core_ && core_->is_open()) stop_inspection(core_->inspection());
+    barrier_.reset();
+    core_.reset();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    inspect_backlog("writes that await a quorum", [this] { return !write_quorum_.empty(); });
+    register_as(replica_key(group_.service.name(), group_.partition));
+    watch_progress(*this, key(), "requests", [this] { return requests_.progress(); });
+    watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
+    core_.emplace(
+        *this, group_,
+        multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
+    barrier_.emplace(*this, *core_, group_.limits.pending_request_bytes,
+                     std::bind_front(&leader::execute, this));
+    router_.emplace(*this, group_, /*client_coordinates=*/false, [] {});
+    update_routing();
+    dispatch_table table{router_->handlers()};
+    table.add(on_frame<message::SubmitBatch>(std::bind_front(&leader::submit, this)));
+    table.add(on_frame<message::OpenSession>(std::bind_front(&leader::open_session, this)));
+    table.add(on<message::StatusRequest>(
+        [this](auto, const understudy::sender& from) { send_status(from); }));
+    for (auto& each : core_->peer_handlers()) table.add(std::move(each));
+    table.add(multi_writer::transfer_rejection_handler(*this, group_));
+    return serve(std::move(table),
+                 {[this](const export_snapshot& request) { core_->run_export_step(request); },
+                  [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
+                  [this](const node_status_changed& change) { router_->on_node_changed(change); }});
+  }
+
+ private:
+  void on_opened() {
+    // The previous incarnation may have executed a request and lost the entry, so a retry of any
+    // request that was first sent before now must be rejected.
+    auto& data = core_->local_store();
+    data.requests().mark_evicted_until(data.clock().next(node().cluster_time_ms()));
+    start_inspection(core_->inspection());
+    start_periodic_tasks(*this, requests_, group_.service, group_.name(),
+                         std::bind_front(&leader::run_periodic_task, this));
+  }
+
+  /// Re-evaluates everything that waits for replication or for a timeout.
+  void advance() {
+    check_for_foreign_nodes();
+    if (core_->phase() == replica_phase::catching_up) try_start_serving();
+    update_routing();
+    if (!core_->is_serving()) requests_.flush();
+    barrier_->release_ready();
+    if (!write_quorum_.empty()) release_replies();
+    if (core_->is_drained()) quit();
+  }
+
+  /// A peer that sends but does not hear this node is unreachable for writes. Otherwise one deaf
+  /// node would stop every write with the level "all" on every node.
+  void release_replies() {
+    auto progress = core_->replication().progress();
+    for (const auto deaf : node().links->reporters_deaf_to(node().id))
+      for (auto& each : progress.peers) each.reachable &= each.node != deaf;
+    write_quorum_.release(progress, now());
+  }
+
+  void adopt(assignment next) {
+    if (next == group_.assignment) return;
+    const auto previous = std::exchange(group_.assignment, std::move(next));
+    router_->on_assignment_changed();
+    core_->on_assignment_changed(previous);
+  }
+
+  /// Returns true if a move keeps the leader from serving, so that other leaders serve the node.
+  bool forwards_requests() const {
+    const auto& nodes = group_.assignment;
+    return !core_->is_serving() &&
+           (!nodes.has_replica(node().id) || std::ranges::count(nodes.joining, node().id) > 0);
+  }
+
+  void update_routing() {
+    const bool is_stalled = core_->is_serving() && core_->is_disk_stalled();
+    const auto if_serving = is_stalled ? readiness::DEGRADED : readiness::READY;
+    router_->set_local(
+        {.incarnation = core_->is_open() ? core_->replication().peers().incarnation() : 0,
+         .readiness = core_->is_serving() ? if_serving : readiness::UNAVAILABLE,
+         .is_exclusive = !forwards_requests() && !is_stalled,
+         .waiting_reason = waiting_reason()});
+  }
+
+  void open_session(const frame& request, const understudy::sender& from) {
+    if (!router_->route_session(request, from) || !core_->is_serving()) return;
+    opened_frame opened{request};
+    core_->open_session(opened.body<message::OpenSession>(), from);
+  }
+
+  void submit(const frame& request, const understudy::sender& from) {
+    opened_frame opened{request};
+    if (!router_->route(request, opened.body<message::SubmitBatch>(), from, false)) return;
+    if (!core_->is_serving()) return execute(request, from, std::nullopt);
+    barrier_->submit(request, from);
+    core_->record_activity();
+  }
+
+  void execute(const frame& request, const understudy::sender& from,
+               std::optional<rejection> reason) {
+    opened_frame opened{request};
+    const auto batch = opened.body<message::SubmitBatch>();
+    const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
+    if (reason || !core_->is_serving()) {
+      whole_batch slice{batch, from};
+      return execute_slice(slice, deadline, std::move(reason));
+    }
+    requests_.submit(*this, request, from, [this, deadline](request_slice& slice) {
+      execute_slice(slice, deadline,
+                    core_->is_merging() ? std::optional{merging_rejection()} : std::nullopt);
+    });
+  }
+
+  void execute_slice(request_slice& slice, time_point deadline, std::optional<rejection> reason) {
+    const auto batch = slice.batch();
+    if (!core_->is_serving()) {
+      if (batch.getReadOnly()) return;  // The client retries a read by itself.
+      reason = multi_writer::rerouted_rejection();
+    }
+    const auto level = acknowledgement_of(batch, group_.acknowledge);
+    const bool weak_read = batch.getReads() != message::ReadMode::LEADER;
+    // "all" does not wait for unreachable leaders, but never accepts less than a majority.
+    multi_writer::execute_options options{
+        .required = {.level = level == acknowledgement::all ? acknowledgement::quorum : level,
+                     .all_reachable = level == acknowledgement::all,
+                     .deadline = deadline},
+        .read_only = weak_read || batch.getReadOnly(),
+        .reject_all = std::move(reason),
+        .released_reply_bytes = write_quorum_.released_bytes()};
+    if (weak_read)
+      if (const auto synchronized_at = core_->replication().peers().synchronized_at())
+        options.staleness = now() - *synchronized_at;
+    write_quorum_.add(core_->execute(slice, options));
+  }
+
+  /// Runs a task on the first reachable leader only, because all leaders would do the same work.
+  /// Like a request, the task needs enough reachable leaders for the service's `acknowledge`.
+  std::optional<periodic_task_result> run_periodic_task(const service::periodic_task& task) {
+    if (core_->phase() == replica_phase::stopping) return std::nullopt;
+    const auto& peers = core_->replication().peers();
+    const bool has_quorum = group_.acknowledge == acknowledgement::async ||
+                            peers.summarize().reachable + 1 >= group_.majority();
+    return periodic_task_result{core_->is_serving() && has_quorum && peers.is_first_reachable() &&
+                                core_->run_periodic_task(task)};
+  }
+
+  void try_start_serving() {
+    const auto peers = core_->replication().peers().summarize();
+    const bool ready = core_->time_in_phase() >= catch_up_timeout || core_->is_switching_in() ||
+                       (peers.caught_up && peers.uncontacted.empty());
+    if (ready && foreign_cluster_reason_.empty() && core_->try_start_serving(peers)) return;
+    core_->log_waiting_reason(waiting_reason());
+  }
+
+  /// Keeps a node from serving the volume of another cluster. The node is the stray one only if it
+  /// has heard no peer, and foreign nodes answer at most addresses of its group. Foreign nodes that
+  /// merely connect to this node prove nothing, and must not stop it.
+  void check_for_foreign_nodes() {
+    const auto peers = core_->replication().peers().all();
+    foreign_cluster_reason_.clear();
+    if (std::ranges::any_of(peers, [](const auto& each) { return each.incarnation != 0; })) return;
+    std::size_t foreign_nodes = 0;
+    for (const auto& each : peers)
+      if (node().identity->is_address_foreign(each.id, now()) &&
+          ++foreign_nodes == group_.majority())
+        foreign_cluster_reason_ = node().identity->foreign_reason(each.id, now());
+    if (!foreign_cluster_reason_.empty() && core_->is_serving()) core_->stop_serving();
+  }
+
+  std::string waiting_reason() {
+    if (core_->phase() != replica_phase::catching_up) return {};
+    if (!foreign_cluster_reason_.empty()) return foreign_cluster_reason_;
+    return core_->bootstrap_reason(core_->replication().peers().summarize());
+  }
+
+  void send_status(const understudy::sender& to) {
+    const auto fill = [this](message::ServiceStatus::Builder status) {
+      // With `all`, a write waits only for the reachable nodes, which must be a majority.
+      const auto writes = std::min(group_.required_acks(group_.acknowledge), group_.majority());
+      core_->fill_status(status, {.executor = router_->executor(), .write_quorum = writes});
+      if (const auto reason = waiting_reason(); !reason.empty()) status.setReason(reason);
+    };
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 128);
+  }
+
+  multi_writer::group group_;
+  std::optional<multi_writer::replica_core> core_;
+  std::optional<session_barrier> barrier_;
+  request_queue requests_;
+  multi_writer::write_quorum write_quorum_{
+      [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
+      commit_histogram(node().metrics.get(), group_.service.name())};
+  std::optional<multi_writer::request_router> router_;
+  std::string foreign_cluster_reason_;  ///< Why this node seems to belong to another cluster.
+};
+
+}  // namespace
+
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group) {
+  return system.spawn<leader>(node, std::move(replica_group));
+}
+
+}  // namespace understudy::leader_leader

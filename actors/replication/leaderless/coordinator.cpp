@@ -1,0 +1,435 @@
+// A request takes five steps. Each step is one section of the class below.
+//
+// 1. Route. The request_router passes a batch to the replica that the batch names.
+// 2. Admit. The coordinator of the named replica determines R and W.
+// 3. Read quorum. For R > 1, the batch waits for a round of status queries that started after the
+//    batch arrived. The first R - 1 answers whose entries the replica has applied form the quorum.
+// 4. Execute. The replica runs the handlers once, and sends the new entries to all other replicas.
+// 5. Write quorum. The reply waits until W replicas have stored the entries. For R > 1, the reply
+//    also waits until a majority has stored the versions that the handlers read.
+//
+// A new assignment makes the batches in steps 3 and 5 count their answers again. A retiring replica
+// reroutes the batches in step 3, and completes the batches in step 5.
+#include "actors/replication/leaderless/coordinator.hpp"
+
+#include "actors/heartbeat/speed_rules.hpp"
+#include "actors/replication/leaderless/client_acks.hpp"
+#include "actors/replication/leaderless/quorum_availability.hpp"
+#include "actors/replication/leaderless/quorum_levels.hpp"
+#include "actors/replication/leaderless/read_quorum.hpp"
+#include "actors/replication/leaderless/replica.hpp"
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/multi_writer/requests/write_quorum.hpp"
+#include "actors/replication/multi_writer/routing/request_router.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "actors/replication/replica/requests/client_messages.hpp"
+#include "actors/replication/replica/requests/wait_queue.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/link_table.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/supervision/child_registry.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/send.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::leaderless {
+
+namespace {
+
+using multi_writer::readiness;
+using multi_writer::rerouted_rejection;
+
+/// A new round waits for the previous round, so that one round serves many batches. On slow links,
+/// rounds overlap after this time.
+constexpr duration round_linger_max = std::chrono::milliseconds{2};
+
+class coordinator final : public node_actor, public parent_actor {
+ public:
+  coordinator(caf::actor_config& config, node_ptr context, multi_writer::group replica_group,
+              settings options)
+      : node_actor(config, std::move(context)),
+        group_(std::move(replica_group)),
+        settings_(std::move(options)) {
+    set_stop_handler([this] { stop(); });
+    set_down_handler([this](const caf::down_msg& down) { quit(down.reason); });
+  }
+
+  const char* name() const override { return "leaderless coordinator"; }
+
+  void on_exit() override {
+    if (router_) router_->on_exit();
+    if (replica_) kill_now(std::exchange(replica_, nullptr));
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    inspect_backlog("requests that await a quorum",
+                    [this] { return !waiting_.empty() || !write_quorum_.empty(); });
+    using from_type = const understudy::sender&;
+    register_as(replica_key(group_.service.name(), group_.partition));
+    watch_progress(*this, key(), "read quorums", [this] { return waiting_.progress(now()); });
+    watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
+    router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
+    start_replica();
+    dispatch_table table{router_->handlers()};
+    table.add(multi_writer::transfer_rejection_handler(*this, group_));
+    table.add(on_frame<message::SubmitBatch>(std::bind_front(&coordinator::route, this)));
+    table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
+      if (router_->route_session(request, from)) post(replica_, request);
+    }));
+    table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
+    return serve(std::move(table),
+                 {[this](const replica_state& update) { on_replica_state(update); },
+                  [this](const multi_writer::executed_batch& batch) { on_executed(batch); },
+                  [this](const task_finished& done) { schedule_task(done.task, done.has_more); },
+                  [this](const export_snapshot& request) { post(replica_, request); },
+                  [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
+                  [this](const node_status_changed& change) { router_->on_node_changed(change); }});
+  }
+
+ private:
+  /// A batch or a periodic task between steps 2 and 4.
+  struct waiting_request {
+    quorum_levels levels = {};
+    std::uint64_t round = 0;  ///< The first round that starts after the request's arrival.
+    crdt::version_vector client_vector = {};  ///< The entries that the client has seen.
+    execute_batch command = {};
+    std::optional<std::size_t> task = {};  ///< If set, the request is this periodic task.
+  };
+
+  // -- 1. Route
+
+  /// Returns the number of available replicas that can answer a read round. Over a one-way link, a
+  /// peer seems available, but never receives the round.
+  std::size_t count_readers() const {
+    if (!node().links->has_cut_links()) return availability_.available();
+    const auto deaf = node().links->deaf_to(node().id);
+    const auto peers = std::ranges::count_if(state_.progress.peers, [&](const auto& each) {
+      return each.reachable && each.serving && !router_->is_suspected(each.node) &&
+             std::ranges::count(deaf, each.node) == 0;
+    });
+    return 1 + static_cast<std::size_t>(peers);
+  }
+
+  /// Returns true if this node counts as slow, and the disk of another replica is much faster.
+  bool has_slow_disk() const {
+    const auto own = node().speeds->of(node().id);
+    return own.is_impaired && std::ranges::any_of(group_.replicas(), [&](node_id each) {
+             const auto sync = node().speeds->of(each).sync;
+             return sync > duration{} && is_much_slower(own.sync, sync);
+           });
+  }
+
+  /// A slow local disk matters only with W = 1, because other replicas can complete a quorum.
+  readiness local_readiness() const {
+    if (!is_serving()) return readiness::UNAVAILABLE;
+    const auto levels = service_levels();
+    const auto behind = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
+    const bool degraded = state_.progress.disk_full || state_.is_disk_stalled ||
+                          (levels.writes == 1 && has_slow_disk()) ||
+                          count_readers() < levels.reads ||
+                          availability_.available() < levels.writes ||
+                          (levels.reads > 1 && availability_.available() < levels.reads + behind);
+    return degraded ? readiness::DEGRADED : readiness::READY;
+  }
+
+  void route(const frame& request, const understudy::sender& from) {
+    opened_frame opened{request};
+    const auto batch = opened.body<message::SubmitBatch>();
+    if (batch.getClientCoordinates() && is_serving())
+      client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
+                             state_.progress);
+    // A replica with a full or stalled disk gets no new entries.
+    const bool prefers_local_read = batch.getReadOnly() && levels_for(batch).reads == 1 &&
+                                    !state_.progress.disk_full && !state_.is_disk_stalled;
+    if (router_->route(request, batch, from, prefers_local_read)) admit(request, batch, from);
+  }
+
+  // -- 2. Admit
+
+  void admit(const frame& request, message::SubmitBatch::Reader batch,
+             const understudy::sender& from) {
+    if (from.node != node().id) last_remote_request_at_ = now();
+    const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
+    waiting_request next{.command = {request, from, {}}};
+    next.command.options.read_only = batch.getReadOnly();
+    // During a move, acknowledgements may name several assignments, which only a node can count.
+    next.command.options.required = {
+        .level = acknowledgement_of(batch, group_.acknowledge),
+        .counted_by_client = batch.getClientCoordinates() && !group_.assignment.is_moving(),
+        .deadline = deadline};
+    set_levels(next, batch);
+    if (auto bytes = text_of(batch.getMinVector()); !bytes.empty()) {
+      auto seen = crdt::version_vector::decode(bytes);
+      if (!seen)
+        return execute(next, {{message::Reason::MALFORMED, multi_writer::malformed_vector_text}});
+      next.client_vector = std::move(*seen);
+    }
+    if (!waiting_.has_room(request.size()))
+      return execute(next, {{message::Reason::OVERLOADED,
+                             "too many requests are waiting for a read quorum, try again"}});
+    queue_request(std::move(next), request.size(), deadline);
+  }
+
+  void set_levels(waiting_request& request, message::SubmitBatch::Reader batch) const {
+    request.levels = levels_for(batch);
+    auto& options = request.command.options;
+    options.required.reads_on_majority = request.levels.reads > 1;
+    options.staleness = request.levels.reads > 1 ? duration{0} : staleness();
+  }
+
+  /// Runs a periodic task on the first replica, under the same R and W as the service's requests.
+  void schedule_task(std::size_t task, bool has_more) {
+    after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
+      if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
+      auto levels = mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
+      if (is_idle()) levels.reads = 1;
+      applied_at_last_task_ = state_.progress.applied;
+      queue_request({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
+    });
+  }
+
+  /// Returns true if no entry has arrived since the last task, and the heartbeats of all replicas
+  /// confirm that none is missing. The heartbeats then stand in for a task's read quorum, which
+  /// would cause most of the traffic of an idle cluster. They may be as old as the answers of a
+  /// quorum.
+  bool is_idle() const {
+    const auto age = staleness();
+    return age && *age <= node().timing.request_timeout &&
+           availability_.available() >= group_.replicas().size() &&
+           state_.progress.applied == applied_at_last_task_;
+  }
+
+  void queue_request(waiting_request request, std::size_t bytes, time_point deadline) {
+    request.round = round_ + 1;
+    if (try_execute(request, now() >= deadline)) return;
+    waiting_.push(std::move(request), bytes, deadline);
+    if (std::exchange(round_wanted_, true)) return;
+    defer([this] { start_round_if_due(); });  // Batches in the mailbox join the same round.
+    arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
+  }
+
+  // -- 3. Read quorum
+
+  void start_round_if_due() {
+    if (!round_wanted_) return;
+    const auto linger = round_started_at_ + round_linger_max - now();
+    if (linger > duration{0} && read_quorum_.confirmed(round_) < group_.majority())
+      return arm_timer(round_timer_armed_, linger);
+    round_wanted_ = false;
+    round_started_at_ = now();
+    post(replica_, start_round{++round_});
+  }
+
+  /// Executes or rejects `request` and returns true, or returns false if the request must wait.
+  bool try_execute(waiting_request& request, bool overdue) {
+    const auto [reads, writes] = request.levels;
+    const bool read_only = request.command.options.read_only;
+    const auto confirmed = reads > 1 ? read_quorum_.confirmed(request.round) : 1;
+    const bool has_client_vector = state_.progress.applied.covers(request.client_vector);
+    const auto expected = availability_.expected(now());
+    const bool awaits_replicas =
+        !read_only && availability_.available() < writes && expected >= writes && !overdue;
+    if (is_adopting() && !overdue) return false;
+    if (!is_serving())
+      execute(request, rerouted_rejection());
+    else if (confirmed >= reads && has_client_vector && !awaits_replicas)
+      execute(request, std::nullopt);
+    else if (confirmed < reads &&
+             (expected < reads || (overdue && availability_.available() < reads)))
+      execute(request, availability_.too_few(reads, availability_.available()));
+    else if (confirmed < reads && overdue)
+      execute(request, {{message::Reason::UNREACHABLE,
+                         "the read quorum timed out: " + std::to_string(confirmed) + " of " +
+                             std::to_string(reads) + " replicas were in sync"}});
+    else if (overdue)
+      execute(request, {{message::Reason::UNREACHABLE,
+                         "no reachable replica has all writes that this client has seen"}});
+    else if ((reads > 1 || !read_only) && request.command.client.node == node().id &&
+             router_->executor() != node().id)
+      execute(request,
+              rerouted_rejection());  // The local replica is degraded, and another is ready.
+    else
+      return false;
+    return true;
+  }
+
+  // -- 4. Execute
+
+  /// A rejection also passes through the replica, which answers a retry with the earlier outcome
+  /// and records the rejection as final.
+  void execute(waiting_request& request, std::optional<rejection> reason) {
+    const auto copies = request.levels.writes;
+    auto reject_writes = availability_.check_write(copies, /*only_deletes=*/false);
+    if (request.task)
+      return reason || reject_writes ? schedule_task(*request.task, false)
+                                     : post(replica_, run_task{*request.task});
+    auto& options = request.command.options;
+    // The client resends a read by itself when the routing changes.
+    if (options.read_only && reason && reason->reason == rerouted_rejection().reason) return;
+    options.reject_all = std::move(reason);
+    if (reject_writes)
+      options.reject_deletes = availability_.check_write(copies, /*only_deletes=*/true);
+    options.reject_writes = std::move(reject_writes);
+    options.released_reply_bytes = write_quorum_.released_bytes();
+    post(replica_, std::move(request.command));
+  }
+
+  // -- 5. Write quorum
+
+  /// The replica reports its state after flushing the batch, which then releases the reply.
+  void on_executed(const multi_writer::executed_batch& batch) { write_quorum_.add(batch); }
+
+  void on_replica_state(const replica_state& update) {
+    const bool started = update.serving && !state_.serving;
+    state_ = update;
+    if (!is_adopting()) read_quorum_.update(state_.progress, now());
+    if (started) availability_.restart_grace(now());
+    if (state_.serving) client_acks_.on_progress(state_.incarnation, state_.progress);
+    advance();
+  }
+
+  /// Moves every waiting request as far as the known state allows.
+  void advance() {
+    availability_.update(
+        state_.progress, [this](node_id id) { return router_->is_suspected(id); }, now());
+    router_->set_local({.incarnation = state_.incarnation,
+                        .readiness = local_readiness(),
+                        .waiting_reason = state_.waiting_reason});
+    waiting_.release(now(), std::bind_front(&coordinator::try_execute, this));
+    start_round_if_due();
+    write_quorum_.release(state_.progress, now());
+    if (!waiting_.empty()) arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
+  }
+
+  // -- Moves
+
+  void adopt(assignment next) {
+    if (next == group_.assignment) return;
+    group_.assignment = std::move(next);
+    post(replica_, adopt_assignment{group_.assignment});
+    read_quorum_ = {};
+    waiting_.release(now(), [this](waiting_request& each, bool) {
+      if (each.task) {
+        set_levels(each, {});
+      } else {
+        opened_frame opened{each.command.batch};
+        set_levels(each, opened.body<message::SubmitBatch>());
+      }
+      return false;
+    });
+    router_->on_assignment_changed();
+  }
+
+  /// Returns true until the replica has reported its progress under the coordinator's assignment.
+  bool is_adopting() const {
+    return state_.incarnation != 0 &&
+           state_.progress.assignment_version != group_.assignment.version;
+  }
+
+  // -- Life cycle and status
+
+  void start_replica() {
+    replica_ = spawn_replica(system(), shared_node(), group_, handle());
+    monitor(replica_);
+    registry_->show_only("replica");
+    for (std::size_t i = 0; i < group_.service.periodic_tasks().size(); ++i)
+      schedule_task(i, false);
+  }
+
+  /// Announces the stop first. Batches that other nodes have already forwarded are then rerouted,
+  /// and their outcome does not become unknown. The coordinator quits when the replica has drained.
+  void stop() {
+    advance();
+    const bool forwarded = now() - last_remote_request_at_ < std::chrono::seconds{1};
+    after(forwarded ? duration{node().timing.heartbeat} : duration{0},
+          [this] { caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown); });
+  }
+
+  /// Calls advance() after `delay`, unless the timer that `armed` stands for is already running.
+  void arm_timer(bool& armed, duration delay) {
+    if (std::exchange(armed, true)) return;
+    after(delay, [this, &armed] {
+      armed = false;
+      advance();
+    });
+  }
+
+  void send_status(const understudy::sender& to) {
+    const auto executor = router_->executor();
+    const auto [reads, writes] = service_levels();
+    const auto needed = std::max(reads, writes);
+    const auto available = count_readers() < reads ? count_readers() : availability_.available();
+    const bool rejects = available < needed && executor == node().id;
+    const auto reason =
+        rejects ? multi_writer::quorum_unavailable_text(needed, group_.replicas().size(), available)
+                : "";
+    post(replica_, report_status{to,
+                                 {executor, reads, writes, rejects},
+                                 reason,
+                                 available >= writes && availability_.check_write(writes, false)});
+  }
+
+  bool is_serving() const { return state_.serving && !is_stopping(); }
+  std::optional<duration> staleness() const {
+    const auto& synchronized_at = state_.progress.synchronized_at;
+    return synchronized_at ? std::optional{now() - *synchronized_at} : std::nullopt;
+  }
+  quorum_levels levels_for(message::SubmitBatch::Reader batch) const {
+    return levels_of(batch, group_, settings_.reads, staleness());
+  }
+  quorum_levels service_levels() const { return levels_for({}); }
+
+  multi_writer::group group_;
+  settings settings_;
+  caf::actor replica_;
+  replica_state state_;  ///< The last report of `replica_`.
+
+  std::optional<multi_writer::request_router> router_;
+  time_point last_remote_request_at_{};
+
+  wait_queue<waiting_request> waiting_{&node(), group_.limits.pending_request_bytes};
+  quorum_availability availability_{node().timing.heartbeat_timeout};
+  read_quorum read_quorum_;
+  crdt::version_vector applied_at_last_task_;
+  std::uint64_t round_ = 0;  ///< The newest round that has started.
+  time_point round_started_at_{};
+  bool round_wanted_ = false;
+  bool round_timer_armed_ = false;
+  bool deadline_timer_armed_ = false;
+
+  multi_writer::write_quorum write_quorum_{
+      [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
+      commit_histogram(node().metrics.get(), group_.service.name())};
+  client_acks client_acks_{*this};
+};
+
+}  // namespace
+
+multi_writer::proxy_settings proxy_settings_of(const settings& options,
+                                               acknowledgement acknowledge) {
+  using level = read_policy::kind;
+  const auto reads = options.reads.mode;
+  const bool reads_locally = reads == level::local ||
+                             (reads == level::configured && acknowledge == acknowledgement::async);
+  return {options.client_coordinates,
+          reads == level::all ? acknowledgement::all
+          : reads_locally     ? acknowledgement::async
+                              : acknowledgement::quorum,
+          acknowledge};
+}
+
+caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
+                             multi_writer::group replica_group, settings options) {
+  replica_group.serving_role = message::Role::REPLICA;
+  replica_group.recovers_from_rollbacks = true;
+  return system.spawn<coordinator>(node, std::move(replica_group), std::move(options));
+}
+
+}  // namespace understudy::leaderless

@@ -1,0 +1,226 @@
+#include "actors/replication/leaderless/replica.hpp"
+
+#include "actors/replication/multi_writer/replica_core.hpp"
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/multi_writer/routing/request_router.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/limits/disk_limit.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::leaderless {
+
+namespace {
+
+using multi_writer::replica_phase;
+
+class replica final : public node_actor {
+ public:
+  replica(caf::actor_config& config, node_ptr context, multi_writer::group replica_group,
+          caf::actor coordinator)
+      : node_actor(config, std::move(context)),
+        group_(std::move(replica_group)),
+        coordinator_(std::move(coordinator)) {
+    set_stop_handler([this] { core_->stop(); });
+  }
+
+  const char* name() const override { return "leaderless replica"; }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    if (core_ && core_->is_open()) stop_inspection(core_->inspection());
+    core_.reset();
+    coordinator_ = nullptr;
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    register_as(
+        actor_key_of("storage/" + group_.name() + "/" + std::to_string(group_.partition.count)));
+    watch_progress(*this, replica_key(group_.service.name(), group_.partition), "requests",
+                   [this] { return requests_.progress(); });
+    core_.emplace(
+        *this, group_,
+        multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
+    dispatch_table table{core_->peer_handlers()};
+    table.add(on<message::OpenSession>([this](auto request, const understudy::sender& from) {
+      if (core_->is_serving()) core_->open_session(request, from);
+    }));
+    return serve(
+        std::move(table),
+        {[this](const execute_batch& command) { execute(command); },
+         [this](const start_round& command) { core_->replication().start_round(command.round); },
+         [this](const run_task& command) {
+           requests_.submit(*this, [this, command] { run(command.task); });
+         },
+         [this](const adopt_assignment& command) {
+           core_->on_assignment_changed(std::exchange(group_.assignment, command.next));
+         },
+         [this](const export_snapshot& request) { core_->run_export_step(request); },
+         [this](const report_status& command) { send_status(command); }});
+  }
+
+ private:
+  // -- Commands
+
+  bool can_execute() const { return core_->is_serving() && !core_->is_merging(); }
+
+  void execute(const execute_batch& command) {
+    try {
+      if (can_execute() && !command.options.reject_all)
+        return requests_.submit(*this, command.batch, command.client,
+                                std::bind_front(&replica::execute_slice, this, command.options));
+      opened_frame opened{command.batch};
+      whole_batch slice{opened.body<message::SubmitBatch>(), command.client};
+      execute_slice(command.options, slice);
+    } catch (const kj::Exception&) {
+      report_dropped(node(), command.batch, "malformed");
+    }
+  }
+
+  void execute_slice(multi_writer::execute_options options, request_slice& slice) {
+    if (!can_execute()) {
+      if (options.read_only) return;  // The client retries a read by itself.
+      options.reject_all = multi_writer::rerouted_rejection();
+    }
+    // The replies that were released while the batch was waiting no longer count as pending.
+    released_reply_bytes_ = std::max(released_reply_bytes_, options.released_reply_bytes);
+    options.released_reply_bytes = released_reply_bytes_;
+    post(coordinator_, core_->execute(slice, options));
+  }
+
+  void run(std::size_t task) {
+    const bool has_more =
+        core_->is_serving() && core_->run_periodic_task(group_.service.periodic_tasks()[task]);
+    post(coordinator_, task_finished{task, has_more});
+  }
+
+  /// Returns true if check_disks() rejects the writes that need a quorum.
+  bool is_majority_at_disk_reserve() const {
+    const auto& replicas = group_.replicas();
+    return node().disk_space &&
+           2 * node().disk_space->find_shortage(replicas, 0, false).size() >= replicas.size();
+  }
+
+  void send_status(const report_status& command) {
+    const auto fill = [&](message::ServiceStatus::Builder status) {
+      auto routing = command.routing;
+      routing.lacks_quorum &= core_->is_serving();
+      core_->fill_status(status, routing);
+      status.setPeerDisksFull(command.peer_disks_full || is_majority_at_disk_reserve());
+      if (routing.lacks_quorum) {
+        status.setRole(message::Role::REJECTING);
+        return status.setReason(command.rejection);
+      }
+      if (!waiting_reason_.empty()) status.setReason(waiting_reason_);
+    };
+    (void)send_frame<message::ServiceStatus>(command.client.reply_address(), {}, fill, 128);
+  }
+
+  // -- Progress
+
+  void advance() {
+    if (core_->phase() != replica_phase::stopping) update_phase();
+    if (!can_execute()) requests_.flush();
+    if (core_->is_drained()) {
+      publish();
+      return quit();
+    }
+    if (std::exchange(publish_scheduled_, true)) return;
+    defer([this] {
+      publish_scheduled_ = false;
+      publish();
+    });
+  }
+
+  void publish() {
+    auto& replication = core_->replication();
+    post(coordinator_,
+         replica_state{replication.peers().incarnation(), can_execute(), waiting_reason_,
+                       replication.progress(), core_->is_disk_stalled()});
+  }
+
+  // -- Starting to serve
+
+  void on_opened() {
+    start_inspection(core_->inspection());
+    if (core_->local_store().log().is_copied() && is_initialized())
+      distrust_disk("the log files are copies or damaged");
+  }
+
+  bool is_initialized() { return core_->local_store().log().is_initialized(); }
+
+  /// A replica that lacks entries which it once acknowledged would break quorum intersection.
+  void distrust_disk(const std::string& reason) {
+    node().ports.log->write(
+        severity::event, node().name + " may have lost durable entries of " + group_.name() + ": " +
+                             reason + ". The replica serves again once it has caught up");
+    core_->local_store().log().mark_uninitialized();
+    core_->stop_serving();
+  }
+
+  void update_phase() {
+    const auto peers = core_->replication().peers().summarize();
+    if (peers.rollback_reported && is_initialized())
+      distrust_disk("a peer detected that the disk was restored from an older copy");
+    if (!core_->is_serving() && !peers.rollback_reported &&
+        (is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers)))
+      (void)core_->try_start_serving(peers);
+    const bool is_moving =
+        core_->role() != multi_writer::replica_role::replica || core_->is_switching_in();
+    waiting_reason_ = is_initialized() || is_moving ? std::string{} : describe_wait(peers);
+    core_->log_waiting_reason(waiting_reason_);
+  }
+
+  /// Returns true if a replica with an intact directory may serve. Until the timeout, the replica
+  /// waits for a majority to check its disk for a rollback. While the replica catches up, the
+  /// coordinator forwards requests to a serving peer, if there is one.
+  bool has_caught_up(const multi_writer::peer_table::summary& peers) const {
+    if (core_->time_in_phase() >= node().timing.heartbeat_timeout)
+      return peers.caught_up_with_reachable || peers.serving == 0;
+    return peers.caught_up_with_reachable && peers.acked + 1 >= group_.majority();
+  }
+
+  /// Returns true if an uninitialized replica has merged with enough peers. A majority of the other
+  /// replicas intersects every write quorum that included this replica's lost disk. If some peers
+  /// are missing, the replica first waits until its old acknowledgements have expired there.
+  bool may_join(const multi_writer::peer_table::summary& peers) const {
+    if (peers.unmerged.empty() || mutant(bug::lost_disk_trusted)) return true;
+    const auto ack_lifetime = multi_writer::contact_timeout(node().timing);
+    return peers.merged_serving >= group_.majority() && core_->time_in_phase() >= 2 * ack_lifetime;
+  }
+
+  /// Returns the condition that an uninitialized replica waits for, or an empty string.
+  std::string describe_wait(const multi_writer::peer_table::summary& peers) const {
+    if (!peers.misconfigured.is_none())
+      return "the configuration files of " + node().name + " and " +
+             node().name_of(peers.misconfigured) + " differ in nodes or replicas";
+    if (peers.uncontacted.empty() || peers.initialized == 0) return core_->bootstrap_reason(peers);
+    return waiting_for_nodes_text(
+        multi_writer::names_of(node(), peers.uncontacted),
+        "the directory of " + node().name +
+            " is new, a copy or damaged, and the missing nodes may have writes "
+            "that the other replicas lack");
+  }
+
+  multi_writer::group group_;
+  caf::actor coordinator_;
+  std::optional<multi_writer::replica_core> core_;
+  request_queue requests_;
+  std::uint64_t released_reply_bytes_ = 0;  ///< The highest value that a slice has carried.
+  std::string waiting_reason_;
+  bool publish_scheduled_ = false;
+};
+
+}  // namespace
+
+caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node,
+                         multi_writer::group replica_group, caf::actor coordinator) {
+  return system.spawn<replica>(node, std::move(replica_group), std::move(coordinator));
+}
+
+}  // namespace understudy::leaderless

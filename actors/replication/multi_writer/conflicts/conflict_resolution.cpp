@@ -1,0 +1,223 @@
+#include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
+
+#include "runtime/service/crdt/cells.hpp"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <tuple>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+using index_list = std::vector<std::size_t>;
+
+bool is_newer(const concurrent_write& a, const concurrent_write& b) {
+  return std::tie(a.timestamp, a.node, a.id.origin) > std::tie(b.timestamp, b.node, b.id.origin);
+}
+
+/// Answers causality queries about the first `count` writes of one record.
+class causal_history {
+ public:
+  causal_history(const std::vector<concurrent_write>& writes, std::size_t count) : writes_(writes) {
+    for (std::size_t i = 0; i < count; ++i) by_origin_[writes[i].id.origin].push_back(i);
+  }
+
+  /// Returns the writes that no other write has seen.
+  index_list siblings() const {
+    index_list last;
+    for (const auto& [origin, origin_writes] : by_origin_) last.push_back(origin_writes.back());
+    return not_superseded(last);
+  }
+  /// Returns the siblings that the record had when `child` was executed.
+  index_list siblings_seen_by(const concurrent_write& child) const {
+    index_list last;
+    for (const auto& [origin, origin_writes] : by_origin_)
+      if (const auto seen = last_up_to(origin_writes, child.context[origin])) last.push_back(*seen);
+    return not_superseded(last);
+  }
+  std::optional<std::size_t> find(const crdt::dot& id) const {
+    const auto origin_writes = by_origin_.find(id.origin);
+    if (origin_writes == by_origin_.end()) return std::nullopt;
+    const auto at = last_up_to(origin_writes->second, id.number);
+    return at && writes_[*at].id == id ? at : std::nullopt;
+  }
+  /// Returns the known writes on which `child` was built.
+  index_list parents_of(const concurrent_write& child) const {
+    if (!child.resolves_siblings && !child.base.none()) {
+      const auto base = find(child.base);
+      return base ? index_list{*base} : index_list{};
+    }
+    auto found = siblings_seen_by(child);
+    if (child.resolves_siblings) return found;
+    std::erase_if(found, [&](std::size_t each) { return writes_[each].is_put(); });
+    if (found.empty()) return found;
+    return {*std::ranges::max_element(
+        found, [&](std::size_t a, std::size_t b) { return is_newer(writes_[b], writes_[a]); })};
+  }
+
+ private:
+  std::optional<std::size_t> last_up_to(const index_list& origin_writes,
+                                        std::uint64_t number) const {
+    const auto after = std::ranges::upper_bound(
+        origin_writes, number, {}, [&](std::size_t each) { return writes_[each].id.number; });
+    return after == origin_writes.begin() ? std::nullopt : std::optional{*std::prev(after)};
+  }
+  index_list not_superseded(const index_list& subset) const {
+    index_list left;
+    std::ranges::copy_if(subset, std::back_inserter(left), [&](std::size_t each) {
+      return std::ranges::none_of(
+          subset, [&](std::size_t other) { return writes_[other].has_seen(writes_[each]); });
+    });
+    return left;
+  }
+
+  const std::vector<concurrent_write>& writes_;
+  std::map<crdt::origin_id, index_list> by_origin_;
+};
+
+/// Marks the write `last` and all its ancestors. The result has one flag per write.
+std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::size_t count,
+                             const causal_history& before, std::size_t last) {
+  std::vector<bool> in_lineage(count, false);
+  for (index_list left{last}; !left.empty();) {
+    const auto next = left.back();
+    left.pop_back();
+    if (in_lineage[next]) continue;
+    in_lineage[next] = true;
+    for (const auto parent : before.parents_of(writes[next])) left.push_back(parent);
+  }
+  return in_lineage;
+}
+
+/// Returns each origin's last delete in `lineage`. The origin's earlier deletes have seen less.
+index_list erases_in_lineage(const std::vector<concurrent_write>& writes,
+                             const std::vector<bool>& lineage) {
+  std::map<crdt::origin_id, std::size_t> last;
+  for (std::size_t i = 0; i < lineage.size(); ++i)
+    if (lineage[i] && !writes[i].is_put()) last[writes[i].id.origin] = i;
+  index_list found;
+  for (const auto& [origin, at] : last) found.push_back(at);
+  return found;
+}
+
+/// Returns the last write in `lineage` that had not seen `lost`, by binary search. If the lineage
+/// has branches, returns any write that had not seen `lost`.
+std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_write>& writes,
+                                                 const index_list& lineage,
+                                                 const concurrent_write& lost) {
+  std::optional<std::size_t> found;
+  for (std::size_t low = 0, high = lineage.size(); low < high;) {
+    const auto middle = (low + high) / 2;
+    if (writes[lineage[middle]].has_seen(lost)) {
+      high = middle;
+    } else {
+      found = lineage[middle];
+      low = middle + 1;
+    }
+  }
+  return found;
+}
+
+/// Returns the indexes of the writes whose paths overlap `path`, in ascending order. One write can
+/// have thousands of paths, so only the two paths that contain others are compared with all.
+index_list writes_overlapping(std::string_view path,
+                              const std::map<std::string_view, index_list>& by_path) {
+  index_list found;
+  const auto add = [&](const auto& other) {
+    if (crdt::paths_overlap(other.first, path))
+      found.insert(found.end(), other.second.begin(), other.second.end());
+  };
+  if (path.empty() || path == crdt::lww_cell_id)
+    std::ranges::for_each(by_path, add);
+  else
+    for (const auto other : {std::string_view{}, crdt::lww_cell_id, path})
+      if (const auto at = by_path.find(other); at != by_path.end()) add(*at);
+  std::ranges::sort(found);
+  return found;
+}
+
+}  // namespace
+
+void sort_by_time(std::vector<concurrent_write>& writes) {
+  std::ranges::sort(writes, [](const concurrent_write& a, const concurrent_write& b) {
+    return std::tie(a.timestamp, a.node, a.id, a.path) <
+           std::tie(b.timestamp, b.node, b.id, b.path);
+  });
+}
+
+std::size_t count_stable(const std::vector<concurrent_write>& writes,
+                         const crdt::version_vector& stable_vector) {
+  std::size_t count = 0;
+  while (count < writes.size() && stable_vector.covers(writes[count].id)) ++count;
+  if (count == writes.size()) return count;
+  auto seen_by_rest = writes[count].context;
+  for (auto i = count + 1; i < writes.size(); ++i) seen_by_rest.intersect(writes[i].context);
+  std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // Ascending entry numbers.
+  for (std::size_t i = 0; i < count; ++i)
+    before[writes[i].id.origin].push_back(writes[i].id.number);
+  const auto unseen = [&](const auto& origin_writes) {
+    return !origin_writes.second.empty() &&
+           seen_by_rest[origin_writes.first] < origin_writes.second.back();
+  };
+  // Shrink the prefix until every write after the prefix has seen every write in the prefix.
+  while (std::ranges::any_of(before, unseen)) {
+    --count;
+    before[writes[count].id.origin].pop_back();
+    seen_by_rest.intersect(writes[count].context);
+  }
+  return count;
+}
+
+conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, std::size_t count) {
+  const causal_history before{writes, count};
+  const auto siblings = before.siblings();
+  std::size_t winner = count - 1;
+  if (!siblings.empty())
+    winner = *std::ranges::max_element(siblings, [&](std::size_t a, std::size_t b) {
+      if (writes[a].is_put() != writes[b].is_put()) return writes[b].is_put();
+      return is_newer(writes[b], writes[a]);
+    });
+  const auto in_lineage = lineage_of(writes, count, before, winner);
+  const auto erasers = erases_in_lineage(writes, in_lineage);
+  conflict_outcome found{winner, {}, {}};
+  index_list lineage;
+  for (std::size_t i = 0; i < count; ++i)
+    if (in_lineage[i]) lineage.push_back(i);
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& one = writes[i];
+    const bool counts =
+        one.kind != crdt::change_kind::clear && (one.is_put() || writes[winner].is_put());
+    const bool erased =
+        std::ranges::any_of(erasers, [&](std::size_t each) { return writes[each].has_seen(one); });
+    if (in_lineage[i] || !counts || erased) continue;
+    found.lost.push_back(i);
+    found.overwritten_by.push_back(last_concurrent_write(writes, lineage, one).value_or(winner));
+  }
+  return found;
+}
+
+std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
+                                         std::size_t count) {
+  std::map<std::string_view, index_list> by_path;
+  for (std::size_t i = 0; i < count; ++i) by_path[writes[i].path].push_back(i);
+  std::vector<lost_write> lost;
+  std::set<crdt::dot> reported;
+  for (const auto& each : by_path) {
+    const auto subset_indexes = writes_overlapping(each.first, by_path);
+    std::vector<concurrent_write> subset;
+    for (const auto i : subset_indexes) subset.push_back(writes[i]);
+    const auto outcome = resolve_conflict(subset, subset.size());
+    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
+      if (const auto& one = subset[outcome.lost[i]];
+          one.path == each.first && reported.insert(one.id).second)
+        lost.push_back(
+            {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
+  }
+  return lost;
+}
+
+}  // namespace understudy::multi_writer

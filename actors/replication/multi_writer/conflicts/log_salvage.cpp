@@ -1,0 +1,203 @@
+#include "actors/replication/multi_writer/conflicts/log_salvage.hpp"
+
+#include "actors/replication/multi_writer/requests/request_metadata.hpp"
+#include "runtime/storage/log/corruption.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The delay after each limits::chunk_bytes, which lets other work run.
+constexpr duration pause = 1ms;
+constexpr duration journal_retry_interval = 10s;
+
+/// Calls `f` for each entry of `batch` that `known` does not cover. The entries' contexts may be
+/// incomplete, because the batch is decoded without base vectors.
+template <class F>
+void for_each_uncovered(std::string_view batch, const crdt::version_vector& known, F&& f) {
+  crdt::entry_batch_reader reader{batch};
+  crdt::entry next;
+  for (auto more = reader.next(next); more && *more; more = reader.next(next))
+    if (!known.covers(next.id)) f(next);
+}
+
+struct salvaged_segment {
+  std::deque<entry_bytes> batches;       ///< The batches with entries that the replica lacks.
+  crdt::version_vector snapshot_vector;  ///< The entries that the snapshot chunks include.
+};
+
+/// Reads segment number `file` for a replica that has the entries `known`. Returns nullopt if the
+/// segment does not exist.
+result<std::optional<salvaged_segment>> read_uncovered_batches(disk& storage,
+                                                               const std::string& log,
+                                                               std::size_t file,
+                                                               const crdt::version_vector& known) {
+  auto read = salvage_entries(storage, log, file);
+  if (!read) return read.error();
+  if (!*read) return std::optional<salvaged_segment>{};
+  salvaged_segment found;
+  for (auto& each : **read) {
+    const auto type = record_type_of(*each);
+    if (type == log_record_type::snapshot_chunk || type == log_record_type::received_chunk)
+      if (const auto included = crdt::vector_of_chunk(std::string_view{*each}.substr(1)))
+        found.snapshot_vector.merge(*included);
+    bool has_new_entries = false;
+    if (type == log_record_type::entry_batch)
+      for_each_uncovered(*each, known, [&](const crdt::entry&) { has_new_entries = true; });
+    if (has_new_entries) found.batches.push_back(std::move(each));
+  }
+  return std::optional{std::move(found)};
+}
+
+void report_unread_log(node_actor& self, const group& replica_group, const failure& error) {
+  self.node().ports.log->write(severity::error, "damaged_log_not_read",
+                               {{"service", replica_group.name()}, {"reason", error.text}});
+}
+
+}  // namespace
+
+void log_salvage::tick() {
+  if (phase_ == phase::reading || phase_ == phase::finished) return;
+  // Wait until the replica has been rebuilt from its peers. A replica that a move is removing never
+  // reaches that state, and must salvage its writes before its data is deleted.
+  if (!store_.log().is_initialized() && peers_.local_role() != replica_role::retiring) return;
+  if (self_.now() < retry_at_) return;
+  final_pass_ = has_all_peer_entries();
+  if (phase_ == phase::waiting && !final_pass_) return;
+  phase_ = phase::reading;
+  after_pass_ = phase::finished;
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, directory = parent_of(group_.directory)] {
+        return list_quarantines(*disk, directory);
+      },
+      [this](result<std::vector<quarantine>> found) {
+        logs_.clear();
+        if (!found) report_unread_log(self_, group_, found.error());
+        if (found) logs_.assign(found->begin(), found->end());
+        std::erase_if(logs_, [](const quarantine& each) {
+          return each.state != quarantine_state::unexamined;
+        });
+        read_next_log();
+      });
+}
+
+void log_salvage::read_next_log() {
+  if (logs_.empty()) return void(phase_ = after_pass_);
+  unrecovered_count_ = 0;
+  snapshot_vector_ = {};
+  read_segment(0);
+}
+
+/// Returns true if all other replicas are serving and this replica has applied all their entries.
+bool log_salvage::has_all_peer_entries() const {
+  return std::ranges::all_of(peers_.all(), [this](const peer_state& each) {
+    if (each.role != replica_role::replica) return true;
+    return peers_.is_reachable(each) && each.vector_known_since && each.serving &&
+           each.acked_heartbeat > 0 && store_.records().applied().covers(each.applied_vector);
+  });
+}
+
+void log_salvage::read_segment(std::size_t file) {
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, log = logs_.front().path("log"), file,
+       known = store_.records().applied()] {
+        return read_uncovered_batches(*disk, log, file, known);
+      },
+      [this, file](result<std::optional<salvaged_segment>> found) {
+        if (!found) {
+          report_unread_log(self_, group_, found.error());
+          logs_.pop_front();
+          return read_next_log();
+        }
+        if (!*found) return finish_log();
+        batches_ = std::move((*found)->batches);
+        snapshot_vector_.merge((*found)->snapshot_vector);
+        resume(file);
+      });
+}
+
+void log_salvage::resume(std::size_t file) {
+  for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.chunk_bytes;) {
+    if (store_.log().is_full() || store_.is_merging()) break;
+    bytes += (*batches_.front()).size();
+    salvage_batch(batches_.front());
+    batches_.pop_front();
+  }
+  if (!batches_.empty())
+    return self_.after(store_.log().is_full() || store_.is_merging() ? 1s : pause,
+                       [this, file] { resume(file); });
+  callbacks_.journal_losses([this, file](bool done) {
+    if (done) return read_segment(file + 1);
+    phase_ = phase::unread;
+    retry_at_ = self_.now() + journal_retry_interval;
+  });
+}
+
+void log_salvage::salvage_batch(const entry_bytes& batch) {
+  const auto before = store_.records().applied();
+  std::vector<crdt::conflict> conflicts;
+  (void)store_.apply_remote_batch(batch, conflicts);
+  for (const auto& each : conflicts) callbacks_.on_conflict(each);
+  const auto& now = store_.records().applied();
+  for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
+    if (now.covers(each.id)) {
+      ++recovered_count_;
+      salvaged_vector_.advance_to(each.id);
+      return;
+    }
+    if (!decode_metadata(each.metadata)) return;
+    ++unrecovered_count_;
+    if (final_pass_) callbacks_.on_lost(each);
+  });
+}
+
+/// Ends the pass over one log. Before the final pass, a peer may still supply the missing entries.
+void log_salvage::finish_log() {
+  const auto& applied = store_.records().applied();
+  const bool is_replaced = unrecovered_count_ == 0 && applied.covers(snapshot_vector_);
+  if (!is_replaced && !final_pass_) {
+    if (unrecovered_count_ > 0) after_pass_ = phase::waiting;
+    logs_.pop_front();
+    return read_next_log();
+  }
+  const auto& node = self_.node();
+  if (recovered_count_ + unrecovered_count_ > 0)
+    node.ports.log->write(severity::event,
+                          node.name + ": salvaged the damaged log of " + group_.name() +
+                              ": recovered " + std::to_string(recovered_count_) +
+                              " writes, and recorded " + std::to_string(unrecovered_count_) +
+                              " unrecoverable writes in the loss journal");
+  recovered_count_ = 0;
+  if (!is_replaced)
+    node.ports.log->write(severity::event, node.name + " keeps " + logs_.front().pattern() +
+                                               ", because " + group_.name() +
+                                               " continues without some of their writes. Delete "
+                                               "these directories once you no longer need them");
+  conclude(is_replaced ? quarantine_state::replaced : quarantine_state::kept, applied);
+}
+
+/// Records the outcome once the entries `applied` are durable, because no pass reads the log again.
+void log_salvage::conclude(quarantine_state outcome, const crdt::version_vector& applied) {
+  if (!store_.log().durable_vector().covers(applied))
+    return self_.after(self_.node().timing.leader_heartbeat,
+                       [this, outcome, applied] { conclude(outcome, applied); });
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, files = logs_.front(), outcome] {
+        return conclude_quarantine(*disk, files, outcome);
+      },
+      [this](const status&) {  // After an error, the next start repeats the salvage.
+        logs_.pop_front();
+        read_next_log();
+      });
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,477 @@
+#include "actors/replication/multi_writer/conflicts/lost_write_tracker.hpp"
+
+#include <understudy/record.hpp>
+
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/multi_writer/requests/request_metadata.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr duration scan_interval = 1s;
+constexpr duration write_retry_interval = 2s;
+constexpr duration list_write_interval = 5s;
+constexpr std::size_t read_bytes = 1u << 20;
+/// The least growth of the log that starts a scan ahead of compaction.
+constexpr std::uint64_t unscanned_bytes_min = 32u << 10;
+/// Limits the memory of all histories. A history beyond the limit is read from the log again.
+constexpr std::size_t history_bytes_max = 64u << 20;
+
+// A checkpoint holds an XXH3 checksum of the remainder, the format version, the version vector of
+// the scanned entries, and then the key and the history of each unresolved conflict.
+constexpr char checkpoint_format_version = 1;
+constexpr std::size_t checkpoint_bytes_max = 1u << 30;
+constexpr std::size_t checkpoint_bytes_per_ms = 4u << 10;  ///< Limits the average write rate.
+constexpr duration checkpoint_interval_min = 100ms;
+
+std::string checkpoint_path(const group& replica_group) {
+  return replica_group.losses_directory() + "/unresolved";
+}
+
+/// Replaces the checkpoint in `directory`. An empty `body` deletes the checkpoint.
+status write_checkpoint(disk& storage, const std::string& directory, const std::string& path,
+                        const std::string& body) {
+  if (body.empty()) {
+    const auto removed = storage.remove(path);
+    return removed || removed.error().code == errc::not_found ? status{done{}} : removed;
+  }
+  if (auto created = make_log_directory(storage, directory); !created) return created;
+  std::string checksum;
+  crdt::put_fixed64(XXH3_64bits(body.data(), body.size()), checksum);
+  return replace_file(storage, path, checksum + body);
+}
+
+}  // namespace
+
+lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_group,
+                                       store& local_store, const peer_table& peers)
+    : self_(self),
+      group_(replica_group),
+      store_(local_store),
+      peers_(peers),
+      salvage_(self, replica_group, local_store, peers,
+               {[this](const crdt::conflict& each) {
+                  on_conflict(each.key, each.is_late);
+                  count_conflict(self_.node(), group_, each);
+                },
+                [this](const crdt::entry& lost) { on_unsalvageable_entry(lost); },
+                [this](journal_callback callback) {
+                  journal(std::exchange(unsalvageable_, {}), std::move(callback));
+                }}),
+      resolved_vector_(local_store.resolved_vector()),
+      log_start_(local_store.log().directory().first()),
+      listed_vector_(resolved_vector_) {
+  request_audit();
+  load_checkpoint();
+}
+
+// -- conflicts
+
+void lost_write_tracker::on_conflict(const std::string& key, bool late) {
+  conflicts_.add(key);
+  (void)track(key, late);
+}
+
+/// Starts or continues tracking `key`. If `from_log_start` is true, the conflict may involve stable
+/// writes. Returns null if too many records are tracked.
+lost_write_tracker::unresolved_conflict* lost_write_tracker::track(const std::string& key,
+                                                                   bool from_log_start) {
+  list_.dirty = true;
+  if (unresolved_.size() >= unresolved_max && !unresolved_.contains(key)) {
+    ++incomplete_count_;
+    return nullptr;
+  }
+  const auto [position, added] = unresolved_.try_emplace(key);
+  auto& conflict = position->second;
+  const auto& directory = store_.log().directory();
+  if (from_log_start || (added && !stable_vector_.covers(directory.compacted_vector())))
+    rewind(conflict);
+  else if (added)
+    conflict.next_index = std::max(stable_index_.next(), directory.first());
+  conflict.updated_during_scan = true;
+  (void)observe_siblings(key, conflict.history);
+  checkpoint_.dirty = checkpoint_.dirty || conflict.history.has_gap();
+  return &conflict;
+}
+
+/// Makes the next scan search the whole log for the writes of `conflict`.
+void lost_write_tracker::rewind(unresolved_conflict& conflict) const {
+  const auto& directory = store_.log().directory();
+  conflict.next_index = directory.first();
+  conflict.in_scan = false;
+  if (!resolved_vector_.covers(directory.compacted_vector()))
+    conflict.history.add_gap(directory.compacted_vector());
+}
+
+/// Adds a gap to the history if entries were compacted before a scan had read them.
+void lost_write_tracker::skip_compacted_entries(unresolved_conflict& conflict) const {
+  const auto& directory = store_.log().directory();
+  if (conflict.next_index >= directory.first()) return;
+  conflict.history.add_gap(directory.compacted_vector());
+  conflict.next_index = directory.first();
+}
+
+/// Adds the local siblings of the record to `history`. Returns the record's winner, or none.
+crdt::dot lost_write_tracker::observe_siblings(std::string_view key,
+                                               conflict_history& history) const {
+  const auto& records = store_.records();
+  const auto cells = records.cells_of(key);
+  const auto* whole = cells.find({});
+  if (whole == nullptr || whole->siblings.empty()) return {};
+  const auto dot_of = records.tag_resolver();
+  std::vector<crdt::dot> ids;
+  for (const auto& each : whole->siblings) ids.push_back(dot_of(each.tag));
+  for (const auto& each : whole->siblings)
+    if (ids.size() > 1 && std::string{records.info_of(each.tag).node} == self_.node().name)
+      history.add_sibling(dot_of(each.tag), each.timestamp, self_.node().name, ids);
+  return ids.front();
+}
+
+void lost_write_tracker::on_snapshot_installed() {
+  // The snapshot may have replaced local writes of which neither an entry nor a sibling remains.
+  if (lacks_undecided_entries_) report_incomplete("some");
+  request_audit();
+}
+
+/// Schedules an audit of the log entries that the resolved vector does not cover.
+void lost_write_tracker::request_audit() {
+  const auto& directory = store_.log().directory();
+  auto first = directory.first();
+  while (first <= directory.last() && resolved_vector_.covers(directory.at(first).last_dot()))
+    first = first.next();
+  if (first <= directory.last() && audit_from_.is_none()) audit_from_ = first;
+}
+
+void lost_write_tracker::tick() {
+  salvage_.tick();
+  update_stable_vector();
+  const auto& directory = store_.log().directory();
+  if (std::exchange(log_start_, directory.first()) != directory.first() && !unresolved_.empty())
+    checkpoint_.dirty = true;
+  journal_decided_losses();
+  if (checkpoint_loaded_ && !scan_ && audit_from_.is_none() && unjournaled_.empty()) {
+    if (unresolved_.empty()) resolved_vector_.merge(stable_vector_);
+    save_checkpoint();
+  }
+  lacks_undecided_entries_ = !resolved_vector_.covers(directory.compacted_vector());
+  save_conflict_list();
+  start_scan_if_due();
+}
+
+void lost_write_tracker::update_stable_vector() {
+  auto stable = peers_.compute_stable_vector();
+  if (!stable) return;
+  stable_vector_ = std::move(*stable);
+  store_.set_stable_vector(stable_vector_);
+  const auto& directory = store_.log().directory();
+  stable_index_ = std::max(stable_index_, directory.first().previous());
+  while (stable_index_ < directory.last() &&
+         stable_vector_.covers(directory.at(stable_index_.next()).last_dot()))
+    stable_index_ = stable_index_.next();
+}
+
+// -- scanning the log
+
+void lost_write_tracker::start_scan_if_due() {
+  if (scan_ || !checkpoint_loaded_ || (unresolved_.empty() && audit_from_.is_none())) return;
+  const bool compaction_is_near =
+      !unresolved_.empty() && store_.log().directory().bytes_not_covered_by(scanned_applied_) >=
+                                  std::max(unscanned_bytes_min, group_.limits.retain.bytes / 2);
+  const bool has_news = !audit_from_.is_none() || stable_vector_ != scanned_stable_;
+  if (!compaction_is_near && (!has_news || self_.now() < next_scan_at_)) return;
+  checkpoint_.dirty = checkpoint_.dirty || compaction_is_near;
+  start_scan();
+}
+
+void lost_write_tracker::start_scan() {
+  const auto& directory = store_.log().directory();
+  scanned_stable_ = stable_vector_;
+  scanned_applied_ = store_.records().applied();
+  auto& scan = scan_.emplace(log_scan{directory.last().next(), directory.last(), std::nullopt});
+  if (!audit_from_.is_none()) {
+    if (audit_from_ < directory.first()) report_incomplete("some");
+    scan.next = audit_from_ = std::max(audit_from_, directory.first());
+    scan.audit.emplace(store_.records(), resolved_vector_, self_.node().name);
+  }
+  const bool log_has_all_writes = store_.latest_index() == scan.last;
+  for (auto& [key, conflict] : unresolved_) {
+    skip_compacted_entries(conflict);
+    scan.next = std::min(scan.next, conflict.next_index);
+    conflict.in_scan = true;
+    conflict.updated_during_scan = false;
+    const auto winner = observe_siblings(key, conflict.history);
+    conflict.winner = log_has_all_writes ? std::optional{winner} : std::nullopt;
+  }
+  resume_scan();
+}
+
+void lost_write_tracker::resume_scan() {
+  if (scan_->next > scan_->last) return finish_scan();
+  store_.log().read(scan_->next, read_bytes, [this](result<std::vector<log_entry>> read) {
+    if (!read || read->empty()) {  // The entries were compacted, or the disk failed. Retry later.
+      scan_.reset();
+      scanned_stable_ = {};
+      next_scan_at_ = self_.now() + scan_interval;
+      return;
+    }
+    for (const auto& each : *read)
+      if (each.index <= scan_->last) scan_record(each);
+    scan_->next = read->back().index.next();
+    resume_scan();
+  });
+}
+
+void lost_write_tracker::scan_record(const log_entry& record) {
+  const auto type = record_type_of(*record.bytes);
+  auto body = record.bytes->substr(type == log_record_type::entry_batch ? 0 : 1);
+  // A snapshot from a peer hides the individual writes, which leaves a gap in each history. A crash
+  // may have interrupted the transfer, so only the part that this replica has applied is
+  // considered.
+  if (type == log_record_type::received_horizon) {
+    auto horizon = crdt::version_vector::decode(body).value_or(scanned_applied_);
+    horizon.intersect(scanned_applied_);
+    for (auto& [key, conflict] : unresolved_)
+      if (conflict.in_scan && record.index >= conflict.next_index)
+        conflict.history.add_gap(horizon);
+    if (scan_->audit) scan_->audit->add_snapshot();
+  }
+  if (type != log_record_type::entry_batch && type != log_record_type::received_batch) return;
+  crdt::entry_batch_reader batch{body, store_.records().bases()};
+  crdt::entry next;
+  for (auto more = batch.next(next); more && *more; more = batch.next(next)) {
+    if (!scanned_applied_.covers(next.id)) continue;
+    if (scan_->audit) scan_->audit->add_entry(next);
+    collect_writes(next, record.index);
+  }
+}
+
+void lost_write_tracker::collect_writes(const crdt::entry& source, log_index index) {
+  const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
+    if (!conflict.in_scan || index < conflict.next_index) return;
+    for (auto& effect : crdt::effects_of(change)) {
+      const bool resolves_siblings = change.resolves_siblings || !effect.path.empty();
+      conflict.history.add_write(
+          {source.id, source.timestamp, std::string{source.node}, change.base, source.context,
+           effect.kind, resolves_siblings, std::move(effect.path),
+           source.node == self_.node().name ? expand_metadata(source) : std::string{}});
+    }
+  };
+  for (const auto& change : source.changes) {
+    if (change.kind == crdt::change_kind::base_vector) continue;
+    if (change.kind == crdt::change_kind::clear)
+      for (auto& [key, conflict] : unresolved_) add(conflict, change);
+    else if (const auto found = unresolved_.find(change.key); found != unresolved_.end())
+      add(found->second, change);
+  }
+}
+
+void lost_write_tracker::finish_scan() {
+  auto scan = std::move(*scan_);
+  scan_.reset();
+  next_scan_at_ = self_.now() + scan_interval;
+  decide_conflicts(scan.last);
+  // A snapshot that was installed during the scan needs another audit.
+  if (scan.audit && store_.log().directory().last_installed() <= scan.last) audit_from_ = {};
+  if (scan.audit) {
+    if (scan.audit->is_incomplete()) report_incomplete("some");
+    for (const auto& key : scan.audit->finish()) (void)track(key, true);
+    scanned_stable_ = scanned_applied_ = {};
+    next_scan_at_ = {};
+  }
+  if (incomplete_count_ > 0) report_incomplete(std::to_string(std::exchange(incomplete_count_, 0)));
+  checkpoint_.dirty = checkpoint_.dirty || checkpoint_exists_;
+  journal_decided_losses();
+}
+
+// -- deciding and journaling
+
+void lost_write_tracker::decide_conflicts(log_index scanned_to) {
+  std::map<loss_key, loss> losses;  // A request that lost several records is one loss.
+  std::size_t history_bytes = 0;
+  for (auto position = unresolved_.begin(); position != unresolved_.end();) {
+    const auto current = position++;
+    auto& [key, conflict] = *current;
+    if (!conflict.in_scan) continue;
+    const auto decision = conflict.history.decide(scanned_stable_, conflict.winner);
+    if (decision.incomplete) ++incomplete_count_;
+    for (const auto& [write, winning_node] : decision.lost) {
+      if (write.node != self_.node().name) continue;
+      const auto winner = winning_node.empty() ? "another node" : winning_node;
+      auto item = make_loss(write, {}, winner + " wrote the same record concurrently");
+      losses.try_emplace(item.key, item).first->second.keys.push_back(key);
+    }
+    conflict.next_index = scanned_to.next();
+    if (conflict.history.is_resolved() && !conflict.updated_during_scan) {
+      unresolved_.erase(current);
+      list_.dirty = true;
+    } else if (const auto bytes = conflict.history.bytes();
+               history_bytes + bytes <= history_bytes_max) {
+      history_bytes += bytes;
+    } else {
+      conflict.history.drop_writes();
+      rewind(conflict);
+    }
+  }
+  for (auto& [key, item] : losses) unjournaled_.push_back(std::move(item));
+}
+
+/// Logs that the journal may omit lost writes. `records` is the number of affected records.
+void lost_write_tracker::report_incomplete(const std::string& records) const {
+  self_.node().ports.log->write(
+      severity::event,
+      self_.node().name + ": " + records + " records of " + group_.name() +
+          " were written during an outage that outlasted the log retention: the "
+          "loss journal may omit lost writes, or list them without their request",
+      {{"event", "loss_journal_gap"}, {"service", group_.name()}});
+}
+
+loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std::string> keys,
+                                   std::string reason) const {
+  const auto request = decode_metadata(lost.metadata).value_or(request_metadata{});
+  return {.key = {{lost.id.origin.value}, {lost.id.number}, 0},
+          .kind = loss_kind::ACKNOWLEDGED,
+          .service = group_.service.name(),
+          .partition = group_.partition,
+          .origin_node = lost.node,
+          .node = self_.node().name,
+          .reason = std::move(reason),
+          .executed_at_ms = lost.timestamp.ms(),
+          .lost_at_ms = self_.node().ports.clock->wall_ms(),
+          .session = request.session,
+          .sequence = request.sequence,
+          .keys = std::move(keys),
+          .type = request.type,
+          .body = std::string{request.body}};
+}
+
+void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost) {
+  std::vector<std::string> keys;
+  for (const auto& each : lost.changes)
+    if (!each.key.empty()) keys.emplace_back(each.key);
+  const concurrent_write write{.id = lost.id,
+                               .timestamp = lost.timestamp,
+                               .node = std::string{lost.node},
+                               .base = {},
+                               .context = {},
+                               .metadata = expand_metadata(lost)};
+  unsalvageable_.push_back(make_loss(write, std::move(keys),
+                                     "the log was damaged before the write was fully replicated"));
+}
+
+void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callback) {
+  store_.losses().add(std::move(lost), [this, callback = std::move(callback)](const auto& added) {
+    if (!added)
+      self_.node().ports.log->write(severity::error, "loss_journal_write_failed",
+                                    {{"service", group_.name()}, {"reason", added.error().text}});
+    callback(static_cast<bool>(added));
+  });
+}
+
+/// Writes `unjournaled_` to the loss journal. Only one write runs at a time.
+void lost_write_tracker::journal_decided_losses() {
+  if (unjournaled_.empty() || self_.now() < next_journal_at_) return;
+  next_journal_at_ = time_point::max();
+  journal(unjournaled_, [this, count = std::ssize(unjournaled_)](bool written) {
+    if (written) unjournaled_.erase(unjournaled_.begin(), unjournaled_.begin() + count);
+    next_journal_at_ = self_.now() + (written ? duration{0} : write_retry_interval);
+  });
+}
+
+// -- files
+
+void lost_write_tracker::save_conflict_list() {
+  // A newer resolved vector alone is saved only after a compaction, so an idle disk stays idle.
+  const bool vector_is_due = !lacks_undecided_entries_ &&
+                             !listed_vector_.covers(store_.log().directory().compacted_vector());
+  if ((!list_.dirty && !vector_is_due) || self_.now() < list_.not_before) return;
+  list_ = {false, self_.now() + list_write_interval};
+  listed_vector_ = resolved_vector_;
+  conflict_list list{unresolved_.size(), conflicts_.top_records([this](const std::string& key) {
+                       return unresolved_.contains(key);
+                     })};
+  if (!resolved_vector_.empty()) resolved_vector_.encode(list.resolved_vector);
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, directory = group_.losses_directory(),
+       list = std::move(list)] { return write_conflict_list(*disk, directory, list); },
+      [](const status&) {});  // A stale list only causes repeated work after a restart.
+}
+
+void lost_write_tracker::load_checkpoint() {
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, path = checkpoint_path(group_)] {
+        return read_whole_file(*disk, path, checkpoint_bytes_max);
+      },
+      [this](const result<std::string>& bytes) {
+        checkpoint_loaded_ = true;
+        checkpoint_exists_ = bytes || bytes.error().code != errc::not_found;
+        if (checkpoint_exists_) restore_checkpoint(bytes ? *bytes : std::string_view{});
+      });
+}
+
+void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
+  checkpoint_.dirty = true;
+  crdt::varint_reader in{bytes};
+  const auto checksum = in.fixed64();
+  in.require(checksum == XXH3_64bits(bytes.data(), bytes.size()));
+  in.require(in.byte() == checkpoint_format_version);
+  const auto scanned = in.ok() ? crdt::version_vector::decode(bytes) : std::nullopt;
+  if (!scanned) return report_incomplete("some");
+  const auto& directory = store_.log().directory();
+  while (!in.at_end()) {
+    const auto [position, added] = unresolved_.try_emplace(std::string{in.text()});
+    auto& conflict = position->second;
+    conflict.next_index = directory.first();
+    if (!scanned->covers(directory.compacted_vector()))
+      conflict.history.add_gap(directory.compacted_vector());
+    if (!in.ok() || !conflict.history.merge_encoded(bytes, store_.records().applied()))
+      return report_incomplete("some");
+  }
+}
+
+void lost_write_tracker::save_checkpoint() {
+  if (!checkpoint_.dirty || self_.now() < checkpoint_.not_before) return;
+  checkpoint_.dirty = false;
+  if (unresolved_.empty() && !checkpoint_exists_) return;
+  std::string body;
+  if (!unresolved_.empty()) {
+    auto first_unscanned = store_.log().next_index();
+    for (auto& [key, conflict] : unresolved_) {
+      skip_compacted_entries(conflict);
+      first_unscanned = std::min(first_unscanned, conflict.next_index);
+    }
+    body.push_back(checkpoint_format_version);
+    store_.log().directory().vector_before(first_unscanned).encode(body);
+    for (const auto& [key, conflict] : unresolved_) {
+      crdt::put_text(key, body);
+      conflict.history.encode(body);
+    }
+  }
+  const std::chrono::milliseconds pause{body.size() / checkpoint_bytes_per_ms};
+  checkpoint_.not_before = time_point::max();
+  checkpoint_exists_ = true;
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, directory = group_.losses_directory(),
+       path = checkpoint_path(group_),
+       body = std::move(body)] { return write_checkpoint(*disk, directory, path, body); },
+      [this, pause, deletes = unresolved_.empty()](const status& written) {
+        checkpoint_.not_before =
+            self_.now() + pause + (written ? checkpoint_interval_min : write_retry_interval);
+        checkpoint_.dirty = checkpoint_.dirty || !written;
+        checkpoint_exists_ = !written || !deletes;
+      });
+}
+
+}  // namespace understudy::multi_writer

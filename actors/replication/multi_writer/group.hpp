@@ -1,0 +1,96 @@
+#pragma once
+/// The configuration of one multi-writer partition: its replicas, limits and acknowledgement
+/// settings. Each actor owns a copy, and replaces the assignment when the cluster view changes.
+
+#include <understudy/commit_hook.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/replication/replica/reporting.hpp"
+#include "actors/replication/replica/requests/idempotency_cache.hpp"
+#include "messages/ids.hpp"
+#include "runtime/config/live_rate.hpp"
+#include "runtime/core/calls/acknowledgement.hpp"
+#include "runtime/core/config/patterns.hpp"
+#include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
+#include "runtime/service/crdt/merge_plan.hpp"
+#include "runtime/storage/log/change_log.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace understudy::multi_writer {
+
+/// The size limits of one replica, in bytes unless stated otherwise.
+struct limits {
+  log_options log{};
+  log_retention retain{};  ///< The entries that the log keeps although a snapshot covers them.
+  std::uint64_t snapshot_bytes = 128u << 20;  ///< The growth of the log between two snapshots.
+  live_rate snapshot_rate = 64u << 20;  ///< The bytes per second for writing or sending a snapshot.
+  std::uint64_t loss_journal_bytes = 64u << 20;  ///< The maximum size of the loss journal.
+  std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
+  std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.
+  std::size_t window_bytes = 4u << 20;  ///< The unacknowledged entries of one stream to a peer.
+  std::size_t entry_batch_bytes = 1u << 20;  ///< The size at which an entry batch is flushed.
+  /// The waiting requests, and separately the waiting replies. Further requests are rejected as
+  /// overloaded.
+  std::size_t pending_request_bytes = 64u << 20;
+  /// The changes and the reply of one request. See request_bytes_max().
+  std::size_t request_bytes = 40u << 20;
+  idempotency_limits idempotency{};
+};
+
+/// Returns the number of replicas, out of `replicas`, that must store a write at `level`.
+inline std::size_t required_acks(acknowledgement level, std::size_t replicas) {
+  return level == acknowledgement::async    ? 1
+         : level == acknowledgement::quorum ? replicas / 2 + 1
+                                            : replicas;
+}
+
+/// Returns the assignment of a partition. A service without a placement runs on all nodes.
+inline assignment assignment_in(const cluster_view& view, std::string_view service,
+                                const partition_id& partition) {
+  const auto* found = view.find_assignment(service, partition.index);
+  return found != nullptr ? *found
+                          : assignment{.replicas = view.replicas_of(service, partition.index)};
+}
+
+struct group {
+  understudy::service service;
+  partition_id partition = {};
+  multi_writer::limits limits = {};
+  /// The nodes of the partition. The replicas are in the order of preference for background work.
+  understudy::assignment assignment = {};
+  pattern_labels words = {};
+  message::Role serving_role = message::Role::LEADER;    ///< The role of a serving replica.
+  acknowledgement acknowledge = acknowledgement::async;  ///< The default for requests.
+  crdt::merge_plans plans = {};  ///< The merge rules of the service's records.
+  bool existing = false;         ///< If true, the partition never starts without data.
+  std::string directory;         ///< The directory of the log, on the node's disk.
+  commit_hook on_commit = {};
+  /// True if a replica that has lost entries catches up before it counts again. Otherwise its peers
+  /// must not distrust it, because nothing would end their distrust.
+  bool recovers_from_rollbacks = false;
+
+  std::string losses_directory() const { return parent_of(directory) + "/losses"; }
+  std::string snapshot_directory() const { return parent_of(directory) + "/snapshots"; }
+  const std::vector<node_id>& replicas() const { return assignment.replicas; }
+  std::size_t majority() const { return replicas().size() / 2 + 1; }
+  /// Returns W, the number of replicas that must store a write before the reply is sent.
+  std::size_t required_acks(acknowledgement level) const {
+    return multi_writer::required_acks(level, replicas().size());
+  }
+  /// Returns the partition's assignment in `view`.
+  understudy::assignment assignment_in(const cluster_view& view) const {
+    return multi_writer::assignment_in(view, service.name(), partition);
+  }
+  std::string name() const { return group_name(service.name(), partition); }
+  /// Returns the labels of the partition's metrics, plus `extra`.
+  metrics::labels labels(metrics::labels extra = {}) const {
+    return group_labels(service.name(), partition, std::move(extra));
+  }
+};
+
+}  // namespace understudy::multi_writer

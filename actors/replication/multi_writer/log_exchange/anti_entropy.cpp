@@ -1,0 +1,458 @@
+#include "actors/replication/multi_writer/log_exchange/anti_entropy.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+constexpr std::uint64_t quiesce_after_heartbeats = 2 * entry_sender::relay_after_heartbeats;
+constexpr int offer_timeout_heartbeats = 50;
+/// Bounds the status queries that queue up on the link to a slow peer.
+constexpr unsigned rounds_in_flight_max = 4;
+/// A small entry that frees space needs less room than this.
+constexpr std::size_t delete_reserve_bytes = 8192;
+
+/// Each frame costs a system call and a sync, regardless of its size. If no client waits for the
+/// peers, only `immediate_frames_max` frames per `linger_time` are therefore sent immediately, and
+/// further small batches are sent together. A longer delay would cause more conflicts.
+constexpr duration linger_time = std::chrono::milliseconds{4};
+constexpr unsigned immediate_frames_max = 4;
+constexpr std::size_t linger_bytes_max = 32u << 10;
+
+}  // namespace
+
+anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store,
+                           log_backlog& backlog)
+    : self_(self),
+      group_(replica_group),
+      store_(local_store),
+      backlog_(backlog),
+      peers_(self.node(), replica_group, local_store, history_),
+      causal_buffer_(self.node(), local_store) {
+  open_channels();
+}
+
+void anti_entropy::open_channels() {
+  for (const auto& each : peers_.all())
+    channels_.push_back({each, {self_, group_, store_, peers_, history_, urgency_, each}});
+}
+
+void anti_entropy::on_assignment_changed() {
+  channels_.clear();
+  peers_.on_assignment_changed();
+  open_channels();
+  record_activity();
+  status_changed_heartbeat_ = history_.number() + 1;
+  announced_index_ = urgency_.awaited;
+  flush();
+  send_local_entries();
+  for (auto& each : channels_) send_status(each);
+}
+
+replication_progress anti_entropy::progress() const {
+  const auto& log = store_.log();
+  return {.assignment_version = group_.assignment.version,
+          .is_replica = peers_.local_role() == replica_role::replica,
+          .applied = store_.records().applied(),
+          .durable = log.durable_vector(),
+          .stable = stable_vector_,
+          .durable_index = log.changes().durable_index(),
+          .majority_index = peers_.majority_index(),
+          .disk_full = log.is_full(),
+          .synchronized_at = peers_.synchronized_at(),
+          .peers = peers_.progress()};
+}
+
+progress_mark anti_entropy::send_progress() const {
+  for (const auto& each : channels_)
+    if (const auto mark = each.entries.progress()) return mark;
+  return std::nullopt;
+}
+
+bool anti_entropy::may_start_work() {
+  announce(outdated_, !gate_.check());
+  return !outdated_;
+}
+
+// -- Heartbeats
+
+void anti_entropy::tick() {
+  causal_buffer_.expire();
+  announce(backlogged_, backlog_.is_refusing());
+  (void)may_start_work();
+  horizons_.tick();
+  record_heartbeat();
+  if (const bool idle = can_quiesce(); std::exchange(quiescent_, idle) != idle)
+    status_changed_heartbeat_ = history_.number();
+  peers_.set_quiescent(quiescent_);
+  gate_.expect_next_check(quiescent_ ? peers_.quiescent_interval()
+                                     : self_.node().timing.leader_heartbeat);
+  const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
+  for (auto& each : channels_) {
+    if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);
+    each.entries.tick();
+  }
+}
+
+void anti_entropy::record_heartbeat() {
+  const auto& log = store_.log();
+  const auto* previous = history_.find(history_.number());
+  const bool changed = previous == nullptr || previous->durable_vector != log.durable_vector() ||
+                       previous->disk_full != log.is_full();
+  history_.add({self_.now(), log.durable_vector(), log.last_index(), log.is_full()});
+  if (changed) status_changed_heartbeat_ = last_active_heartbeat_ = history_.number();
+  if (auto stable = peers_.compute_stable_vector()) stable_vector_ = std::move(*stable);
+}
+
+bool anti_entropy::can_quiesce() const {
+  if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
+  if (group_.assignment.step == move_step::switching) return false;
+  const auto& applied = store_.records().applied();
+  const auto& newest = history_.newest_first().front();
+  if (newest.last_index != store_.log().last_index() || newest.durable_vector != applied)
+    return false;
+  return std::ranges::all_of(channels_, [&](const channel& each) {
+    if (!peers_.is_reachable(each.remote)) return each.remote.role != replica_role::replica;
+    return each.remote.durable_vector == applied && each.entries.is_idle();
+  });
+}
+
+bool anti_entropy::is_quiescent() const {
+  return quiescent_ && can_quiesce() &&
+         std::ranges::none_of(channels_,
+                              [this](const channel& each) { return needs_status(each); });
+}
+
+/// Returns true if a reachable peer has not acknowledged the current status, or one of the two
+/// replicas waits for the other.
+bool anti_entropy::needs_status(const channel& to) const {
+  const auto& remote = to.remote;
+  return peers_.is_reachable(remote) &&
+         (!remote.vector_known_since || to.status_requested ||
+          remote.acked_heartbeat < status_changed_heartbeat_ || remote.acked_round < round_ ||
+          announced_index_ > peers_.majority_index() || to.entries.needs_snapshot() ||
+          needs_entries_from(to));
+}
+
+void anti_entropy::set_serving(bool serving) {
+  announce(serving_, serving);
+}
+
+void anti_entropy::announce(bool& flag, bool value) {
+  if (std::exchange(flag, value) == value) return;
+  status_changed_heartbeat_ = history_.number() + 1;  // Repeat until a later heartbeat is acked.
+  for (auto& each : channels_) send_status(each);
+}
+
+void anti_entropy::send_status(channel& to) {
+  if (mutant(bug::retiring_replica_stops_at_switch) &&
+      peers_.local_role() == replica_role::retiring && group_.assignment.is_moving())
+    return;
+  const auto& remote = to.remote;
+  const auto& log = store_.log();
+  const auto& applied = store_.records().applied();
+  to.status_sent_at = self_.now();
+  to.status_requested = false;
+  to.reported = mutant(bug::unsynced_advertised) ? applied : log.durable_vector();
+  const auto* base = history_.find(remote.acked_heartbeat);
+  std::string durable;
+  (base == nullptr ? to.reported : to.reported.difference(base->durable_vector)).encode(durable);
+  std::string unsynced;
+  applied.difference(log.durable_vector()).encode(unsynced);
+  const auto fill = [&](message::SyncStatus::Builder status) {
+    status.setIncarnation(peers_.incarnation());
+    status.setAssignmentVersion(group_.assignment.version);
+    status.setOrigin(store_.origin().value);
+    status.setHeartbeat(history_.number());
+    status.setRound(round_);
+    status.setAckedIncarnation(remote.incarnation);
+    status.setAckedHeartbeat(remote.vector_known_since ? remote.heartbeat : 0);
+    status.setAckedRound(remote.round);
+    status.setDurableVector(data_of(durable));
+    status.setFullVector(base == nullptr);
+    status.setBaseHeartbeat(base == nullptr ? 0 : remote.acked_heartbeat);
+    status.setUnsyncedVector(data_of(unsynced));
+    status.setInitialized(log.reports_initialized());
+    status.setServing(serving_);
+    status.setQuiescent(quiescent_);
+    status.setOutdated(outdated_);
+    horizons_.fill_status(status, remote.id);
+    status.setBacklogged(backlogged_);
+    status.setDiskFull(log.is_full());
+    status.setReserveExhausted(!store_.has_room(delete_reserve_bytes));
+    status.setRollbackDetected(remote.rolled_back);
+    status.setOffersSnapshot(should_offer_snapshot(to));
+    status.setNeedsEntries(needs_entries_from(to));
+    status.setAwaitsDurability(announced_index_ > peers_.majority_index());
+    status.setAckRequested(!remote.vector_known_since || remote.acked_round < round_ ||
+                           remote.acked_heartbeat < status_changed_heartbeat_);
+  };
+  (void)self_.send_frame<message::SyncStatus>(
+      {remote.id, self_.key()}, {}, fill,
+      28 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
+}
+
+void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {
+  check_for_newer_view(status, from.node);
+  const auto index = peers_.index_of(from.node);
+  if (!index) return;
+  if (status.getIncarnation() == 0) return gate_.on_peer_occupied(from.node);
+  auto& source = channels_[*index];
+  const auto& remote = source.remote;
+  const bool restarted = remote.incarnation != status.getIncarnation();
+  const bool knew_vector = !restarted && remote.vector_known_since.has_value();
+  const auto round_before = restarted ? 0 : remote.round;
+  const auto acked_before = restarted ? 0 : remote.acked_round;
+  const bool has_adopted = remote.assignment_version < status.getAssignmentVersion();
+  if (!peers_.update(*index, status)) return;
+  if (restarted) {
+    source.entries.rewind();
+    source.wanted = source.requested = source.awaited = {};
+    source.rounds_in_flight = 0;
+  }
+  check_own_origin(remote);
+  if (status.getAckRequested() || (quiescent_ && !remote.quiescent)) source.status_requested = true;
+  if (status.getNeedsEntries()) source.entries.relay_on_request();
+  if (status.getAwaitsDurability()) {
+    source.wanted.merge(remote.applied_vector);
+    source.awaited.merge(remote.applied_vector);
+  }
+  source.wanted.merge(remote.answer_vector);
+  if (group_.assignment.step == move_step::switching && remote.adoption_vector)
+    source.wanted.merge(*remote.adoption_vector);
+  if (remote.acked_round > acked_before) {
+    source.rounds_in_flight =
+        remote.acked_round >= source.sent_round ? 0 : std::max(source.rounds_in_flight, 1u) - 1;
+    send_round(source);
+  }
+  const bool handshake = status.getAckedIncarnation() != peers_.incarnation() || has_adopted ||
+                         (!knew_vector && remote.vector_known_since);
+  if (handshake || remote.round > round_before || needs_ack(source)) send_status(source);
+  request_missing_entries(source);
+  source.entries.on_status(status.getBacklogged());
+  if (!lingering_) source.entries.send_local();
+  source.entries.send_relayed();
+}
+
+/// Requests wait while the replicas follow different versions, so the node fetches the view at
+/// once.
+void anti_entropy::check_for_newer_view(message::SyncStatus::Reader status, node_id from) {
+  if (status.getAssignmentVersion() <= group_.assignment.version ||
+      self_.now() < next_view_request_at_)
+    return;
+  next_view_request_at_ = self_.now() + self_.node().timing.heartbeat;
+  post(self_.node().registry->find(view_agent_key()), newer_view_seen{from});
+}
+
+/// Detects a rollback of this replica's memory, such as a restored virtual machine snapshot.
+void anti_entropy::check_own_origin(const peer_state& remote) {
+  const auto origin = store_.origin();
+  if (origin.none() || remote.durable_vector[origin] <= store_.records().applied()[origin]) return;
+  self_.node().ports.log->write(
+      severity::event, self_.node().name + ": " + self_.node().name_of(remote.id) +
+                           " has entries from this node that this node lacks: its memory and disk "
+                           "were rolled back. This node continues with a new origin");
+  store_.reset_origin();
+  for (auto& each : channels_) each.entries.rewind();
+}
+
+/// A retiring replica may have the only copy of some entries, and is never initialized again.
+///
+/// So may an uninitialized replica. If a and b were restored from copies and have compacted their
+/// logs, each waits for the other's entries. They first fetch what the initialized replicas have.
+bool anti_entropy::may_provide_snapshots() const {
+  if (store_.log().is_initialized() || peers_.local_role() == replica_role::retiring) return true;
+  const auto is_merged = [this](const peer_state& each) {
+    return !each.initialized || !peers_.is_reachable(each) ||
+           (each.first_contact_vector &&
+            store_.log().durable_vector().covers(*each.first_contact_vector));
+  };
+  return peers_.local_role() == replica_role::replica &&
+         std::ranges::all_of(peers_.all(), is_merged);
+}
+
+/// Offers a snapshot only after this replica has applied the peer's entries. An old copy of a disk
+/// may hold counter increments that were reset here long ago, and merging a snapshot first would
+/// count these increments again. The wait is bounded, because the peer may have compacted its log.
+bool anti_entropy::should_offer_snapshot(const channel& to) const {
+  // The vector of a silent peer is outdated, and its requests for chunks would not arrive.
+  if (!to.entries.needs_snapshot() || !peers_.is_reachable(to.remote) || !may_provide_snapshots())
+    return false;
+  const auto& peer_entries = to.remote.first_contact_vector;
+  return (peer_entries && store_.records().applied().covers(*peer_entries)) ||
+         self_.now() - *to.remote.vector_known_since >=
+             offer_timeout_heartbeats * self_.node().timing.leader_heartbeat;
+}
+
+// -- Rounds
+
+void anti_entropy::start_round(std::uint64_t round) {
+  round_ = round;
+  for (auto& each : channels_) send_round(each);
+}
+
+/// A skipped round is sent when the peer answers an earlier round, or with the next heartbeat.
+void anti_entropy::send_round(channel& to) {
+  if (to.sent_round >= round_ || to.rounds_in_flight >= rounds_in_flight_max) return;
+  to.sent_round = round_;
+  ++to.rounds_in_flight;
+  send_status(to);
+}
+
+void anti_entropy::refresh_staleness() {
+  const auto age = self_.now() - history_.newest_first().front().recorded_at;
+  if (age >= duration{self_.node().timing.leader_heartbeat} / 4) record_heartbeat();
+  start_round(round_ + 1);
+}
+
+// -- Missing entries
+
+bool anti_entropy::needs_entries_from(const channel& source) const {
+  if (mutant(bug::missing_entries_not_requested)) return false;
+  return !store_.records().applied().covers(source.wanted) || has_orphaned_entries(source.remote);
+}
+
+/// Returns true if `remote` is the first reachable peer that has missing entries whose origin is
+/// unreachable.
+bool anti_entropy::has_orphaned_entries(const peer_state& remote) const {
+  const auto& applied = store_.records().applied();
+  if (!remote.vector_known_since || !peers_.is_reachable(remote) ||
+      applied.covers(remote.durable_vector))
+    return false;
+  const auto missing = remote.durable_vector.difference(applied).dots();
+  return std::ranges::any_of(missing, [&](const crdt::dot& last) {
+    const auto can_supply = [&](const peer_state& each) {
+      return peers_.is_reachable(each) && each.durable_vector[last.origin] > applied[last.origin];
+    };
+    return !peers_.is_reachable_origin(last.origin) &&
+           std::ranges::find_if(peers_.all(), can_supply)->id == remote.id;
+  });
+}
+
+/// Polls the sockets once before asking, because the entries have usually arrived on another link.
+void anti_entropy::request_missing_entries(channel& source) {
+  if (store_.records().applied().covers(source.wanted) ||
+      std::exchange(source.request_scheduled, true))
+    return;
+  self_.after_poll([this, node = source.remote.id] {
+    const auto index = peers_.index_of(node);
+    if (!index) return;
+    auto& to = channels_[*index];
+    to.request_scheduled = false;
+    if (store_.records().applied().covers(to.wanted) || to.requested.covers(to.wanted)) return;
+    to.requested = to.wanted;
+    send_status(to);
+  });
+}
+
+// -- Receiving entries
+
+bool anti_entropy::has_room_for(message::EntryBatches::Reader entries) const {
+  if (!store_.log().is_full()) return true;
+  constexpr std::size_t record_header_bytes = 64;
+  std::size_t bytes = 0;
+  for (auto batch : entries.getBatches()) bytes += batch.size() + record_header_bytes;
+  return entries.getFreesSpace() && store_.has_room(bytes);
+}
+
+std::vector<crdt::conflict> anti_entropy::handle_entries(const frame& entries_frame,
+                                                         const sender& from) {
+  opened_frame opened{entries_frame};
+  const auto entries = opened.body<message::EntryBatches>();
+  const auto index = peers_.index_of(from.node);
+  if (!index || !has_room_for(entries)) return {};
+  if (!backlog_.accepts_from_peer(entries_frame.size())) {
+    announce(backlogged_, true);
+    return {};
+  }
+  auto& source = channels_[*index];
+  // Entries from an earlier incarnation are valid, but their sender can no longer be asked.
+  const bool current = entries.getIncarnation() == source.remote.incarnation;
+  if (current) peers_.record_contact(*index);
+  std::vector<crdt::conflict> conflicts;
+  for (auto batch : entries.getBatches()) {
+    // A small part of a frame is copied, so that the log's cache does not retain the whole frame.
+    const auto outcome = causal_buffer_.deliver(
+        batch.size() > entries_frame.size() / 2
+            ? entry_bytes{text_of(batch), std::make_shared<const frame>(entries_frame)}
+            : entry_bytes{std::make_shared<const std::string>(text_of(batch))},
+        conflicts);
+    if (current && outcome.blocked) source.wanted.advance_to(outcome.last);
+    if (current && entries.getAckRequested()) source.awaited.advance_to(outcome.last);
+    if (outcome.error.empty()) continue;
+    self_.node().ports.log->write(severity::error, "entries_rejected",
+                                  {{"service", group_.name()},
+                                   {"from", self_.node().name_of(from.node)},
+                                   {"reason", outcome.error}});
+    break;
+  }
+  causal_buffer_.drain(conflicts);
+  request_missing_entries(source);
+  on_durable();
+  return conflicts;
+}
+
+/// Returns true if entries that the peer waits for have become durable since the last status.
+bool anti_entropy::needs_ack(const channel& to) const {
+  if (to.reported.covers(to.awaited)) return false;
+  const auto& durable = store_.log().durable_vector();
+  return std::ranges::any_of(to.awaited.difference(to.reported).dots(), [&](const crdt::dot& last) {
+    return durable[last.origin] > to.reported[last.origin];
+  });
+}
+
+void anti_entropy::on_durable() {
+  announce(backlogged_, backlog_.is_refusing());
+  for (auto& each : channels_)
+    if (needs_ack(each)) send_status(each);
+}
+
+// -- Sending local entries
+
+void anti_entropy::flush() {
+  store_.flush_batch();
+  const crdt::dot newest{store_.origin(), store_.records().applied()[store_.origin()]};
+  const bool wrote = std::exchange(flushed_entry_, newest) != newest;
+  if (std::exchange(acks_requested_, urgency_.awaited) == urgency_.awaited) {
+    if (wrote && !should_linger()) send_local_entries();
+    return;
+  }
+  send_local_entries();
+  // The acknowledgement of a local entry covers all earlier records of the log. Without a new local
+  // entry at the awaited position, a status must carry the request.
+  const auto& directory = store_.log().directory();
+  const bool carried = wrote && urgency_.awaited >= directory.first() &&
+                       directory.at(urgency_.awaited).last_dot() == newest;
+  if (carried || urgency_.awaited <= peers_.majority_index()) return;
+  announced_index_ = urgency_.awaited;
+  for (auto& each : channels_) send_status(each);
+}
+
+/// Returns true if the newest local entries should wait for a timer, and starts that timer.
+bool anti_entropy::should_linger() {
+  if (self_.now() - linger_window_start_ >= linger_time) {
+    linger_window_start_ = self_.now();
+    frames_in_window_ = 0;
+  }
+  if (++frames_in_window_ <= immediate_frames_max) return false;
+  const auto newest = store_.log().changes().read_cached(store_.log().last_index(), 1);
+  if (!newest.empty() && newest.front().bytes->size() >= linger_bytes_max) return false;
+  if (!std::exchange(lingering_, true))
+    self_.after(linger_time, [this] {
+      lingering_ = false;
+      send_local_entries();
+    });
+  return true;
+}
+
+void anti_entropy::send_local_entries() {
+  for (auto& each : channels_) each.entries.send_local();
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,339 @@
+#include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+/// An offer is accepted only after this delay. Until then, another peer may still supply the
+/// missing entries from its log.
+constexpr int offer_delay_heartbeats = 25;
+
+void read_horizons(message::SyncStatus::Reader status, horizon_report& into) {
+  into.time_ms = status.getTimeMillis();
+  into.of_peers.clear();
+  for (const auto each : status.getHorizons())
+    into.of_peers.push_back(
+        {node_id{each.getNode()}, {each.getSynchronizedMillis(), each.getSharedUntilMillis()}});
+}
+
+}  // namespace
+
+peer_table::peer_table(const node_context& node, const group& replica_group,
+                       const store& local_store, const heartbeat_history& history)
+    : node_(node),
+      group_(replica_group),
+      store_(local_store),
+      history_(history),
+      incarnation_(node.ports.random->next() | 1),
+      opened_at_(now()) {
+  on_assignment_changed();
+}
+
+void peer_table::on_assignment_changed() {
+  const auto& nodes = group_.assignment;
+  local_role_ = role_in(nodes, node_.id);
+  std::vector<peer_state> next;
+  for (const auto each : nodes.involved_nodes()) {
+    if (each == node_.id) continue;
+    const auto known = index_of(each);
+    auto& remote = next.emplace_back(known ? std::move(peers_[*known]) : peer_state{each});
+    remote.role = role_in(nodes, each);
+    remote.answered_round = 0;
+    remote.adoption_vector.reset();
+  }
+  peers_ = std::move(next);
+}
+
+std::optional<std::size_t> peer_table::index_of(node_id node) const {
+  const auto at = std::ranges::find(peers_, node, &peer_state::id);
+  if (at == peers_.end()) return std::nullopt;
+  return at - peers_.begin();
+}
+
+// -- Updates
+
+bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
+  auto durable_bytes = text_of(status.getDurableVector());
+  auto unsynced_bytes = text_of(status.getUnsyncedVector());
+  const auto durable = crdt::version_vector::decode(durable_bytes);
+  const auto unsynced = crdt::version_vector::decode(unsynced_bytes);
+  if (!durable || !unsynced || status.getIncarnation() == 0) return false;
+
+  auto& remote = peers_[index];
+  if (remote.incarnation != status.getIncarnation()) reset(remote, status.getIncarnation());
+  if (status.getAssignmentVersion() < remote.assignment_version) return false;
+  remote.assignment_version = status.getAssignmentVersion();
+  if (!is_reachable(remote)) remote.acked_at = now();
+  remote.last_contact = now();
+  // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
+  if (status.getBaseHeartbeat() > remote.heartbeat)
+    remote.vector_known_since.reset();
+  else
+    remote.heartbeat = std::max(remote.heartbeat, status.getHeartbeat());
+  if (status.getFullVector() && !remote.vector_known_since) remote.vector_known_since = now();
+  for (const auto& last : durable->dots())
+    if (!remote.durable_vector.covers(last)) remote.last_advance_at[last.origin] = now();
+  remote.durable_vector.merge(*durable);
+  remote.applied_vector.merge(*durable);
+  remote.applied_vector.merge(*unsynced);
+  for (auto* vector : {&remote.durable_vector, &remote.applied_vector})
+    vector->rebase(store_.records().applied().base());
+  update_flags(remote, status);
+  update_acks(remote, status);
+  update_times(remote);
+  read_horizons(status, remote.horizons);
+  return true;
+}
+
+/// Incarnations are unordered, so a delayed message from the previous incarnation also causes a
+/// reset, and the next message of the current incarnation causes another reset.
+void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const {
+  peer_state fresh{.id = remote.id,
+                   .role = remote.role,
+                   .incarnation = new_incarnation,
+                   .previous_vector = std::move(remote.previous_vector),
+                   .caught_up_at = remote.caught_up_at,
+                   .replicated_until = remote.replicated_until};
+  fresh.previous_vector.merge(remote.durable_vector);
+  // An unreached catch-up target is dropped, because its entries may no longer exist anywhere.
+  if (remote.first_contact_vector &&
+      store_.records().applied().covers(*remote.first_contact_vector))
+    fresh.first_contact_vector = std::move(remote.first_contact_vector);
+  remote = std::move(fresh);
+}
+
+void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader status) const {
+  remote.origin = {status.getOrigin()};
+  if (remote.initialized != status.getInitialized()) remote.adoption_vector.reset();
+  remote.initialized = status.getInitialized();
+  remote.serving = status.getServing();
+  remote.disk_full = status.getDiskFull();
+  remote.reserve_exhausted = status.getReserveExhausted();
+  remote.quiescent = status.getQuiescent();
+  remote.outdated = status.getOutdated();
+  if (!status.getOffersSnapshot())
+    remote.snapshot_offered_at.reset();
+  else if (!remote.snapshot_offered_at)
+    remote.snapshot_offered_at = now();
+  // An uninitialized peer already knows that it may lack entries.
+  if (!remote.initialized) remote.previous_vector = {};
+  if (!remote.initialized || status.getFullVector())
+    remote.rolled_back =
+        group_.recovers_from_rollbacks && !remote.durable_vector.covers(remote.previous_vector);
+}
+
+void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader status) const {
+  remote.round = std::max(remote.round, status.getRound());
+  const bool knows_incarnation = status.getAckedIncarnation() == incarnation_;
+  const bool knows_vector = knows_incarnation && status.getAckedHeartbeat() > 0;
+  remote.reports_rollback = knows_incarnation && status.getRollbackDetected();
+  if (knows_vector && status.getAckedHeartbeat() > remote.acked_heartbeat) remote.acked_at = now();
+  remote.acked_heartbeat =
+      knows_vector ? std::max(remote.acked_heartbeat, status.getAckedHeartbeat()) : 0;
+  if (!knows_incarnation) return;
+  remote.acked_round = std::max(remote.acked_round, status.getAckedRound());
+  if (!remote.vector_known_since) return;
+  // The peer has now discarded the acknowledgements of this replica's earlier incarnations.
+  if (!remote.first_contact_vector) remote.first_contact_vector = remote.durable_vector;
+  if (!is_current(remote)) return;
+  if (!remote.adoption_vector) remote.adoption_vector = remote.durable_vector;
+  // An answer counts only after both replicas have checked each other for a disk rollback.
+  const bool trusted = knows_vector && !remote.rolled_back && !remote.reports_rollback;
+  if (!trusted || !remote.serving || status.getAckedRound() <= remote.answered_round) return;
+  remote.answered_round = status.getAckedRound();
+  remote.answer_vector = remote.durable_vector;
+}
+
+void peer_table::update_times(peer_state& remote) const {
+  const auto* acked = history_.find(remote.acked_heartbeat);
+  if (acked != nullptr && remote.vector_known_since && is_current(remote) &&
+      store_.records().applied().covers(remote.durable_vector))
+    remote.caught_up_at = std::max(remote.caught_up_at, acked->recorded_at);
+  for (const auto& each : history_.newest_first()) {
+    if (each.recorded_at <= remote.replicated_until) break;
+    if (remote.durable_vector.covers(each.durable_vector))
+      remote.replicated_until = each.recorded_at;
+  }
+}
+
+// -- Reachability
+
+void peer_table::set_quiescent(bool quiescent) {
+  if (std::exchange(quiescent_, quiescent) != quiescent) quiescence_changed_at_ = now();
+}
+
+duration peer_table::quiescent_interval() const {
+  return std::max<duration>(std::chrono::seconds{1}, duration{node_.timing.heartbeat_timeout} / 3);
+}
+
+duration contact_timeout(const timing& intervals) {
+  return std::max(intervals.heartbeat_timeout, 10 * intervals.leader_heartbeat);
+}
+
+bool peer_table::is_recent(time_point when) const {
+  return when != time_point{} && now() - when <= contact_timeout(node_.timing);
+}
+
+/// A quiescent peer may stay silent for longer. After the local replica has left quiescence, the
+/// peer must answer within the normal timeout.
+bool peer_table::is_reachable(const peer_state& remote) const {
+  if (remote.incarnation == 0) return false;
+  return is_recent(remote.last_contact) ||
+         (remote.quiescent && is_recent(remote.last_contact + quiescent_interval()) &&
+          (quiescent_ || is_recent(quiescence_changed_at_)));
+}
+
+/// Each of the two replicas may be quiescent.
+duration peer_table::answer_timeout() const {
+  return contact_timeout(node_.timing) + 2 * quiescent_interval();
+}
+
+bool peer_table::is_in_touch(const peer_state& remote) const {
+  return is_reachable(remote) && remote.vector_known_since &&
+         now() - remote.acked_at <= answer_timeout();
+}
+
+bool peer_table::is_current(const peer_state& remote) const {
+  return remote.assignment_version == group_.assignment.version ||
+         mutant(bug::other_assignment_counted);
+}
+
+/// The acknowledgements of an unreachable peer expire, because the peer may have lost its disk and
+/// rejoined through other replicas.
+bool peer_table::is_trusted(const peer_state& remote) const {
+  return remote.initialized && is_current(remote) && is_reachable(remote);
+}
+
+bool peer_table::is_reachable_origin(crdt::origin_id origin) const {
+  return std::ranges::any_of(
+      peers_, [&](const peer_state& each) { return each.origin == origin && is_reachable(each); });
+}
+
+bool peer_table::is_first_reachable() const {
+  const auto position = std::ranges::find(group_.replicas(), node_.id) - group_.replicas().begin();
+  return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
+    const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
+    const bool is_busy = busy_at != time_point{} && is_recent(busy_at);
+    return (is_reachable(each) || is_busy) && each.initialized && !each.outdated;
+  });
+}
+
+// -- Progress
+
+duration peer_table::lag_of(const peer_state& remote) const {
+  if (remote.durable_vector.covers(store_.records().applied())) return {};
+  return now() - std::max(remote.replicated_until, opened_at_);
+}
+
+peer_table::summary peer_table::summarize() const {
+  summary all;
+  for (const auto& each : peers_) {
+    const bool reachable = is_reachable(each);
+    const bool is_replica = each.role == replica_role::replica;
+    all.rollback_reported = all.rollback_reported || (reachable && each.reports_rollback);
+    if (!is_source(group_.assignment, each.id)) continue;
+    all.reachable += reachable && is_replica ? 1 : 0;
+    if (reachable && each.assignment_version == group_.assignment.version && !is_current(each))
+      all.misconfigured = each.id;
+    const bool serves = each.serving && reachable && is_replica;
+    if (each.adoption_vector && store_.log().durable_vector().covers(*each.adoption_vector))
+      all.merged_serving += serves ? 1 : 0;
+    else
+      all.unmerged.push_back(each.id);
+    if (!each.first_contact_vector) {
+      all.uncontacted.push_back(each.id);
+      continue;
+    }
+    all.initialized += each.initialized ? 1 : 0;
+    all.serving += serves ? 1 : 0;
+    all.acked += each.acked_heartbeat > 0 && is_replica ? 1 : 0;
+    const bool covered = store_.log().durable_vector().covers(*each.first_contact_vector);
+    all.caught_up = all.caught_up && covered;
+    all.caught_up_with_reachable = all.caught_up_with_reachable && (covered || !reachable);
+  }
+  return all;
+}
+
+/// A retiring peer may still have concurrent entries. A joining peer writes only after a switch,
+/// and then has the stable entries.
+std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
+  auto stable = store_.log().durable_vector();
+  for (const auto& each : peers_) {
+    if (each.role == replica_role::joining) continue;
+    if (!each.vector_known_since || !is_current(each) ||
+        !store_.records().applied().covers(each.durable_vector))
+      return std::nullopt;
+    stable.intersect(each.durable_vector);
+  }
+  return stable;
+}
+
+bool peer_table::counts_for_writes(const peer_state& remote) const {
+  return remote.role == replica_role::replica && is_trusted(remote);
+}
+
+log_index peer_table::majority_index() const {
+  const auto& log = store_.log();
+  if (majority_index_ >= log.last_index()) return majority_index_;
+  const auto on_majority = [&](const auto& entries) {
+    const auto remote = std::ranges::count_if(peers_, [&](const peer_state& each) {
+      return each.durable_vector.covers(entries) && counts_for_writes(each);
+    });
+    const bool local = local_role_ == replica_role::replica && log.durable_vector().covers(entries);
+    return static_cast<std::size_t>(remote) + (local ? 1 : 0) >= group_.majority();
+  };
+  // The compacted vector covers the entries that came from snapshots or have left the log.
+  if (!on_majority(log.directory().compacted_vector())) return majority_index_;
+  majority_index_ = std::max(majority_index_, log.directory().first().previous());
+  while (majority_index_ < log.last_index() &&
+         on_majority(log.directory().at(majority_index_.next()).last_dot()))
+    majority_index_ = majority_index_.next();
+  return majority_index_;
+}
+
+std::optional<time_point> peer_table::synchronized_at() const {
+  auto oldest = now();
+  for (const auto& each : peers_)
+    if (each.role == replica_role::replica) oldest = std::min(oldest, each.caught_up_at);
+  return oldest == time_point{} ? std::nullopt : std::optional{oldest};
+}
+
+std::vector<peer_progress> peer_table::progress() const {
+  std::vector<peer_progress> all;
+  all.reserve(peers_.size());
+  for (const auto& each : peers_)
+    if (each.role == replica_role::replica)
+      all.push_back({.node = each.id,
+                     .incarnation = each.incarnation,
+                     .reachable = is_reachable(each),
+                     .serving = each.serving && !each.rolled_back,
+                     .counts_for_writes = counts_for_writes(each),
+                     .disk_full = each.disk_full,
+                     .reserve_exhausted = each.reserve_exhausted,
+                     .answered_round = each.answered_round,
+                     .answer = each.answer_vector,
+                     .durable = each.durable_vector});
+  return all;
+}
+
+// -- Snapshot offers
+
+std::optional<node_id> peer_table::snapshot_source() const {
+  for (const auto& each : peers_)
+    if (is_reachable(each) && each.snapshot_offered_at &&
+        now() - *each.snapshot_offered_at >= offer_delay_heartbeats * node_.timing.leader_heartbeat)
+      return each.id;
+  return std::nullopt;
+}
+
+void peer_table::clear_snapshot_offers() {
+  for (auto& each : peers_) each.snapshot_offered_at.reset();
+}
+
+}  // namespace understudy::multi_writer

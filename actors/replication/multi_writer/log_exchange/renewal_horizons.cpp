@@ -1,0 +1,82 @@
+#include "actors/replication/multi_writer/log_exchange/renewal_horizons.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+void renewal_horizons::tick() {
+  time_ms_ = node_.cluster_time_ms();
+  std::erase_if(tracked_, [this](const auto& each) { return !peers_.index_of(each.first); });
+  for (const auto& each : peers_.all()) {
+    // This replica may have sent the peer any of its records before the start.
+    const tracked_peer first{.shared_until_ms = store_.records().latest_timestamp().ms()};
+    advance(tracked_.try_emplace(each.id, first).first->second, each);
+  }
+  for (const auto& reporter : peers_.all())
+    for (const auto& [node, horizon] : reporter.horizons.of_peers)
+      if (const auto known = tracked_.find(node); known != tracked_.end())
+        known->second.shared_until_ms =
+            std::max(known->second.shared_until_ms, horizon.shared_until_ms);
+}
+
+/// Keeps a sample until its entries are applied. Under load, a replica never has all entries of a
+/// peer at one moment.
+void renewal_horizons::advance(tracked_peer& known, const peer_state& remote) const {
+  const auto& records = store_.records();
+  known.shared_until_ms = shared_until_ms(known, remote);
+  known.was_reachable = peers_.is_reachable(remote);
+  if (known.pending && records.applied().covers(known.pending->entries))
+    known.reached = std::exchange(known.pending, std::nullopt)->report;
+  // The entries of an earlier incarnation may no longer exist anywhere.
+  if (known.pending && known.pending->incarnation != remote.incarnation) known.pending.reset();
+  if (known.pending || !remote.vector_known_since) return;
+  if (records.applied().covers(remote.applied_vector))
+    known.reached = remote.horizons;
+  else
+    known.pending = sample{remote.incarnation, remote.applied_vector, remote.horizons};
+}
+
+/// This replica sends entries to a peer until the peer is unreachable, and cannot know whether the
+/// last ones have arrived.
+std::int64_t renewal_horizons::shared_until_ms(const tracked_peer& known,
+                                               const peer_state& remote) const {
+  const bool is_sharing =
+      peers_.is_in_touch(remote) || (known.was_reachable && !peers_.is_reachable(remote));
+  return std::max(known.shared_until_ms, is_sharing ? store_.records().latest_timestamp().ms() : 0);
+}
+
+/// Passes on only the times that the peers themselves have reported. A time from a clock that was
+/// ahead would otherwise circulate forever.
+void renewal_horizons::fill_status(message::SyncStatus::Builder status, node_id receiver) const {
+  status.setTimeMillis(time_ms_);
+  auto list =
+      status.initHorizons(static_cast<unsigned>(tracked_.size() - tracked_.count(receiver)));
+  for (unsigned i = 0; const auto& [node, known] : tracked_) {
+    if (node == receiver) continue;
+    list[i].setNode(node.value);
+    list[i].setSynchronizedMillis(known.reached.time_ms);
+    list[i++].setSharedUntilMillis(known.shared_until_ms);
+  }
+}
+
+std::vector<crdt::peer_horizon> renewal_horizons::all() const {
+  std::vector<crdt::peer_horizon> found;
+  for (const auto& each : peers_.all())
+    if (each.role != replica_role::joining) found.push_back(horizon_of(each));
+  return found;
+}
+
+crdt::peer_horizon renewal_horizons::horizon_of(const peer_state& remote) const {
+  const auto known = tracked_.find(remote.id);
+  if (known == tracked_.end()) return {0, store_.records().latest_timestamp().ms()};
+  crdt::peer_horizon horizon{known->second.reached.time_ms, shared_until_ms(known->second, remote)};
+  if (peers_.is_in_touch(remote)) return horizon;
+  for (const auto& [reporter, other] : tracked_)
+    for (const auto& [node, reported] : other.reached.of_peers)
+      if (node == remote.id)
+        horizon.synchronized_ms = std::max(horizon.synchronized_ms, reported.synchronized_ms);
+  return horizon;
+}
+
+}  // namespace understudy::multi_writer

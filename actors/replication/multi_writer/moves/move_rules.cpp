@@ -1,0 +1,57 @@
+#include "actors/replication/multi_writer/moves/move_rules.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+template <class Predicate>
+std::size_t count_among(const std::vector<node_id>& nodes, std::span<const replica_entries> known,
+                        Predicate holds) {
+  return static_cast<std::size_t>(std::ranges::count_if(known, [&](const replica_entries& each) {
+    return std::ranges::count(nodes, each.node) > 0 && holds(each);
+  }));
+}
+
+}  // namespace
+
+replica_role role_in(const assignment& nodes, node_id node) {
+  if (nodes.has_replica(node)) return replica_role::replica;
+  if (std::ranges::count(nodes.joining, node) > 0) return replica_role::joining;
+  return nodes.involves(node) ? replica_role::retiring : replica_role::none;
+}
+
+bool is_source(const assignment& nodes, node_id node) {
+  return nodes.has_replica(node) || std::ranges::count(nodes.previous, node) > 0;
+}
+
+bool has_merged_with_previous(const assignment& nodes, const crdt::version_vector& durable,
+                              std::span<const replica_entries> known) {
+  if (mutant(bug::joining_replica_not_merged)) return true;
+  const auto merged = count_among(nodes.previous, known, [&](const replica_entries& each) {
+    return durable.covers(each.at_adoption);
+  });
+  return merged >=
+         (mutant(bug::merged_with_one_source) ? 1 : intersecting_count(nodes.previous.size()));
+}
+
+bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries,
+                    std::span<const replica_entries> known) {
+  const auto copies = count_among(nodes.replicas, known, [&](const replica_entries& each) {
+    return each.durable.covers(entries);
+  });
+  return 2 * copies > nodes.replicas.size();
+}
+
+bool are_earlier_writes_on_majority(const assignment& nodes,
+                                    std::span<const replica_entries> known) {
+  const auto spread = count_among(nodes.replicas, known, [&](const replica_entries& each) {
+    return is_on_majority(nodes, each.at_adoption, known);
+  });
+  return 2 * spread > nodes.replicas.size() || mutant(bug::removed_without_merge);
+}
+
+}  // namespace understudy::multi_writer

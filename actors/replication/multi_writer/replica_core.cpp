@@ -1,0 +1,574 @@
+#include "actors/replication/multi_writer/replica_core.hpp"
+
+#include "actors/heartbeat/speed_rules.hpp"
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/replica/leader_tracker.hpp"
+#include "actors/replication/replica/replica_position.hpp"
+#include "actors/replication/replica/scheduling/progress_watch.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/service/import_records.hpp"
+#include "runtime/storage/quarantine.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+/// The longest time that a running node needs to connect to a node that has just started.
+constexpr duration reconnect_time = std::chrono::seconds{2};
+
+/// The records as a request handler would read them now.
+class resolved_records final : public committed_records {
+ public:
+  resolved_records(const node_context& node, const group& replica_group, const store& data)
+      : node_(node), group_(replica_group), store_(data) {}
+
+  record_bytes get(std::string_view key) const override { return make_view().get(key); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                     const record_callback& visit) const override {
+    return make_view().scan(cursor, budget, visit);
+  }
+
+ private:
+  crdt::request_view make_view() const {
+    return {store_.records(), node_.cluster_time_ms(), group_.partition, group_.plans};
+  }
+
+  const node_context& node_;
+  const group& group_;
+  const store& store_;
+};
+
+}  // namespace
+
+replica_core::replica_core(node_actor& self, const group& replica_group, events handlers)
+    : self_(self), group_(replica_group), events_(std::move(handlers)), name_(group_.name()) {
+  open(/*quarantine=*/false);
+}
+
+replica_core::components::components(replica_core& core, std::unique_ptr<store> opened)
+    : backlog(core.self_.node()),
+      data(std::move(opened)),
+      replication(core.self_, core.group_, *data, backlog),
+      compactor(*data, core.group_.limits, core.self_.node().ports.clock,
+                core.self_.node().disk_space),
+      feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
+           core.group_.on_commit,
+           std::make_unique<resolved_records>(core.self_.node(), core.group_, *data)),
+      provider(core.self_, core.group_, *data, compactor),
+      fetcher(core.self_, core.group_, *data, backlog,
+              std::bind_front(&replica_core::on_merge_ended, &core)),
+      executor(core.self_.node(), core.group_, *data, backlog,
+               [this] { return replication.may_start_work(); }),
+      lost_writes(core.self_, core.group_, *data, replication.peers()),
+      move(core.self_, core.group_, *data, replication.peers(), lost_writes),
+      inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
+
+/// Messages that arrive before the store is open are dropped. The peers repeat them. An empty
+/// status tells them meanwhile that this replica is loading, and not cut off (work_gate.hpp).
+std::vector<typed_handler> replica_core::peer_handlers() {
+  return {on<message::SyncStatus>([this](auto status, const sender& from) {
+            if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
+              (void)self_.send_frame<message::SyncStatus>(
+                  {from.node, self_.key()}, {}, [](auto) {}, 20);
+            if (!open_) return rebuild_if_possible(status, from);
+            open_->replication.handle_status(status, from);
+            notify();
+          }),
+          on_frame<message::EntryBatches>([this](const frame& entries, const sender& from) {
+            if (open_ && !is_merging()) handle_entries(entries, from);
+          }),
+          on<message::SnapshotRequest>([this](auto request, const sender& from) {
+            if (open_ && open_->replication.may_provide_snapshots())
+              open_->provider.handle_request(request, from.node);
+          }),
+          on<message::SnapshotReply>([this](auto reply, const sender& from) {
+            if (open_) open_->provider.handle_reply(reply, from.node);
+          }),
+          on<message::SnapshotChunk>([this](auto chunk, const sender& from) {
+            if (open_) open_->fetcher.handle_chunk(chunk, from.node);
+          })};
+}
+
+void replica_core::log_event(const std::string& text) const {
+  self_.node().ports.log->write(severity::event, text);
+}
+
+void replica_core::enter(replica_phase next) {
+  phase_ = next;
+  phase_started_at_ = self_.now();
+  if (open_) open_->replication.set_serving(next == replica_phase::serving);
+}
+
+// -- Opening
+
+void replica_core::open(bool quarantine) {
+  auto journaled_group = group_;
+  journaled_group.limits.log.redo = self_.node().redo;
+  self_.run_job(
+      lane::log,
+      [quarantine, ports = self_.node().ports, node = self_.node().name,
+       replica_group = std::move(journaled_group)]() -> result<std::unique_ptr<store>> {
+        const auto directory = parent_of(replica_group.directory);
+        if (auto finished = finish_quarantine(*ports.disk, directory); !finished)
+          return finished.error();
+        if (quarantine) {
+          auto files = quarantine_replica(ports.disk, directory, quarantine_state::unexamined);
+          if (!files) return files.error();
+          ports.log->write(severity::event, node + ": data of " + replica_group.name() +
+                                                " is damaged and will be rebuilt from the other "
+                                                "replicas; the old files are kept in " +
+                                                files->pattern());
+        }
+        return store::open(ports, node, replica_group);
+      },
+      [this](auto opened) { on_opened(std::move(opened)); });
+}
+
+void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
+  if (phase_ == replica_phase::stopping) return self_.quit();
+  const auto& node = self_.node().name;
+  if (!opened && opened.error().code == errc::corrupted) {
+    enter(replica_phase::damaged);
+    damage_ = opened.error().text;
+    if (group_.assignment.involved_nodes().size() > 1)
+      return log_event(node + ": the change log of " + name_ +
+                       " is damaged and will be rebuilt once a replica that has the data is "
+                       "reachable: " +
+                       damage_);
+    damage_ = "the change log of " + name_ +
+              " is damaged, and there is no other replica, so restore the data directory or a "
+              "backup if you can: " +
+              damage_;
+    return log_event(node + ": " + damage_);
+  }
+  if (!opened) {
+    log_event(node + " cannot use its change log of " + name_ + ": " + opened.error().text);
+    return self_.fail(opened.error().text);
+  }
+  const auto on_durable = [this] {
+    const auto& changes = open_->data->log().changes();
+    open_->backlog.release(changes.durable_index(), changes.last_index());
+    open_->compactor.compact();
+    open_->replication.on_durable();
+    open_->fetcher.on_durable();
+    notify();
+  };
+  open_ = std::make_unique<components>(*this, std::move(*opened));
+  open_->data->attach(self_.handle(),
+                      {on_durable, [this](const failure& reason) { self_.fail(reason.text); },
+                       std::bind_front(&log_backlog::add, &open_->backlog)},
+                      &open_->feed);
+  for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  // The original of a copied directory may have counted since the copy was made.
+  if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
+    log.mark_uninitialized();
+  enter(replica_phase::catching_up);
+  watch_progress(self_, replica_key(group_.service.name(), group_.partition), "log writes",
+                 [this] { return write_progress_of(open_->data->log().changes()); });
+  watch_progress(self_, replica_key(group_.service.name(), group_.partition), "entries for peers",
+                 [this] { return open_->replication.send_progress(); });
+  events_.on_opened();
+  tick();
+}
+
+/// Gives up a damaged log only if another replica has data. If all logs are damaged at once, an
+/// operator must decide.
+void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const sender& from) {
+  if (phase_ != replica_phase::damaged || !status.getInitialized()) return;
+  if (!is_source(group_.assignment, from.node)) return;
+  enter(replica_phase::opening);
+  open(/*quarantine=*/true);
+}
+
+// -- Starting to serve
+
+bool replica_core::try_start_serving(const peer_table::summary& peers) {
+  const auto& log = open_->data->log();
+  if (bootstrapping_ || is_merging() || log.is_installing()) return false;
+  if (role() != replica_role::replica) return false;
+  if (log.is_initialized()) {
+    enter(replica_phase::serving);
+    log_event(self_.node().name + " is serving requests for " + name_);
+    return true;
+  }
+  if (is_switching_in()) {
+    if (open_->move.has_merged() || (peers.unmerged.empty() && peers.initialized > 0)) initialize();
+    return false;
+  }
+  // After a restore of all directories, no replica is initialized, although the logs have data.
+  // In a forced recovery, the operator has accepted that the survivors may have none.
+  const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
+  // A directory that has served before is not missing, even if a power failure has taken all
+  // entries.
+  const bool is_new = !log.was_initialized() && log.last_index().is_none();
+  const bool lacks_data = group_.existing && !is_recovered && is_new;
+  if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
+    bootstrap();
+  return false;
+}
+
+void replica_core::bootstrap() {
+  const auto& node = self_.node();
+  if (open_->data->records().applied().empty()) {
+    // One event covers all partitions that have the same replicas.
+    const bool spread = group_.replicas().size() < node.nodes().size();
+    const bool reports = group_.partition.index < (spread ? node.nodes().size() : 1) &&
+                         group_.replicas().front() == node.id;
+    node.ports.log->write(reports ? severity::event : severity::info,
+                          starts_empty_text(spread ? name_ : group_.service.name()));
+  } else if (const auto with_data = open_->replication.peers().summarize().initialized;
+             with_data > 0 && group_.replicas().size() >= group_.majority() + with_data) {
+    log_event(node.name + ": a majority of the disks of " + name_ +
+              " is new or was lost. Writes that only those disks had are lost, even if "
+              "acknowledged; the service continues with the data of the remaining replicas");
+  }
+  initialize();
+}
+
+void replica_core::initialize() {
+  bootstrapping_ = true;
+  open_->data->log().mark_initialized(self_.node().id, [this] {
+    bootstrapping_ = false;
+    notify();
+  });
+}
+
+void replica_core::stop_serving() {
+  enter(replica_phase::catching_up);
+}
+
+std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
+  const auto& log = open_->data->log();
+  if (role() != replica_role::replica || is_switching_in()) return {};
+  if (log.is_initialized() || peers.initialized > 0) return {};
+  const bool empty = log.last_index().is_none();
+  if (peers.uncontacted.empty())
+    return group_.existing && empty ? no_data_text(group_.service.name()) : std::string{};
+  const auto missing = names_of(self_.node(), peers.uncontacted);
+  return empty ? waiting_for_nodes_text(missing)
+               : waiting_for_nodes_text(missing,
+                                        "a restored cluster starts once all nodes are reachable");
+}
+
+/// Waits before logging, because the other nodes of a starting cluster appear within moments. Only
+/// the first partition logs, because all partitions of a node have the same reason.
+void replica_core::log_waiting_reason(const std::string& reason) {
+  if (reason == logged_waiting_reason_ || time_in_phase() < std::chrono::seconds{3}) return;
+  logged_waiting_reason_ = reason;
+  if (!reason.empty() && group_.partition.index == 0) log_event(self_.node().name + ": " + reason);
+}
+
+// -- Moves
+
+void replica_core::on_assignment_changed(const assignment& previous) {
+  for (const auto each : previous.replicas)
+    if (each != self_.node().id && !group_.assignment.has_replica(each))
+      clear_peer_metrics(self_.node(), group_, each);
+  if (!open_) return;
+  open_->replication.on_assignment_changed();
+  open_->move.on_assignment_changed();
+  if (is_serving() && role() != replica_role::replica) stop_serving();
+  tick();
+}
+
+// -- Heartbeats
+
+void replica_core::tick() {
+  const auto number = ++tick_count_;
+  quiescent_ = false;
+  auto& peers = open_->replication.peers();
+  const auto& log = open_->data->log();
+  open_->replication.tick();
+  if (log.is_installing()) peers.clear_snapshot_offers();
+  if (role() == replica_role::joining && self_.node().view()->are_moves_paused)
+    open_->fetcher.pause();
+  else
+    open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
+  open_->provider.tick(peers);
+  open_->data->requests().expire_keys(self_.node().cluster_time_ms());
+  if (!snapshotting_) write_snapshot();
+  if (!is_merging()) open_->lost_writes.tick();
+  if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());
+  track_disk_stall();
+  report_disk_and_metrics();
+  events_.on_progress();
+  track_catch_up();
+  quiescent_ = is_serving() && open_->replication.is_quiescent();
+  self_.after(quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat,
+              [this, number] {
+                if (number == tick_count_) tick();
+              });
+}
+
+/// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
+/// saturated disk is not stalled either, as long as the wait resembles its recent syncs.
+///
+/// The node's clients write through a peer meanwhile. They return only once this replica has caught
+/// up, because they would otherwise read values that are older than their own writes.
+void replica_core::track_disk_stall() {
+  const auto& node = self_.node();
+  const auto writing = write_progress_of(open_->data->log().changes());
+  stalled_ticks_ =
+      std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
+  // The log may be idle only because other partitions have used up the memory for writes.
+  if (!writing && !missed_vector_ && open_->backlog.admits_write(group_.limits.chunk_bytes)) return;
+  const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
+  const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
+  const auto own = node.speeds->of(node.id);
+  const bool is_stalled =
+      (wait > limit && is_much_slower(wait, own.sync)) || (own.is_impaired && own.sync > limit);
+  if (mutant(bug::stalled_disk_executes) ||
+      (!is_stalled &&
+       (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_))))
+    return missed_vector_.reset();
+  missed_vector_.emplace();
+  const auto& peers = open_->replication.peers();
+  for (const auto& each : peers.all())
+    if (peers.is_reachable(each)) missed_vector_->merge(each.durable_vector);
+}
+
+/// A replica serves before it has caught up, so that a node is available without its peers. Such a
+/// node also becomes ready, but only after the peers have had time to connect.
+void replica_core::track_catch_up() {
+  const auto& peers = open_->replication.peers();
+  const auto summary = peers.summarize();
+  const bool needs_snapshot = peers.snapshot_source().has_value();
+  if (!is_serving() || needs_snapshot || !summary.caught_up_with_reachable)
+    return catch_up_.restart();
+  const bool awaits_peers = !summary.uncontacted.empty() &&
+                            time_in_phase() < reconnect_time + contact_timeout(self_.node().timing);
+  if (catch_up_.is_caught_up() || awaits_peers) return;
+  crdt::version_vector wanted;
+  for (const auto& each : peers.all())
+    if (peers.is_reachable(each) && each.role == replica_role::replica)
+      wanted.merge(each.durable_vector);
+  catch_up_.update(wanted, self_.now(), [this](const crdt::version_vector& target) {
+    return open_->data->log().durable_vector().covers(target);
+  });
+}
+
+std::string replica_core::catch_up_reason() const {
+  const auto& node = self_.node();
+  const auto& peers = open_->replication.peers();
+  const auto& applied = open_->data->records().applied();
+  for (const auto& each : peers.all()) {
+    if (!peers.is_reachable(each) || applied.covers(each.durable_vector)) continue;
+    auto wanted = applied;
+    wanted.merge(each.durable_vector);
+    return catching_up_text(node.name, node.name_of(each.id), entry_count(applied),
+                            entry_count(wanted));
+  }
+  const auto missing = names_of(node, peers.summarize().uncontacted);
+  if (missing.empty()) return catching_up_text(node.name, "the other replicas", 0, 0);
+  return waiting_for_nodes_text(missing, node.name + " has just started and may lack writes");
+}
+
+void replica_core::report_disk_and_metrics() {
+  const auto& node = self_.node();
+  const auto& records = open_->data->records();
+  if (node.disk_space)
+    node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
+                                      records.usage().bytes, records.size(),
+                                      open_->data->log().changes().disk_bytes());
+  if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
+      was_full != disk_full_)
+    log_event("the disk of " + node.name +
+              (disk_full_ ? " is full: " + name_ + " rejects all writes except deletes"
+                          : " has space again"));
+  if (self_.now() - metrics_updated_at_ < std::chrono::seconds{1}) return;
+  metrics_updated_at_ = self_.now();
+  update_metrics(node, group_, *open_->data, open_->replication.peers(),
+                 open_->lost_writes.unresolved_count());
+  if (disk_full_) open_->compactor.snapshot_if_fits();
+}
+
+/// Reports progress to the owning actor. Sends a heartbeat first if the event ends quiescence.
+/// While a flush is scheduled, the flush reports the progress: entries then leave before replies,
+/// and the disks work while the replies are written to the clients' sockets.
+void replica_core::notify() {
+  if (quiescent_ && !(is_serving() && open_->replication.is_quiescent())) return tick();
+  if (!flush_scheduled_) events_.on_progress();
+}
+
+void replica_core::record_activity() {
+  open_->replication.record_activity();
+  if (quiescent_) schedule_flush();
+}
+
+// -- Requests
+
+void replica_core::open_session(message::OpenSession::Reader request, const sender& from) {
+  const auto& node = self_.node();
+  const auto fill = [&](message::SessionOpened::Builder opened) {
+    opened.setNonce(request.getNonce());
+    opened.setSession(node.ports.random->next() | 1);
+    opened.setHlcTimestamp(open_->data->clock().last().value + 1);
+  };
+  const understudy::address source{node.id, replica_key(group_.service.name(), group_.partition)};
+  (void)node.send(from.node,
+                  make_frame<message::SessionOpened>({0, source, from.actor, {}}, fill, 8));
+}
+
+executed_batch replica_core::execute(request_slice& slice, const execute_options& options) {
+  auto& replication = open_->replication;
+  schedule_flush();
+  replication.record_activity();
+  auto result = open_->executor.execute(slice, options, replication.stable_vector());
+  replication.allow_on_full_disks(open_->executor.last_delete_index());
+  open_->move.record_request();
+  if (options.required.level != acknowledgement::async)
+    replication.await_durability(result.write_index);
+  if (options.required.reads_on_majority &&
+      result.read_index > replication.peers().majority_index())
+    replication.await_durability(result.read_index);
+  return result;
+}
+
+bool replica_core::run_periodic_task(const service::periodic_task& task) {
+  if (is_merging() || !replication().may_start_work()) return false;
+  const bool has_more = open_->executor.run_periodic_task(task, replication().horizons().all());
+  if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
+  return has_more;
+}
+
+void replica_core::schedule_flush() {
+  if (std::exchange(flush_scheduled_, true)) return;
+  self_.defer([this] {
+    flush_scheduled_ = false;
+    open_->replication.flush();
+    notify();
+  });
+}
+
+// -- Entries and snapshots
+
+void replica_core::handle_entries(const frame& entries, const sender& from) {
+  for (const auto& each : open_->replication.handle_entries(entries, from)) {
+    open_->lost_writes.on_conflict(each.key, each.is_late);
+    count_conflict(self_.node(), group_, each);
+  }
+  notify();
+}
+
+/// Appends the next chunk of a due snapshot, and paces the chunks by limits::snapshot_rate and by
+/// the disk. One chunk at a time passes even a busy disk, because only a snapshot shortens the log.
+void replica_core::write_snapshot() {
+  snapshotting_ = open_->compactor.has_work();
+  if (!snapshotting_) return;
+  std::chrono::duration<double> pause{1};
+  const auto& log = open_->data->log().changes();
+  if (!open_->backlog.has_room(group_.limits.chunk_bytes) ||
+      (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk)) {
+    pause = self_.node().timing.leader_heartbeat;
+  } else if (!log.is_full()) {
+    pause *= static_cast<double>(open_->compactor.append_chunk()) /
+             static_cast<double>(group_.limits.snapshot_rate.get());
+    open_->last_chunk = log.last_index();
+  }
+  self_.after(std::chrono::duration_cast<duration>(pause), [this] { write_snapshot(); });
+}
+
+void replica_core::on_merge_ended(bool installed) {
+  if (is_merging()) return;  // The merge has failed the store, and the actor is terminating.
+  open_->replication.peers().clear_snapshot_offers();
+  if (installed) open_->lost_writes.on_snapshot_installed();
+  for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+  notify();
+}
+
+/// A retiring replica completes the exports that have started before the switch.
+void replica_core::run_export_step(const export_snapshot& request) {
+  const bool is_retiring = role() == replica_role::retiring && open_ && !is_merging() &&
+                           open_->data->log().is_initialized();
+  if (!is_serving() && !is_retiring)
+    return request.completion->finish(failure{errc::unreachable, "the replica is not serving"});
+  request.completion->finish(
+      request.step(open_->feed, {.vector = open_->data->records().applied()}));
+}
+
+// -- Status and shutdown
+
+replica_facts replica_core::collect_facts(const routing_facts& routing) const {
+  // An empty replica without peers begins at once, unless the partition has had data.
+  const bool stays_empty = open_ && !open_->data->log().is_initialized() &&
+                           time_in_phase() >= election_grace(self_.node().timing);
+  replica_facts facts{.node = self_.node().id,
+                      .phase = is_merging() ? replica_phase::catching_up : phase_,
+                      .is_only_copy_lost = (phase_ == replica_phase::damaged || stays_empty) &&
+                                           group_.assignment.involved_nodes().size() == 1,
+                      .is_caught_up = catch_up_.is_caught_up(),
+                      .routing = routing};
+  if (!open_) return facts;
+  facts.role =
+      role() == replica_role::replica && is_switching_in() ? replica_role::joining : role();
+  const auto& peers = open_->replication.peers();
+  const std::size_t with_room = std::ranges::count_if(peers.all(), [&](const peer_state& each) {
+    return each.role == replica_role::replica && peers.is_reachable(each) && !each.disk_full;
+  });
+  facts.is_left_behind = open_->data->log().changes().is_full() && routing.write_quorum > 1 &&
+                         with_room >= routing.write_quorum;
+  if (facts.phase == replica_phase::serving && facts.role == replica_role::replica)
+    facts.marker = marker_cause(open_->data->records().get(restore_marker_key).value);
+  return facts;
+}
+
+void replica_core::fill_status(message::ServiceStatus::Builder status,
+                               const routing_facts& routing) const {
+  const auto facts = collect_facts(routing);
+  write_condition(status, condition_of(facts));
+  fill_settings(status, self_.node(), group_);
+  if (!routing.executor.is_none() && !routing.lacks_quorum)
+    status.setLeader(self_.node().name_of(routing.executor));
+  switch (facts.phase) {
+    case replica_phase::opening: status.setRole(message::Role::OPENING); break;
+    case replica_phase::damaged:
+      status.setRole(message::Role::DAMAGED);
+      status.setReason(damage_);
+      break;
+    case replica_phase::serving: status.setRole(group_.serving_role); break;
+    default: status.setRole(message::Role::CATCHING_UP);
+  }
+  if (!open_) return;
+  fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  status.setOutdated(open_->replication.is_outdated());
+  status.setIncomplete(!open_->data->log().is_initialized());
+  if (facts.role != replica_role::replica) {
+    status.setRole(facts.role == replica_role::retiring ? message::Role::RETIRING
+                                                        : message::Role::JOINING);
+    status.setCaughtUp(true);  // The node forwards its requests.
+    return;
+  }
+  status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
+  if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
+    status.setReason(catch_up_reason());
+  if (facts.is_left_behind)
+    status.setReason("the disk of " + self_.node().name + " is full, so it misses the writes");
+  if (!is_serving() || is_merging()) return;
+  if (const auto* reason = marker_reason(open_->data->records().get(restore_marker_key).value))
+    status.setReason(reason);
+}
+
+/// If the store is still opening, on_opened() terminates the actor.
+void replica_core::stop() {
+  if (phase_ == replica_phase::damaged) return self_.quit();
+  enter(replica_phase::stopping);
+  if (!open_) return;
+  drain_vector_ = open_->data->records().applied();
+  open_->replication.await_durability(open_->data->latest_index());
+  schedule_flush();
+}
+
+bool replica_core::is_drained() const {
+  if (phase_ != replica_phase::stopping || !open_) return false;
+  const auto& peers = open_->replication.peers();
+  const auto lags = [&](const peer_state& each) {
+    return peers.is_reachable(each) && !each.durable_vector.covers(drain_vector_);
+  };
+  return time_in_phase() >= drain_max ||
+         (open_->data->log().changes().is_idle() && std::ranges::none_of(peers.all(), lags));
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,373 @@
+#include "actors/replication/multi_writer/requests/request_executor.hpp"
+
+#include "actors/replication/multi_writer/requests/tracking_view.hpp"
+#include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "actors/replication/replica/requests/prefetch.hpp"
+#include "actors/replication/replica/requests/transfer_time.hpp"
+#include "actors/replication/replica/scheduling/disk_admission.hpp"
+#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "messages/flat_copy.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/service/import_records.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "messages/inspection.capnp.h"
+
+namespace understudy::multi_writer {
+
+namespace {
+
+using request_state = executed_requests::request_state;
+
+/// An upper bound for the part of an entry that is neither a change nor a reply.
+constexpr std::size_t entry_overhead_bytes = 4096;
+
+/// Turns `reply` into a rejection. Returns no entry.
+crdt::dot reject(request_reply& reply, rejection reason) {
+  reply.outcome = message::Outcome::REJECTED;
+  reply.reason = reason.reason;
+  reply.text = std::move(reason.text);
+  reply.body = std::move(reason.code);
+  return {};
+}
+
+/// Replaces the contents of `into` with the request's body as a stream message.
+void copy_body(message::Request::Reader request, std::string& into) {
+  into.clear();
+  in_place_builder body{into, request.getBody().targetSize().wordCount + 1};
+  body.getRoot<capnp::AnyPointer>().set(request.getBody());
+  body.finish();
+}
+
+/// Returns true if a retry may execute the request again. `view` is the handler's view.
+bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
+  return !view.has_changes() && view.is_read_only() &&
+         (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
+}
+
+/// Returns true if `request` is a step with which a relay starts work, as opposed to the steps that
+/// record the outcome of work, and to an operator's commands.
+bool starts_work(const message::Request::Reader& request) {
+  if (request.getType() != capnp::typeId<message::OutboxRequest>()) return false;
+  const auto step = request.getBody().getAs<message::OutboxRequest>();
+  return step.isFireTimers() || step.isFetchEffects() || step.isFetchMessages() || step.isDeliver();
+}
+
+rejection outdated_rejection(const node_context& node) {
+  return {message::Reason::UNREACHABLE,
+          "the replica on " + node.name + " has been out of touch, and is catching up",
+          outdated_replica_code};
+}
+
+/// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
+/// A write with the acknowledgement level `async` needs only the local disk.
+std::optional<rejection> check_replicas_room(const node_context& node, const group& replica_group,
+                                             const tracking_view& view, std::uint64_t request_type,
+                                             acknowledgement level) {
+  const auto stores_partition = [&nodes = replica_group.assignment](node_id each) {
+    return nodes.has_replica(each) || std::ranges::count(nodes.joining, each) > 0;
+  };
+  if (auto refused = check_memory(node, view, request_type, stores_partition)) return refused;
+  return check_disks(node, view, request_type,
+                     level == acknowledgement::async ? std::span{&node.id, 1}
+                                                     : std::span{replica_group.replicas()});
+}
+
+}  // namespace
+
+time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader batch,
+                          std::size_t bytes) {
+  const std::chrono::milliseconds requested{batch.getTimeoutMillis()};
+  const auto timeout = requested.count() > 0 ? requested : node.timing.request_timeout;
+  return node.ports.clock->now() + timeout * 9 / 10 + transfer_time(bytes);
+}
+
+rejection disk_full_rejection(std::string_view disks, bool deletes_work) {
+  return {message::Reason::DISK_FULL,
+          "no space left on " + std::string{disks} +
+              (deletes_work ? ", free some space: reads and deletes still work"
+                            : ", not even for deletes: free some space. Reads still work")};
+}
+
+/// The state of one batch during its execution.
+struct request_executor::batch_context {
+  message::SubmitBatch::Reader requests;
+  const execute_options& options;
+  tracking_view view;
+  /// The session token: a replica that has these entries can give the same replies.
+  crdt::version_vector token;
+  executed_batch result;
+  std::optional<rejection> reject_all = {};
+  const rejection* refusal = nullptr;   ///< The reason to reject the current request, if fresh.
+  bool repeated = false;                ///< True if a reply was taken from an earlier attempt.
+  const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
+  std::size_t replied_bytes = 0;        ///< The size of the replies so far.
+
+  session_id session() const { return {requests.getSession()}; }
+};
+
+/// Holds the time still while the clock is set back by a small amount, so that expired records stay
+/// expired. Accepts a larger step, because the earlier time was then wrong.
+void request_executor::advance_time() {
+  const auto wall_ms = node_.cluster_time_ms();
+  if (now_ms_ <= wall_ms || now_ms_ - wall_ms > clock_skew_max_ms) now_ms_ = wall_ms;
+}
+
+executed_batch request_executor::execute(request_slice& slice, const execute_options& options,
+                                         const crdt::version_vector& stable) {
+  advance_time();
+  const auto requests = slice.batch();
+  const auto& from = slice.client();
+  auto client_vector = text_of(requests.getMinVector());
+  batch_context batch{requests,
+                      options,
+                      {store_, now_ms_, group_},
+                      crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
+                      {.client = from.node, .required = options.required}};
+  batch.reject_all = check_batch(batch);
+  if (!batch.reject_all)
+    batch.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
+  store_.clock().observe({requests.getFirstSentAt()});
+  store_.requests().advance(batch.session(), {requests.getFirstPending()});
+
+  auto& result = batch.result;
+  const auto list = requests.getRequests();
+  std::vector<request_reply> replies;
+  replies.reserve(list.size());
+  while (const auto next = slice.next()) {
+    const auto i = next->position;
+    batch.refusal = batch.reject_all ? &*batch.reject_all : next->refusal;
+    prefetch_records(store_.records(), list, i);
+    auto& reply = replies.emplace_back();
+    reply.sequence = {list[i].getSequence()};
+    const auto entry = execute_once(batch, list[i], reply);
+    batch.replied_bytes += reply.body.size();
+    if (reply.sequence.is_none()) replies.pop_back();
+    batch.token.advance_to(entry);  // An entry's context covers all versions that its handler saw.
+    if (!entry.none() && (entry.origin != result.written.origin || entry > result.written))
+      result.written = entry;
+  }
+  if (replies.empty()) return result;
+  if (!result.read_index.is_none() && (result.written.none() || batch.repeated))
+    batch.token.merge(store_.vector_through(result.read_index));
+  if (!result.written.none()) {
+    result.write_index = store_.latest_index();
+    result.written_at = node_.ports.clock->now();
+  }
+  // A majority that stores a new entry also stores all versions that the batch has read.
+  if (!result.written.none() && !batch.repeated && options.required.level != acknowledgement::async)
+    result.read_index = {};
+
+  std::string token;
+  if (const auto unstable = batch.token.difference(stable); !unstable.empty())
+    unstable.encode(token);
+  reply_batch_header header{batch.session(), {}, options.staleness, token};
+  // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
+  if (batch.repeated) result.required.counted_by_client = false;
+  if (result.required.counted_by_client && !result.written.none())
+    header.awaited = {group_.required_acks(options.required.level), result.written.origin.value,
+                      result.written.number};
+  // The epoch tells a coordinating client under which assignment the acknowledgements count.
+  result.replies = track_replies(
+      node_,
+      encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
+                     {group_.assignment.version}, header, replies, group_.limits.frame_bytes / 4));
+  for (const auto& each : result.replies) result.bytes += each.size();
+  produced_reply_bytes_ += result.bytes;
+  return result;
+}
+
+/// Returns the reason to reject all fresh requests of `batch`, or nullopt.
+std::optional<rejection> request_executor::check_batch(const batch_context& batch) const {
+  if (batch.options.reject_all) return batch.options.reject_all;
+  if (batch.requests.getMinIndex() != 0)
+    return rejection{message::Reason::MALFORMED,
+                     "after: this service has no numeric log index; send the Understudy-Index "
+                     "header of an earlier reply"};
+  if (produced_reply_bytes_ - batch.options.released_reply_bytes >
+      group_.limits.pending_request_bytes)
+    return rejection{message::Reason::OVERLOADED,
+                     "too many replies are waiting for the disk, try again"};
+  return std::nullopt;
+}
+
+/// Deduplicates the request. Clears `reply.sequence` if the client no longer needs a reply.
+crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
+                                         request_reply& reply) {
+  if (batch.options.read_only) {
+    const auto entry =
+        batch.refusal ? reject(reply, *batch.refusal) : run_handler(batch, request, {}, reply);
+    reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
+    return entry;
+  }
+  auto& known = store_.requests();
+  switch (known.state_of(batch.session(), reply.sequence, {batch.requests.getFirstSentAt()})) {
+    case request_state::acknowledged: reply.sequence = {}; return {};
+    case request_state::executed:
+      return repeat_reply(batch, *known.find(batch.session(), reply.sequence), reply);
+    case request_state::evicted:
+      return reject(reply, {message::Reason::SESSION_EXPIRED,
+                            "this replica no longer knows whether the request was executed"});
+    case request_state::fresh: break;
+  }
+  const auto entry = execute_fresh(batch, request, reply);
+  reply.is_final = reply.outcome == message::Outcome::REJECTED;
+  if (reply.is_final ? !mutant(bug::rejection_not_recorded)
+                     : !entry.none() || !is_repeatable(batch.view, request))
+    known.record_outcome(batch.session(), reply.sequence,
+                         {{reply.outcome, reply.reason, reply.text, reply.body}, entry},
+                         store_.clock().last());
+  return entry;
+}
+
+crdt::dot request_executor::execute_fresh(batch_context& batch, const request_reader& request,
+                                          request_reply& reply) {
+  request_metadata idempotency;
+  idempotency.idempotency_key = scoped_idempotency_key(group_.service, request);
+  if (const auto key = idempotency.idempotency_key; key != 0) {
+    try {
+      idempotency.fingerprint = request_fingerprint(request);
+    } catch (...) {
+      return reject(reply, rejection_from_exception());
+    }
+    if (const auto* before = store_.requests().find_by_idempotency_key(key))
+      return before->fingerprint == idempotency.fingerprint
+                 ? repeat_reply(batch, *before, reply)
+                 : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
+  }
+  if (batch.refusal) return reject(reply, *batch.refusal);
+  return run_handler(batch, request, idempotency, reply);
+}
+
+/// The earlier execution may not be durable yet, so the reply waits like a new reply.
+crdt::dot request_executor::repeat_reply(batch_context& batch,
+                                         const executed_requests::outcome& before,
+                                         request_reply& reply) const {
+  const auto& cached = before.reply;
+  reply =
+      cached.outcome == message::Outcome::REJECTED
+          ? request_reply{reply.sequence, cached.outcome, cached.reason, cached.text, cached.body}
+          : repeated_reply(reply.sequence, cached.body);
+  reply.is_final = cached.outcome == message::Outcome::REJECTED;
+  batch.repeated = true;
+  if (!reply.is_final) batch.result.read_index = store_.latest_index();
+  return before.entry;
+}
+
+/// `idempotency` has the key and the fingerprint of the request, if the request has a key.
+crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
+                                        const request_metadata& idempotency, request_reply& reply) {
+  auto& view = batch.view;
+  view.reset();
+  if (auto refusal = reject_for_marker(batch.marker_reason, request))
+    return reject(reply, std::move(*refusal));
+  if (starts_work(request) && !may_start_work_()) return reject(reply, outdated_rejection(node_));
+  const auto bytes_max = group_.limits.request_bytes;
+  auto ran = handler_times_.run([&] {
+    return execute_within_memory(group_.service, request, view, node_,
+                                 {bytes_max, batch.options.read_only}, batch.replied_bytes);
+  });
+  batch.result.read_index = std::max(batch.result.read_index, view.read_index());
+  if (ran.error) return reject(reply, *ran.error);
+  const auto bytes = view.bytes() + ran.reply.size();
+  if (auto refused = check_changes(batch, request.getType(), bytes))
+    return reject(reply, std::move(*refused));
+  if (auto refused =
+          check_replicas_room(node_, group_, view, request.getType(), batch.options.required.level))
+    return reject(reply, std::move(*refused));
+  // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
+  // a DEL that found no record could run at another replica, after a later SET.
+  const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
+                           !store_.log().is_full() && !batch.options.read_only &&
+                           !mutant(bug::no_op_write_not_logged);
+  if (needs_entry && batch.options.reject_deletes)
+    return reject(reply, *batch.options.reject_deletes);
+  if (!view.has_changes() && !needs_entry) {
+    reply.body = std::move(ran.reply);
+    return {};
+  }
+  try {
+    if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
+  } catch (...) {  // The request is malformed in a part that the handler did not read.
+    return reject(reply, rejection_from_exception());
+  }
+  // The request is logged for the loss journal, unless the entry would become too large.
+  const bool fits =
+      body_.size() <= (store_.log().is_full() ? bytes + entry_overhead_bytes : bytes_max - bytes);
+  const request_metadata metadata{batch.session(),
+                                  reply.sequence,
+                                  fits ? request.getType() : 0,
+                                  fits ? std::string_view{body_} : std::string_view{},
+                                  idempotency.idempotency_key,
+                                  idempotency.fingerprint,
+                                  kept_reply(ran.reply, group_.limits.idempotency),
+                                  key_owner(request)};
+  if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
+  const auto entry = store_.write(view, &metadata);
+  reply.body = std::move(ran.reply);
+  return entry;
+}
+
+/// Returns the reason to discard the handler's result, or nullopt. `bytes` is the size of the
+/// changes and the reply. Deletes may use a reserve on a full disk, because deletes free space.
+std::optional<rejection> request_executor::check_changes(const batch_context& batch,
+                                                         std::uint64_t type,
+                                                         std::size_t bytes) const {
+  const auto& view = batch.view;
+  if (batch.options.read_only && !view.is_read_only())
+    return rejection{message::Reason::NOT_READ_ONLY, not_a_read_text};
+  if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
+    return rejection{message::Reason::FAILED, too_large_message(bytes, bytes_max)};
+  if (!view.has_changes()) return std::nullopt;
+  // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
+  // Messages are exempt, because one message must not block its channel, and so is an operator who
+  // parks them.
+  if (const auto slot_bytes_max = 2 * group_.limits.request_bytes;
+      type != capnp::typeId<message::OutboxRequest>() &&
+      type != capnp::typeId<message::OperatorRequest>() &&
+      view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
+    return rejection{message::Reason::FAILED,
+                     "the records in the hash slot of this key exceed the limit of " +
+                         std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
+  if (store_.log().is_full()) {
+    const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
+    if (!reserve || !view.counts_as_delete())
+      return disk_full_rejection("this node's disk", reserve);
+  }
+  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
+    return rejection{
+        message::Reason::OVERLOADED,
+        "the node is overloaded: its disk cannot store further writes in time; retry later"};
+  if (!batch.options.reject_writes) return std::nullopt;
+  return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
+}
+
+bool request_executor::run_periodic_task(const service::periodic_task& task,
+                                         std::vector<crdt::peer_horizon> peers) {
+  advance_time();
+  const auto agreed_ms = mutant(bug::expired_by_one_clock) ? now_ms_ : node_.majority_time_ms();
+  if (!agreed_ms) return false;
+  tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
+  view.await_renewals(std::move(peers));
+  const auto bytes_max = group_.limits.request_bytes;
+  auto ran = understudy::execute(group_.service, task, view, node_, bytes_max);
+  // A `clear` adds the resets of all counters to the changes that the handler has made.
+  if (!ran.error && view.bytes() > bytes_max)
+    ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
+  if (ran.error) {
+    if (ran.error->reason != message::Reason::INTERNAL_ERROR)  // execute() has logged that error.
+      node_.ports.log->write(severity::warning, "periodic_task_failed",
+                             {{"service", group_.name()}, {"reason", ran.error->text}});
+    return false;
+  }
+  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async) ||
+      (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())))
+    return false;  // Skip this run.
+  if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
+  return ran.has_more;
+}
+
+}  // namespace understudy::multi_writer

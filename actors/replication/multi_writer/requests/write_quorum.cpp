@@ -1,0 +1,86 @@
+#include "actors/replication/multi_writer/requests/write_quorum.hpp"
+
+#include "actors/replication/multi_writer/group.hpp"
+#include "actors/replication/replica/requests/replies.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+std::size_t copies_needed(const executed_batch& batch, const replication_progress& progress) {
+  return required_acks(batch.required.level, progress.replica_count());
+}
+
+bool is_write_durable(const executed_batch& batch, const replication_progress& progress) {
+  const auto& required = batch.required;
+  if (batch.written.none() || required.counted_by_client) return true;
+  if (required.level == acknowledgement::async) return progress.durable.covers(batch.written);
+  if (required.all_reachable && !progress.durable.covers(batch.written)) return false;
+  const auto lags = [&](const peer_progress& each) {
+    return each.reachable && !each.durable.covers(batch.written);
+  };
+  if (required.all_reachable && std::ranges::any_of(progress.peers, lags)) return false;
+  return progress.copies_of(batch.written) >= copies_needed(batch, progress) ||
+         mutant(bug::replied_before_write_quorum);
+}
+
+bool is_read_durable(const executed_batch& batch, const replication_progress& progress) {
+  const bool local_suffices =
+      !batch.required.reads_on_majority || mutant(bug::read_not_on_majority);
+  return batch.read_index <= progress.majority_index ||
+         (local_suffices && batch.read_index <= progress.durable_index);
+}
+
+std::string describe_shortfall(const executed_batch& batch, const replication_progress& progress) {
+  if (is_write_durable(batch, progress))
+    return "too few replicas have stored the data that the request read";
+  const auto copies = progress.copies_of(batch.written);
+  const auto needed = copies_needed(batch, progress);
+  return batch.required.all_reachable && copies >= needed
+             ? "a majority has stored the write, but not every reachable replica"
+             : replica_acks_text(copies, needed);
+}
+
+}  // namespace
+
+void write_quorum::release(const replication_progress& progress, time_point now) {
+  released_bytes_ += pending_.release(now, [&](const executed_batch& each, bool overdue) {
+    if (is_read_durable(each, progress) && is_write_durable(each, progress)) {
+      if (!each.written.none() && !each.required.counted_by_client)
+        commit_times_.observe(now - each.written_at);
+      for (const auto& reply : each.replies) send_(each.client, reply);
+      return true;
+    }
+    if (overdue) report_unknown(each, progress);
+    return overdue;
+  });
+}
+
+/// Reports the requests of a batch that wrote nothing as rejected, because they had no effect.
+void write_quorum::report_unknown(const executed_batch& batch,
+                                  const replication_progress& progress) const {
+  const auto outcome =
+      batch.written.none() ? message::Outcome::REJECTED : message::Outcome::UNKNOWN;
+  const auto text = describe_shortfall(batch, progress);
+  for (const auto& each : batch.replies) {
+    opened_frame opened{each};
+    const auto held = opened.body<message::ReplyBatch>();
+    std::vector<request_reply> replies;
+    for (const auto reply : held.getReplies())
+      replies.push_back({.sequence = {reply.getSequence()},
+                         .outcome = outcome,
+                         .reason = message::Reason::TIMED_OUT,
+                         .text = text,
+                         .body = {},
+                         .is_final = batch.written.none()});
+    for (const auto& reply :
+         encode_replies(each.head().from, {batch.client, each.head().to, {}}, {},
+                        {{held.getSession()}, {}, {}}, replies, each.size()))
+      send_(batch.client, reply);
+  }
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,103 @@
+#include "actors/replication/multi_writer/routing/proxy.hpp"
+
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "actors/replication/multi_writer/routing/request_router.hpp"
+#include "actors/replication/replica/condition.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/node/cluster/link_table.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <optional>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+class proxy_actor final : public node_actor {
+ public:
+  proxy_actor(caf::actor_config& config, node_ptr context, group replica_group,
+              proxy_settings settings)
+      : node_actor(config, std::move(context)),
+        group_(std::move(replica_group)),
+        settings_(settings) {}
+
+  const char* name() const override { return "multi-writer proxy"; }
+
+  void on_exit() override {
+    if (router_) router_->on_exit();
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    using from_type = const understudy::sender&;
+    register_as(replica_key(group_.service.name(), group_.partition));
+    router_.emplace(*this, group_, settings_.client_coordinates, [] {});
+    dispatch_table table{router_->handlers()};
+    table.add(transfer_rejection_handler(*this, group_));
+    table.add(on_frame<message::SubmitBatch>([this](const frame& request, from_type from) {
+      opened_frame opened{request};
+      (void)router_->route(request, opened.body<message::SubmitBatch>(), from, false);
+    }));
+    table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
+      (void)router_->route_session(request, from);
+    }));
+    table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
+    return serve(std::move(table),
+                 {[](const export_snapshot&) {},  // The completion reports the missing replica.
+                  [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
+                  [this](const node_status_changed& change) { router_->on_node_changed(change); }});
+  }
+
+ private:
+  void adopt(assignment next) {
+    if (next == group_.assignment) return;
+    group_.assignment = std::move(next);
+    router_->on_assignment_changed();
+  }
+
+  void send_status(const understudy::sender& to) {
+    const auto reads = group_.required_acks(settings_.reads);
+    const auto writes = group_.required_acks(settings_.writes);
+    const auto needed = std::max(reads, writes);
+    const auto running = router_->running_count();
+    // The executor may reach the replicas that a cut link hides from this node.
+    const bool lacks_quorum = running < needed && !(node().links->cut_links(node().id) > 0 &&
+                                                    router_->is_executor_ready());
+    const auto cause = lacks_quorum                    ? condition_cause::NO_QUORUM
+                       : router_->executor().is_none() ? condition_cause::NO_LEADER
+                                                       : condition_cause::NONE;
+    const auto fill = [&](message::ServiceStatus::Builder status) {
+      fill_settings(status, node(), group_);
+      status.setRole(message::Role::PROXY);
+      status.setCaughtUp(true);
+      write_condition(status, {cause == condition_cause::NONE ? service_state::FORWARDS
+                                                              : service_state::REFUSES,
+                               vote_state::NONE, cause, reads, writes});
+      if (lacks_quorum)
+        status.setReason(quorum_unavailable_text(needed, group_.replicas().size(), running));
+      else if (router_->executor().is_none())
+        status.setReason(router_->waiting_reason());
+      else
+        status.setLeader(node().name_of(router_->executor()));
+    };
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
+  }
+
+  group group_;
+  proxy_settings settings_;
+  std::optional<request_router> router_;
+};
+
+}  // namespace
+
+caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, group replica_group,
+                       proxy_settings settings) {
+  return system.spawn<proxy_actor>(node, std::move(replica_group), settings);
+}
+
+}  // namespace understudy::multi_writer

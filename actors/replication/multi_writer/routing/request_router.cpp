@@ -1,0 +1,174 @@
+#include "actors/replication/multi_writer/routing/request_router.hpp"
+
+#include "actors/replication/replica/requests/replies.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+constexpr duration watch_interval = std::chrono::seconds{1};
+/// Replaces `watch_interval` during the first second without an executor.
+constexpr duration urgent_watch_interval = std::chrono::milliseconds{100};
+
+}  // namespace
+
+rejection rerouted_rejection() {
+  return {message::Reason::SESSION_EXPIRED, "the replica no longer accepts requests"};
+}
+
+request_router::request_router(node_actor& self, const group& replica_group,
+                               bool client_coordinates, std::function<void()> on_change)
+    : self_(self),
+      group_(replica_group),
+      client_coordinates_(client_coordinates),
+      on_change_(std::move(on_change)) {
+  post(self.node().registry->find(monitor_key()), watch_nodes{self.handle(), /*early=*/true});
+  update();
+}
+
+std::vector<typed_handler> request_router::handlers() {
+  return {
+      on<message::WatchLeader>([this](auto, const sender& from) { watchers_.add(from, notice_); }),
+      on<message::WatchReplica>([this](auto, const sender& from) { tracker_.on_watch(from.node); }),
+      on<message::ReplicaAvailability>([this](auto report, const sender& from) {
+        tracker_.on_availability(report, from);
+        update();
+        on_change_();
+      })};
+}
+
+std::size_t request_router::running_count() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(notice_.routing->replicas, [this](const replica_id& each) {
+        return each.incarnation != 0 && group_.assignment.has_replica(each.node);
+      }));
+}
+
+// -- Telling the clients
+
+void request_router::set_local(local_replica state) {
+  if (state == local_) return;
+  local_ = std::move(state);
+  tracker_.set_local(local_.incarnation, local_.readiness);
+  update();
+}
+
+void request_router::on_node_changed(const node_status_changed& change) {
+  tracker_.on_node_changed(change);
+  if (!group_.assignment.involves(change.node)) return;
+  update();
+  on_change_();
+}
+
+void request_router::on_assignment_changed() {
+  tracker_.on_assignment_changed();
+  update();
+}
+
+/// A client without an executor subscribes again, and so finds the actor's successor.
+void request_router::on_exit() {
+  tracker_.set_local(0, readiness::UNAVAILABLE);
+  watchers_.notify(
+      {.graceful = true, .routing = replica_routing{.replicas = tracker_.running_replicas()}});
+}
+
+/// Tells the local clients about changes of the executing replica and of the running replicas.
+void request_router::update() {
+  const auto& node = self_.node();
+  if (!executor().is_none()) last_routed_at_ = self_.now();
+  auto previous = std::exchange(
+      notice_, {.leader = tracker_.first_replica(),
+                .graceful = !tracker_.has_crashed(executor()),
+                .routing = replica_routing{tracker_.executor(), tracker_.running_replicas(),
+                                           client_coordinates_}});
+  auto& routing = *notice_.routing;
+  if (local_.is_exclusive) {
+    const bool serves = local_.readiness != readiness::UNAVAILABLE;
+    routing.executor = serves ? replica_id{node.id, local_.incarnation} : replica_id{};
+    notice_.leader = routing.executor.node;
+  }
+  if (routing.executor.is_none() && group_.assignment.has_replica(node.id)) {
+    notice_.reason = local_.waiting_reason;
+  } else if (routing.executor.is_none()) {
+    // A node without a replica rejects requests once its last replica has been gone for a while.
+    routing.unavailable =
+        running_count() == 0 && self_.now() - last_routed_at_ >= 2 * node.timing.heartbeat_timeout;
+    notice_.reason = "0 of " + std::to_string(group_.replicas().size()) + " replicas are serving";
+  }
+  schedule_tick();
+  if (notice_.leader != previous.leader || notice_.routing != previous.routing ||
+      notice_.reason != previous.reason)
+    watchers_.notify(notice_);
+}
+
+void request_router::schedule_tick() {
+  const bool has_executor = !executor().is_none();
+  if ((has_executor && !tracker_.needs_tick()) || std::exchange(is_tick_scheduled_, true)) return;
+  const bool is_urgent = !has_executor && self_.now() - last_routed_at_ < watch_interval;
+  self_.after(is_urgent ? urgent_watch_interval : watch_interval, [this] {
+    is_tick_scheduled_ = false;
+    tracker_.tick();
+    update();
+  });
+}
+
+// -- Routing frames
+
+bool request_router::route(const frame& request, message::SubmitBatch::Reader batch,
+                           const sender& from, bool prefers_local_read) {
+  const auto here = self_.node().id;
+  const auto named = read_replica_id(batch.getExecutor());
+  if (batch.getReadOnly()) {  // A read may run anywhere, and more than once.
+    const bool runs_here = from.node != here || executor() == here || prefers_local_read;
+    if (runs_here && local_.readiness != readiness::UNAVAILABLE) return true;
+    forward(executor(), request, from);
+  } else if (named.is_none()) {
+    watchers_.add(from, notice_);  // The client lacks the routing.
+  } else if (named.node != here) {
+    // A coordinating client has already sent the batch to all replicas.
+    forward(batch.getClientCoordinates() ? node_id{} : named.node, request, from);
+  } else if (local_.incarnation != 0) {
+    if (named.incarnation == local_.incarnation || mutant(bug::other_incarnation_executed))
+      return true;
+    reply_restarted(batch, from);
+  }
+  return false;
+}
+
+bool request_router::route_session(const frame& request, const sender& from) {
+  if (from.node != self_.node().id || executor() == self_.node().id) return true;
+  forward(executor(), request, from);
+  return false;
+}
+
+/// Passes a local client's frame to the node `to`, which replies directly to the client.
+void request_router::forward(node_id to, const frame& request, const sender& from) {
+  if (from.node != self_.node().id || to == self_.node().id) return;
+  tracker_.on_forward();
+  if (!to.is_none()) (void)self_.node().send(to, request);
+  update();
+}
+
+/// The named incarnation may have executed the batch, and its deduplication table is gone.
+void request_router::reply_restarted(message::SubmitBatch::Reader batch, const sender& from) {
+  const auto& node = self_.node();
+  std::vector<request_reply> replies;
+  for (const auto each : batch.getRequests())
+    replies.push_back({{each.getSequence()},
+                       message::Outcome::UNKNOWN,
+                       message::Reason::UNREACHABLE,
+                       replica_lost_text,
+                       {}});
+  for (const auto& each :
+       encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}}, replies,
+                      group_.limits.frame_bytes / 4))
+    (void)node.send(from.node, each);
+  watchers_.add(from, notice_);
+  if (from.node != node.id) tracker_.on_watch(from.node);
+}
+
+}  // namespace understudy::multi_writer

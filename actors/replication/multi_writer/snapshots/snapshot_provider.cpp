@@ -1,0 +1,115 @@
+#include "actors/replication/multi_writer/snapshots/snapshot_provider.hpp"
+
+#include "actors/replication/multi_writer/moves/move_rules.hpp"
+#include "actors/replication/multi_writer/reporting.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+constexpr duration receiver_timeout = std::chrono::seconds{10};
+
+}  // namespace
+
+bool snapshot_provider::is_paused_for(node_id receiver) const {
+  return role_in(group_.assignment, receiver) == replica_role::joining &&
+         self_.node().view()->are_moves_paused;
+}
+
+void snapshot_provider::handle_request(message::SnapshotRequest::Reader request, node_id from) {
+  auto encoded_vector = text_of(request.getAppliedVector());
+  const auto applied = crdt::version_vector::decode(encoded_vector);
+  if (!applied || store_.is_merging() || !group_.assignment.involves(from) || is_paused_for(from))
+    return;
+  auto& current = transfers_[from];
+  current.last_contact = self_.now();
+  // A receiver that has lost entries in a crash needs the entries that the running stream omits.
+  if (current.upload && current.upload->is_active() &&
+      applied->covers(current.stream->receiver_vector()))
+    return;
+
+  self_.node().ports.log->write(severity::event,
+                                self_.node().name + " sends " + self_.node().name_of(from) +
+                                    " a snapshot of " + group_.name() +
+                                    ": the missing entries were already compacted");
+  const snapshot_id id{{}, {}, self_.node().ports.random->next()};
+  current.lag_min.reset();
+  current.written_bytes = 0;
+  record_progress(current);
+  current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
+  pin_log();
+  const snapshot_upload::settings options{
+      .receiver = from,
+      .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
+      .id = id,
+      .rate = group_.limits.snapshot_rate,
+      .is_for_move =
+          !group_.assignment.has_replica(from) || !group_.assignment.has_replica(self_.node().id)};
+  current.upload = std::make_shared<snapshot_upload>(
+      self_, options, std::bind_front(&snapshot_stream::read, current.stream));
+}
+
+void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_id from) {
+  const auto found = transfers_.find(from);
+  if (found == transfers_.end() || !found->second.upload->is_active()) return;
+  found->second.last_contact = self_.now();
+  found->second.upload->handle_reply(reply);
+  if (reply.getFinished()) found->second.catch_up_vector = store_.records().applied();
+  if (std::exchange(found->second.written_bytes, reply.getOffset()) < reply.getOffset())
+    record_progress(found->second);
+}
+
+void snapshot_provider::record_progress(transfer& current) const {
+  current.advanced_at = self_.now();
+  current.log_bytes_then = store_.log().appended_bytes();
+}
+
+/// An installed snapshot pins the log until the receiver also has the entries that clients wrote
+/// during the transfer. Otherwise a receiver behind a narrow link needs one snapshot after another.
+///
+/// A receiver that does not advance must not fill the sender's disk. The pin therefore ends once
+/// the receiver's lag has not shrunk for the stall timeout. A transfer may pause for longer, for
+/// the budget or the merge, and ends only if the log has meanwhile outgrown a new snapshot too.
+bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_table& peers) const {
+  if (is_paused_for(receiver)) return false;
+  const bool is_stuck = self_.now() - current.advanced_at > self_.node().timing.stall_timeout &&
+                        !mutant(bug::catch_up_pin_unbounded);
+  if (current.upload->is_active())
+    return self_.now() - current.last_contact <= receiver_timeout &&
+           !(is_stuck && store_.log().appended_bytes() - current.log_bytes_then >
+                             store_.records().usage().bytes + group_.limits.snapshot_bytes);
+  const auto& all = peers.all();
+  const auto remote = std::ranges::find(all, receiver, &peer_state::id);
+  if (current.upload->current_state() != snapshot_upload::state::installed || remote == all.end() ||
+      !peers.is_reachable(*remote) || remote->disk_full ||
+      remote->durable_vector.covers(current.catch_up_vector))
+    return false;
+  auto shared = store_.records().applied();
+  shared.intersect(remote->durable_vector);
+  const auto lag = entry_count(store_.records().applied()) - entry_count(shared);
+  if (current.lag_min && lag >= *current.lag_min) return !is_stuck;
+  current.lag_min = lag;
+  record_progress(current);
+  return true;
+}
+
+void snapshot_provider::pin_log() {
+  std::optional<log_index> first;
+  for (const auto& [receiver, each] : transfers_)
+    first = std::min(first.value_or(each.stream->first_needed()), each.stream->first_needed());
+  compactor_.pin(first.value_or(log_index{}));
+}
+
+void snapshot_provider::tick(const peer_table& peers) {
+  for (auto each = transfers_.begin(); each != transfers_.end();)
+    each = renew(each->first, each->second, peers) ? std::next(each) : transfers_.erase(each);
+  pin_log();
+  for (auto& [receiver, each] : transfers_) each.upload->tick();
+}
+
+}  // namespace understudy::multi_writer

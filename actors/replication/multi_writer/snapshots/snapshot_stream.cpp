@@ -1,0 +1,116 @@
+#include "actors/replication/multi_writer/snapshots/snapshot_stream.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy::multi_writer {
+
+snapshot_stream::snapshot_stream(store& local_store, const limits& sizes, const snapshot_id& id,
+                                 crdt::version_vector receiver_vector)
+    : store_(local_store),
+      limits_(sizes),
+      id_(id),
+      receiver_vector_(std::move(receiver_vector)),
+      install_count_(local_store.log().install_count()) {
+  store_.flush_batch();
+  first_needed_ = first_entry_to_send();
+  cursors_[snapshot_header_bytes] = {0, first_needed_};
+}
+
+/// Returns the index of the first log entry that the receiver already has. Only later entries can
+/// have seen the writes that the receiver made while it was disconnected. Ignores the log before an
+/// installed snapshot, because the log lacks the entries inside that snapshot.
+log_index snapshot_stream::first_entry_to_send() const {
+  const auto& directory = store_.log().directory();
+  auto index = std::max(directory.first(), directory.last_installed().next());
+  while (index <= directory.last() &&
+         (directory.at(index).none() || !receiver_vector_.covers(directory.at(index).last_dot())))
+    index = index.next();
+  return index;
+}
+
+void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback callback) {
+  if (offset == 0) {
+    std::string header;
+    encode_snapshot_header(id_, header);
+    return callback(snapshot_upload::chunk{std::move(header), 0});
+  }
+  // A block holds whole records with all their siblings, and so can exceed a frame. The pause after
+  // a chunk, which the rate limit requires, must stay well below the receiver's timeout.
+  const auto bytes_max = std::min<std::size_t>(
+      {2 * limits_.chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate.get()});
+  if (offset >= block_offset_ && offset - block_offset_ < block_.size())
+    return callback(
+        snapshot_upload::chunk{block_.substr(offset - block_offset_, bytes_max), total_bytes_});
+
+  const auto found = cursors_.find(offset);
+  if (found == cursors_.end() || store_.is_merging() ||
+      store_.log().install_count() != install_count_ ||
+      found->second.next_entry < store_.log().directory().first())
+    return callback(failure{errc::not_found, "the snapshot is outdated and will be restarted"});
+  const auto position = found->second;
+  if (position.end_entry.is_none()) {
+    make_records_block(offset, position);
+  } else if (position.next_entry >= position.end_entry) {
+    std::string footer;
+    encode_footer({}, footer);
+    set_block(offset, snapshot_block_kind::end, footer, position);
+  } else {
+    return store_.log().read(
+        position.next_entry, limits_.chunk_bytes,
+        [weak = weak_from_this(), offset, position, callback = std::move(callback),
+         block_count = block_count_](result<std::vector<log_entry>> entries) {
+          const auto self = weak.lock();
+          if (!self || self->block_count_ != block_count) return;
+          if (!entries) return callback(entries.error());
+          if (position.next_entry >= self->store_.log().directory().first())
+            self->make_entries_block(offset, position, *entries);
+          self->read(offset, callback);
+        });
+  }
+  read(offset, std::move(callback));
+}
+
+void snapshot_stream::make_records_block(std::uint64_t offset, cursor position) {
+  std::string payload;
+  if (position.slot == 0) {
+    std::string horizon(1, static_cast<char>(log_record_type::received_horizon));
+    store_.log().directory().vector_before(position.next_entry).encode(horizon);
+    crdt::put_text(horizon, payload);
+  }
+  std::string records;
+  position.slot = store_.write_chunk(log_record_type::received_chunk, position.slot, records);
+  if (position.slot == 0) position.end_entry = store_.log().next_index();
+  crdt::put_text(records, payload);
+  set_block(offset, snapshot_block_kind::log_records, payload, position);
+}
+
+void snapshot_stream::make_entries_block(std::uint64_t offset, cursor position,
+                                         const std::vector<log_entry>& read) {
+  std::string payload;
+  for (const auto& each : read) {
+    if (each.index >= position.end_entry) break;
+    position.next_entry = each.index.next();
+    const auto& range = store_.log().directory().at(each.index);
+    if (range.none() || receiver_vector_.covers(range.last_dot())) continue;
+    crdt::put_varint(1 + each.bytes->size(), payload);
+    payload += static_cast<char>(log_record_type::received_batch);
+    payload += *each.bytes;
+  }
+  set_block(offset, snapshot_block_kind::log_records, payload, position);
+}
+
+/// Makes a new block at `offset` the current block, and forgets the blocks after `offset`.
+void snapshot_stream::set_block(std::uint64_t offset, snapshot_block_kind kind,
+                                std::string_view payload, const cursor& next) {
+  block_.clear();
+  append_block(id_, kind, payload, block_, offset);
+  block_offset_ = offset;
+  ++block_count_;
+  cursors_.erase(cursors_.upper_bound(offset), cursors_.end());
+  const auto end = offset + block_.size();
+  total_bytes_ = kind == snapshot_block_kind::end ? end : 0;
+  if (total_bytes_ == 0) cursors_[end] = next;
+}
+
+}  // namespace understudy::multi_writer

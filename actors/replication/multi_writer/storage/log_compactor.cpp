@@ -1,0 +1,108 @@
+#include "actors/replication/multi_writer/storage/log_compactor.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+/// A snapshot is also due after this many new origins, because a snapshot frees unused origins.
+constexpr std::size_t new_origins_max = 10'000;
+constexpr duration pin_duration = std::chrono::seconds{10};
+
+}  // namespace
+
+bool log_compactor::is_disk_tight() const {
+  return store_.log().is_full() || (space_ && space_->is_exhausted());
+}
+
+/// The segment in which a snapshot begins is not freed.
+bool log_compactor::would_free_space() const {
+  const auto size = store_.records().usage().bytes + snapshot_.bytes;
+  return is_disk_tight() && size + size / 32 + limits_.log.segment_bytes <
+                                store_.log().changes().sealed_bytes() + data_at_snapshot_;
+}
+
+bool log_compactor::has_work() {
+  if (store_.is_merging()) return false;
+  if (!snapshot_.first.is_none()) return snapshot_.last.is_none();
+  if (is_disk_tight()) compact();
+  const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
+  const bool is_due = !store_.log().is_full() &&
+                      (store_.records().usage().new_origins >= new_origins_max ||
+                       growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
+                       would_free_space());
+  // The log grows by whole segments, and allocates the next segment in advance.
+  if (is_due && space_)
+    reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes +
+                                                   2 * limits_.log.segment_bytes);
+  return is_due && (!space_ || reserved_space_);
+}
+
+/// Encodes the chunk that starts at `slot`, and sets `slot` to the start of the next chunk.
+entry_bytes log_compactor::make_chunk(std::uint32_t& slot) {
+  auto chunk = std::make_shared<std::string>();
+  slot = store_.write_chunk(log_record_type::snapshot_chunk, slot, *chunk);
+  return chunk;
+}
+
+std::size_t log_compactor::append_chunk() {
+  auto& log = store_.log();
+  const bool starts = snapshot_.first.is_none();
+  if (starts) snapshot_ = {};
+  auto chunk = make_chunk(snapshot_.next_slot);
+  if (starts) {
+    snapshot_.first = log.next_index();
+    appended_at_snapshot_ = log.appended_bytes();
+  }
+  const auto bytes = chunk->size();
+  snapshot_.bytes += bytes;
+  log.append(std::move(chunk));
+  if (snapshot_.next_slot != 0) return bytes;
+  snapshot_.last = log.last_index();
+  data_at_snapshot_ = store_.records().usage().bytes;
+  return bytes;
+}
+
+void log_compactor::snapshot_if_fits() {
+  store_.flush_batch();
+  auto& log = store_.log();
+  if (store_.is_merging() || !snapshot_.last.is_none() || last_attempt_index_ == log.last_index())
+    return;
+  last_attempt_index_ = log.last_index();
+  std::vector<entry_bytes> chunks;
+  std::size_t bytes = 0;
+  std::uint32_t slot = 0;
+  do {
+    chunks.push_back(make_chunk(slot));
+    bytes += chunks.back()->size();
+    if (!store_.has_room(2 * bytes)) return;  // Half of the space stays reserved for deletes.
+  } while (slot != 0);
+  snapshot_ = {0, log.next_index(), {}, bytes};
+  for (auto& each : chunks) log.append(std::move(each));
+  snapshot_.last = last_attempt_index_ = log.last_index();
+  data_at_snapshot_ = store_.records().usage().bytes;
+}
+
+void log_compactor::compact() {
+  auto& log = store_.log();
+  if (!snapshot_.last.is_none() && log.changes().synced_index() >= snapshot_.last) {
+    synced_snapshot_ = snapshot_.first;
+    reserved_space_.reset();
+    snapshot_ = {0, {}, {}, snapshot_.bytes};
+  }
+  if (synced_snapshot_.is_none()) return;
+  if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
+  log.compact_before(
+      pinned_index_.is_none() ? synced_snapshot_ : std::min(synced_snapshot_, pinned_index_),
+      is_disk_tight() ? log_retention{0, {}} : limits_.retain);
+}
+
+void log_compactor::pin(log_index first) {
+  pinned_index_ = first;
+  pinned_until_ = clock_->now() + pin_duration;
+}
+
+}  // namespace understudy::multi_writer

@@ -1,0 +1,348 @@
+#include "actors/replication/multi_writer/storage/store.hpp"
+
+#include "actors/replication/multi_writer/storage/log_replayer.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/loss_journal/conflict_list.hpp"
+#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/open_log.hpp"
+#include "runtime/storage/log/recovery.hpp"
+
+#include <algorithm>
+
+namespace understudy::multi_writer {
+
+namespace {
+
+/// Returns the path of the empty file that shows that the replica has had a log.
+std::string log_marker_path(const group& replica_group) {
+  return parent_of(replica_group.directory) + "/has-log";
+}
+
+bool is_only_replica(const group& replica_group) {
+  return replica_group.assignment.involved_nodes().size() == 1;
+}
+
+/// Refuses a log of which every file is gone. The other replicas would refill such a log, but the
+/// only replica would begin empty.
+status check_log_exists(disk& storage, const group& replica_group) {
+  const auto marker = log_marker_path(replica_group);
+  if (!is_only_replica(replica_group) || !storage.open(marker, open_mode::read)) return done{};
+  auto names = storage.list(replica_group.directory);
+  if (!names) return names.error();
+  if (!names->empty()) return done{};
+  return failure{errc::corrupted, replica_group.directory +
+                                      ": the change log is missing; "
+                                      "to begin empty, delete " +
+                                      marker + " and restart the node"};
+}
+
+/// Creates the marker for check_log_exists(), once the log durably has a file. After an error, the
+/// next start tries again.
+void create_log_marker(disk& storage, const group& replica_group) {
+  const auto marker = log_marker_path(replica_group);
+  const auto& log = replica_group.directory;
+  auto names = storage.list(log);
+  if (!names || (!names->empty() && storage.open(marker, open_mode::read))) return;
+  if (storage.open(watermark_path(log), open_mode::create) && storage.sync_directory(log))
+    (void)storage.open(marker, open_mode::create);
+}
+
+/// Reports a log that has lost its end. Fails if no other replica can supply the lost entries.
+status check_log_end(const ports& node_ports, const group& replica_group) {
+  const auto lost = describe_lost_end(*node_ports.disk, replica_group.directory);
+  if (!lost) return lost.error();
+  if (!*lost) return done{};
+  if (is_only_replica(replica_group))
+    return failure{errc::corrupted, **lost + "; to continue without the lost writes, delete " +
+                                        watermark_path(replica_group.directory) +
+                                        " and restart the node"};
+  node_ports.log->write(severity::event,
+                        **lost + ": the replica fetches the lost entries from the other replicas",
+                        {{"event", "log_damaged"}});
+  return done{};
+}
+
+/// An entry's context lists at most this many origins. Beyond that, the writer declares a new base
+/// vector.
+constexpr std::size_t delta_origins_max = 64;
+
+/// Returns a batch with only those entries of `batch` that are in `range`.
+entry_bytes slice_batch(std::string_view batch, const entry_range& range,
+                        const crdt::base_vector_set& known) {
+  auto slice = std::make_shared<std::string>();
+  crdt::entry_batch_writer writer{*slice};
+  crdt::entry_batch_reader reader{batch, known};
+  crdt::entry each;
+  for (auto more = reader.next(each); more && *more; more = reader.next(each))
+    if (each.id.origin == range.origin && each.id.number >= range.first &&
+        each.id.number <= range.last)
+      writer.add(each);
+  return slice;
+}
+
+}  // namespace
+
+result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::string& node,
+                                           const group& replica_group) {
+  return retry_if_corrupted([&]() -> result<std::unique_ptr<store>> {
+    std::unique_ptr<store> opened{new store{node_ports, node, replica_group.limits}};
+    if (auto recovered = opened->recover(node_ports, replica_group); !recovered)
+      return recovered.error();
+    return opened;
+  });
+}
+
+status store::recover(const ports& node_ports, const group& replica_group) {
+  if (auto exists = check_log_exists(*node_ports.disk, replica_group); !exists) return exists;
+  auto opened = open_log_after_damage(node_ports, replica_group.directory, limits_.log);
+  if (!opened) return opened.error();
+  if (auto whole = check_log_end(node_ports, replica_group); !whole) return whole;
+  create_log_marker(*node_ports.disk, replica_group);
+  const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
+  if (!copied) return copied.error();
+  snapshot_files_ = acquire_directory(node_ports.disk, replica_group.snapshot_directory());
+  auto journal =
+      loss_journal::open(node_ports, replica_group.losses_directory(), limits_.loss_journal_bytes);
+  if (!journal) return journal.error();
+  losses_ = std::move(*journal);
+  // If the list is missing or damaged, all conflicts in the log are examined again.
+  if (auto list = read_conflict_list(*node_ports.disk, replica_group.losses_directory())) {
+    std::string_view bytes{list->resolved_vector};
+    resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
+  }
+  auto directory =
+      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(*opened->log);
+  if (!directory)
+    return directory.error().code == errc::corrupted ? opened->damage.value_or(directory.error())
+                                                     : directory.error();
+  if (opened->damage) node_ports.log->write(severity::event, covered_damage_text(*opened->damage));
+  log_.emplace(std::move(opened->log), std::move(*directory), records_.applied(), *copied);
+  reset_after_merge();
+  return done{};
+}
+
+/// Updates the derived state after recovery or a snapshot install, which change many records
+/// without revealing the individual requests.
+void store::reset_after_merge() {
+  clock_.observe(records_.latest_timestamp());
+  if (may_have_merged_own_entries() || mutant(bug::every_merge_evicts_requests))
+    requests_.mark_evicted_until(records_.latest_timestamp());
+  baseline_index_ = log_->last_index();
+  baseline_vector_ = records_.applied();
+  changed_at_.fill(baseline_index_);
+}
+
+/// The entries of other nodes cannot belong to a request that a client has sent to this replica.
+bool store::may_have_merged_own_entries() const {
+  if (!merge_) return true;
+  auto explained = merge_->applied;
+  for (const auto origin : foreign_origins_)
+    explained.advance_to({origin, records_.applied()[origin]});
+  return !explained.covers(records_.applied());
+}
+
+void store::attach(caf::actor owner, entry_log::callbacks handlers, change_feed* feed) {
+  on_failure_ = handlers.on_failure;
+  losses_->attach(owner, [](const loss_journal&) {});
+  log_->attach(std::move(owner), std::move(handlers));
+  feed_ = feed;
+  if (feed_ != nullptr) feed_->resume();
+}
+
+// -- Change feed
+
+void store::announce_changes(const crdt::entry& next) {
+  if (feed_ == nullptr || !feed_->is_exporting()) return;
+  for (const auto& each : next.changes)
+    if (each.kind == crdt::change_kind::clear)
+      feed_->before_clear();
+    else if (each.kind != crdt::change_kind::base_vector)
+      feed_->before_change(each.key);
+}
+
+/// Reports the values that a read returns after `applied`, which may be those of a concurrent write
+/// that wins. A clear spares concurrent writes, and is therefore reported as a reset.
+void store::publish_changes(const crdt::entry& applied) {
+  if (feed_ == nullptr || !feed_->is_observed()) return;
+  std::vector<record_bytes> values;
+  std::vector<record_change> changes;
+  try {
+    for (const auto& each : applied.changes) {
+      if (each.kind == crdt::change_kind::clear) feed_->suspend();
+      if (each.kind == crdt::change_kind::clear || each.kind == crdt::change_kind::base_vector)
+        continue;
+      const auto& value = values.emplace_back(feed_->records().get(each.key));
+      changes.push_back({each.key, value ? std::optional{*value} : std::nullopt});
+    }
+  } catch (...) {  // The service's merge function has failed, so the new value is unknown.
+    feed_->suspend();
+  }
+  feed_->publish(changes);
+  feed_->resume();
+}
+
+// -- Dependencies of reads
+
+crdt::version_vector store::vector_through(log_index index) const {
+  if (index <= baseline_index_) return baseline_vector_;
+  const auto& directory = log_->directory();
+  return index < directory.last() ? directory.vector_before(index.next()) : records_.applied();
+}
+
+void store::index_changes(const crdt::entry& applied, log_index index) {
+  for (const auto& each : applied.changes)
+    if (each.kind == crdt::change_kind::clear)
+      changed_at_.fill(index);
+    else
+      changed_at_[bucket_of(each.key)] = index;
+}
+
+// -- Local entries
+
+crdt::dot store::write(const crdt::request_view& view, const request_metadata* metadata) {
+  if (records_.applied().delta_size() > delta_origins_max) {
+    start_entry(view.now_ms());
+    entry_.changes = {{crdt::change_kind::base_vector, {}, {}, {}}};
+    write_entry();
+  }
+  start_entry(view.now_ms());
+  entry_.changes = view.changes(entry_.id, std::move(entry_.changes));
+  if (metadata) {
+    encode(*metadata, entry_.changes, entry_.metadata);
+    requests_.record_entry(entry_.id, entry_.timestamp, *metadata);
+  }
+  write_entry();
+  if (batch_->size() >= limits_.entry_batch_bytes) flush_batch();
+  return entry_.id;
+}
+
+void store::start_entry(std::int64_t now_ms) {
+  if (origin_.none())
+    origin_ = {(mutant(bug::origin_kept) ? std::hash<std::string>{}(node_) : random_->next()) | 1};
+  entry_.id = {origin_, records_.applied()[origin_] + 1};
+  entry_.timestamp = clock_.next(now_ms);
+  entry_.node = node_;
+  entry_.context = records_.applied();
+  entry_.metadata.clear();
+}
+
+void store::write_entry() {
+  ensure(!is_merging());
+  announce_changes(entry_);
+  const auto applied = records_.apply_local(entry_);
+  ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
+  if (!batch_) {
+    batch_ = std::make_shared<std::string>();
+    batch_->reserve(batch_reserve_bytes_);
+    writer_.emplace(*batch_);
+    batch_range_ = {origin_, entry_.id.number, 0};
+  }
+  writer_->add(entry_);
+  batch_range_.last = entry_.id.number;
+  index_changes(entry_, log_->next_index());
+  publish_changes(entry_);
+}
+
+void store::flush_batch() {
+  if (!batch_) return;
+  writer_.reset();
+  batch_reserve_bytes_ = std::min(batch_->size() + batch_->size() / 8, limits_.entry_batch_bytes);
+  log_->append(std::exchange(batch_, nullptr), batch_range_);
+}
+
+void store::reset_origin() {
+  flush_batch();
+  origin_ = {};
+}
+
+// -- Remote entries and snapshots
+
+store::apply_result store::apply_remote_batch(entry_bytes batch,
+                                              std::vector<crdt::conflict>& conflicts) {
+  ensure(!is_merging());
+  flush_batch();
+  entry_range range;  // The entries that were new.
+  apply_result outcome;
+  const auto index = log_->next_index();
+  const auto apply = [&](const crdt::entry& next, auto all) -> result<bool> {
+    const auto id = next.id;
+    if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
+      return failure{errc::corrupted, "an entry batch has a gap or entries of several origins"};
+    if (!records_.applied().covers(id)) announce_changes(next);
+    const auto applied = records_.apply(next, &conflicts);
+    if (!applied) return applied.error();
+    outcome.last = id;
+    outcome.blocked = *applied == crdt::apply_outcome::missing_dependencies;
+    if (*applied == crdt::apply_outcome::applied) {
+      // Log the batch early, so that the disk works while the other entries are applied.
+      if (all.size() > 1 && records_.can_apply_rest(all))
+        log_->append(batch, {id.origin, id.number, all.back().id.number});
+      on_remote_entry(next, index);
+      range = {id.origin, range.none() ? id.number : range.first, id.number};
+    }
+    return !outcome.blocked;
+  };
+  const auto read = decoder_.for_each(*batch, records_, apply);
+  if (!read) outcome.error = read.error().text;
+  outcome.applied = !range.none();
+  const bool whole = read && !outcome.blocked;
+  const bool logged = index != log_->next_index();
+  ensure(whole || !logged, range.first, range.last);
+  if (outcome.applied && !logged)
+    log_->append(whole ? batch : slice_batch(*batch, range, records_.bases()), range);
+  return outcome;
+}
+
+void store::on_remote_entry(const crdt::entry& remote, log_index index) {
+  clock_.observe(remote.timestamp);
+  index_changes(remote, index);
+  publish_changes(remote);
+  if (const auto metadata = decode_metadata(remote.metadata);
+      metadata && !mutant(bug::remote_execution_ignored))
+    requests_.record_entry(remote.id, remote.timestamp, *metadata);
+  // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
+  // the entry's request cannot be recognized.
+  if (remote.node == node_)
+    requests_.mark_evicted_until(remote.timestamp);
+  else
+    foreign_origins_.insert(remote.id.origin);
+}
+
+std::uint32_t store::write_chunk(log_record_type type, std::uint32_t slot, std::string& out) {
+  flush_batch();
+  out.push_back(static_cast<char>(type));
+  scan_budget budget;
+  return records_.write_chunk(slot, limits_.chunk_bytes, budget, out);
+}
+
+void store::begin_merge() {
+  flush_batch();
+  merge_ = {log_->next_index(), records_.applied()};
+  if (feed_ != nullptr) feed_->suspend();
+}
+
+status store::merge_snapshot_record(entry_bytes record) {
+  auto merged =
+      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.merge_snapshot_record(
+          *record);
+  if (merged) log_->append(std::move(record));
+  return merged;
+}
+
+status store::end_merge(status outcome) {
+  if (outcome && !records_.is_consistent())
+    outcome = failure{errc::corrupted, "the peer's snapshot is incomplete"};
+  if (outcome) {
+    log_->append_install_marker(merge_->first_record);
+    reset_after_merge();
+  } else if (!records_.is_consistent() || records_.applied() != merge_->applied) {
+    on_failure_(outcome.error());
+    return outcome;  // The records stay unusable.
+  }
+  merge_.reset();
+  if (feed_ != nullptr) feed_->resume();
+  return outcome;
+}
+
+}  // namespace understudy::multi_writer

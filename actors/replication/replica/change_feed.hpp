@@ -1,0 +1,70 @@
+#pragma once
+/// Passes the committed changes of one replica to their consumers: the application's commit hook
+/// and a running snapshot export. The store of every replication pattern reports to one feed.
+///
+/// The feed is suspended while the records are inconsistent, as during the start of the replica or
+/// the installation of a snapshot. A suspended feed ignores changes, and reports one reset when the
+/// feed resumes. A new feed is suspended.
+
+#include <understudy/actor.hpp>
+
+#include "actors/replication/replica/replica_interface.hpp"
+
+#include <memory>
+#include <span>
+#include <string>
+
+namespace understudy {
+
+class snapshot_export;
+
+class change_feed {
+ public:
+  /// `hook` may be null. `records` must stay usable as long as the feed is not suspended.
+  change_feed(node_ptr node, std::string service, partition_id partition, commit_hook hook,
+              std::unique_ptr<committed_records> records);
+
+  const committed_records& records() const { return *records_; }
+  bool is_suspended() const { return suspended_; }
+  /// Returns true if publish() has a consumer. Otherwise the caller need not collect the changes.
+  bool is_observed() const { return !suspended_ && hook_; }
+  /// Returns true if the caller must announce each change with before_change() or before_clear().
+  bool is_exporting() const { return !export_.expired(); }
+
+  /// Announces that the record `key` is about to be written or erased.
+  void before_change(std::string_view key);
+  /// Announces that all records are about to be erased. Cancels a running export.
+  void before_clear();
+  /// Reports the changes of one applied log entry.
+  void publish(std::span<const record_change> changes);
+  /// Announces that the records are being replaced. Cancels a running export.
+  void suspend();
+  /// Reports a reset if the feed is suspended.
+  void resume();
+
+  /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
+  /// export ends when its last owner releases it. Requires that the feed is not suspended.
+  void start_export(const std::shared_ptr<snapshot_export>& snapshot);
+  /// Returns the next chunk of `snapshot`. Fails if this feed has not started the export, as after
+  /// a restart of the replica. See snapshot_export::read_chunk() for the other errors.
+  result<std::string> read_export(snapshot_export& snapshot);
+
+ private:
+  void call_hook(bool is_reset, std::span<const record_change> changes) const;
+  void cancel_export(const std::string& reason);
+
+  node_ptr node_;
+  std::string service_;
+  partition_id partition_;
+  commit_hook hook_;
+  std::unique_ptr<committed_records> records_;
+  std::weak_ptr<snapshot_export> export_;
+  bool suspended_ = true;
+};
+
+/// Tells `hook`, which may be null, that `node` no longer stores `partition`. Logs an exception of
+/// the hook, because no replica is left to restart.
+void report_deletion(const node_context& node, std::string_view service, partition_id partition,
+                     const commit_hook& hook);
+
+}  // namespace understudy

@@ -1,0 +1,53 @@
+#include "actors/replication/replica/log_backlog.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+void log_backlog::add(log_index index, std::size_t bytes) {
+  release({}, index.previous());
+  records_.push_back({index, bytes, clock_->now()});
+  memory_.add(bytes);
+}
+
+void log_backlog::release(log_index durable, log_index last) {
+  for (; !records_.empty() && records_.front().index <= durable; records_.pop_front())
+    memory_.remove(records_.front().bytes);
+  for (; !records_.empty() && records_.back().index > last; records_.pop_back())
+    memory_.remove(records_.back().bytes);
+}
+
+bool log_backlog::accepts_from_peer(std::size_t bytes) {
+  if (has_room(bytes)) return true;
+  refused_bytes_ = bytes;
+  return false;
+}
+
+bool log_backlog::is_refusing() {
+  if (refused_bytes_ > 0 && has_room(refused_bytes_)) refused_bytes_ = 0;
+  return refused_bytes_ > 0;
+}
+
+/// A short backlog that waits for long is no overload, but a slow disk. Large writes stop at half
+/// of the room for new writes, so that they do not crowd out the small ones.
+bool log_backlog::admits_write(std::size_t bytes) const {
+  constexpr std::size_t short_bytes_max = 1u << 20;  // One full batch of entries.
+  if (!records_.empty() && memory_.account().held(memory_use::log_writes) > short_bytes_max &&
+      clock_->now() - records_.front().appended_at > wait_max_)
+    return false;
+  return fits(bytes, bytes > replica_share_bytes ? 4 : 2);
+}
+
+bool log_backlog::is_short() const {
+  constexpr std::size_t records_max = 8;
+  return records_.size() <= records_max && fits(0, 8);
+}
+
+bool log_backlog::fits(std::size_t bytes, std::size_t divisor) const {
+  if (memory_.bytes() + bytes <= replica_share_bytes) return true;
+  const auto& account = memory_.account();
+  return account.held(memory_use::log_writes) <
+         std::min(memory_.bound(), account.left_for(memory_use::log_writes)) / divisor;
+}
+
+}  // namespace understudy

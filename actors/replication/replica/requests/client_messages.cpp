@@ -1,0 +1,113 @@
+#include "actors/replication/replica/requests/client_messages.hpp"
+
+#include <understudy/actor.hpp>
+
+#include <cstddef>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t watchers_max = 1024;
+
+void write_routing(message::LeaderChanged::Routing::Builder to, const replica_routing& routing) {
+  write_replica_id(to.initExecutor(), routing.executor);
+  to.setClientCoordinates(routing.client_coordinates);
+  to.setUnavailable(routing.unavailable);
+  auto list = to.initReplicas(static_cast<unsigned>(routing.replicas.size()));
+  for (unsigned i = 0; i < list.size(); ++i) write_replica_id(list[i], routing.replicas[i]);
+}
+
+}  // namespace
+
+frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
+                          std::uint64_t nonce, session_id session) {
+  return make_frame<message::SessionOpened>(
+      {0, replica, client.actor, epoch},
+      [&](message::SessionOpened::Builder opened) {
+        opened.setNonce(nonce);
+        opened.setSession(session.value);
+      },
+      8);
+}
+
+void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
+                  const sender& client) {
+  (void)self.node().send(client.node, make_session_opened({self.node().id, self.key()}, client, {},
+                                                          request.getNonce(), cache.open()));
+}
+
+acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
+                                   acknowledgement default_mode) {
+  switch (batch.getAcknowledge()) {
+    case message::Acknowledge::SERVICE: return default_mode;
+    case message::Acknowledge::ASYNC: return acknowledgement::async;
+    case message::Acknowledge::QUORUM: return acknowledgement::quorum;
+    case message::Acknowledge::ALL: return acknowledgement::all;
+  }
+  return acknowledgement::all;  // Treat an unknown mode from a newer version as the strongest mode.
+}
+
+void send_leader_changed(node_actor& self, const address& client, const leader_notice& info) {
+  (void)self.send_frame<message::LeaderChanged>(
+      client, info.epoch,
+      [&](message::LeaderChanged::Builder body) {
+        body.setLeader(info.leader.value);
+        body.setGraceful(info.graceful);
+        if (!info.reason.empty()) body.setReason(info.reason);
+        if (info.routing) write_routing(body.initRouting(), *info.routing);
+      },
+      32 + info.reason.size() / 8);
+}
+
+void redirect_batch(node_actor& self, const frame& batch, const sender& client,
+                    const leader_notice& info) {
+  if (batch.type() != capnp::typeId<message::SubmitBatch>()) return;
+  opened_frame opened{batch};
+  redirect_batch(self, opened.body<message::SubmitBatch>(), client, info);
+}
+
+void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, const sender& client,
+                    const leader_notice& info) {
+  const auto requests = submitted.getRequests();
+  (void)self.send_frame<message::ReplyBatch>(
+      client.reply_address(), info.epoch,
+      [&](message::ReplyBatch::Builder body) {
+        body.setSession(submitted.getSession());
+        auto replies = body.initReplies(requests.size());
+        for (unsigned i = 0; i < requests.size(); ++i) {
+          replies[i].setSequence(requests[i].getSequence());
+          replies[i].setOutcome(message::Outcome::REDIRECTED);
+          replies[i].setReason(message::Reason::NO_LEADER);
+          replies[i].setLeader(info.leader.value);
+          replies[i].setIsFinal(client.epoch.is_none());
+        }
+      },
+      requests.size() * 8 + 16);
+}
+
+void leader_watchers::add(const sender& client, const leader_notice& info) {
+  if (client.node == self_.node().id) {
+    if (watchers_.size() >= watchers_max) return;
+    watchers_.insert(client.reply_address());
+  } else {
+    if (client.actor != self_.key()) return;
+    std::erase_if(proxies_, [now = self_.now()](const auto& each) { return each.second < now; });
+    if (proxies_.size() < watchers_max)
+      proxies_[client.node] = self_.now() + proxy_subscription_time;
+  }
+  send_leader_changed(self_, client.reply_address(), info);
+}
+
+void leader_watchers::notify(const leader_notice& info) {
+  const auto& table = self_.node().leaders;
+  if (!std::exchange(has_table_entry_, true))
+    self_.attach_functor([table, replica = self_.key()] { table->update({replica}); });
+  table->update({self_.key(), info.leader, info.epoch});
+  for (const auto& each : watchers_) send_leader_changed(self_, each, info);
+  for (const auto& [proxy, until] : proxies_)
+    if (self_.now() <= until) send_leader_changed(self_, {proxy, self_.key()}, info);
+}
+
+}  // namespace understudy

@@ -1,0 +1,125 @@
+#include "actors/replication/replica/requests/idempotency_rules.hpp"
+
+#include "runtime/core/bytes.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/storage/state/records_digest.hpp"
+
+#include <capnp/any.h>
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+bool calls_entity(message::Request::Reader request) {
+  return request.getType() == capnp::typeId<message::Invoke>();
+}
+
+/// Returns a copy of `request`, whose message::Invoke `edit` has changed.
+template <class Edit>
+std::unique_ptr<capnp::MessageBuilder> with_edited_call(message::Request::Reader request,
+                                                        Edit edit) {
+  auto copy = std::make_unique<capnp::MallocMessageBuilder>();
+  copy->setRoot(request);
+  edit(copy->getRoot<message::Request>().getBody().getAs<message::Invoke>());
+  return copy;
+}
+
+}  // namespace
+
+idempotency_limits partition_idempotency_limits(const service_config& settings) {
+  constexpr std::uint64_t share_bytes_min = 16u << 10;  // About 100 keys.
+  return {static_cast<std::uint32_t>(settings.idempotency_age.count()),
+          static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+              settings.idempotency_memory / settings.partitions, share_bytes_min, UINT32_MAX))};
+}
+
+/// A reply that filled the cache would evict its own key, and a retry would be executed again.
+std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits) {
+  constexpr std::uint32_t reply_bytes_max = 128u << 10;
+  return reply.size() <= std::min(reply_bytes_max, limits.bytes / 8) ? reply : std::string_view{};
+}
+
+std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {
+  if (request.getIdempotencyKey() == 0) return 0;
+  std::string scope;
+  put_u64(scope, request.getIdempotencyKey());
+  put_u32(scope, request.getUser());
+  const auto add = [&scope](std::string_view part) {
+    put_u64(scope, part.size());
+    scope += part;
+  };
+  try {
+    const auto* type = target.find(request.getType());
+    const auto declared = type && type->keys_of ? type->keys_of(request.getBody()) : key_set{};
+    add(calls_entity(request) ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
+    add(declared.merge_replies ? "all"
+        : declared.partition   ? std::to_string(*declared.partition)
+                               : "");
+    for (const auto& key : declared.keys) add(key);
+  } catch (...) {  // The handler reports the malformed request.
+  }
+  // A cryptographic hash, so that no user can construct the key of another user.
+  records_digest digest;
+  digest.add(scope, std::nullopt);
+  return digest.value();
+}
+
+std::uint32_t key_owner(message::Request::Reader request) {
+  // The factor keeps an end user from cancelling out a user of the same name.
+  return request.getUser() + (mutant(bug::end_users_share_keys) ? 0 : 2 * request.getEndUser());
+}
+
+std::uint64_t request_fingerprint(message::Request::Reader request) {
+  if (calls_entity(request) && !mutant(bug::retry_with_other_groups_rejected) &&
+      request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0)
+    return request_fingerprint(with_edited_call(request, [](auto call) {
+                                 call.getCaller().initGroups(0);
+                               })->getRoot<message::Request>());
+  const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
+  const auto bytes = words.asBytes();
+  return XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType());
+}
+
+bool is_retry_across_responder_change(message::Request::Reader request, std::uint64_t first) try {
+  const auto as_before = [&](message::Invoke::Builder call) {
+    call.setAcceptsLateReply(!call.getAcceptsLateReply());
+    call.setIdempotencyKey(call.getAcceptsLateReply() ? request.getIdempotencyKey() : 0);
+  };
+  return calls_entity(request) &&
+         request_fingerprint(with_edited_call(request, as_before)->getRoot<message::Request>()) ==
+             first;
+} catch (const kj::Exception&) {
+  return false;  // The body is malformed.
+}
+
+std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::Reader request,
+                                                              std::string_view kept) try {
+  if (!calls_entity(request) || !request.getBody().getAs<message::Invoke>().getAcceptsLateReply() ||
+      mutant(bug::retry_waits_for_expired_reply))
+    return nullptr;
+  const std::string aligned{kept};
+  if (!kept.empty() && !entities::stored_record<message::LateReply> { aligned } -> isOpen())
+    return nullptr;
+  return with_edited_call(request, [](auto call) { call.setFindsFirstAttempt(true); });
+} catch (const kj::Exception&) {
+  return nullptr;  // The body is malformed.
+}
+
+request_reply repeated_reply(request_sequence sequence, std::string_view kept) {
+  if (!kept.empty())
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::string{kept}};
+  return {sequence,
+          message::Outcome::UNKNOWN,
+          message::Reason::FORGOTTEN,
+          "the request was executed earlier under this Idempotency-Key, but its reply was too "
+          "large and was not kept; do not retry",
+          {}};
+}
+
+}  // namespace understudy

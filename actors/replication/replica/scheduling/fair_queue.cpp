@@ -1,0 +1,107 @@
+#include "actors/replication/replica/scheduling/fair_queue.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// The time over which the rate of a flow is averaged.
+constexpr duration flow_rate_window = std::chrono::seconds{1};
+
+}  // namespace
+
+fair_queue::branch* fair_queue::branch::find(std::uint64_t child_id) {
+  const auto found = children_by_id.find(child_id);
+  return found == children_by_id.end() ? nullptr : &*found->second;
+}
+
+/// Moves the first child to the end, if that child has been served.
+void fair_queue::branch::pass_turn() {
+  if (children.empty() || !std::exchange(children.front().was_served, false)) return;
+  children.front().pass_turn();
+  children.splice(children.end(), children, children.begin());
+}
+
+void fair_queue::branch::pop() {
+  was_served = true;
+  served += 1;
+  --size;
+  if (!runs.empty()) {
+    if (auto& run = runs.front(); ++run.begin == run.end) runs.pop_front();
+    return;
+  }
+  auto& child = children.front();
+  const auto runs_before = child.runs.size();
+  child.pop();
+  if (child.size == 0) {
+    children_by_id.erase(child.id);
+    children.pop_front();
+  } else if (child.runs.size() < runs_before) {
+    pass_turn();
+  }
+}
+
+void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& matches,
+                                    std::vector<request_run>& out) {
+  for (auto next = runs.begin(); next != runs.end();) {
+    const auto run = next++;
+    if (!matches(*run)) continue;
+    size -= run->end - run->begin;
+    out.push_back(std::move(*run));
+    runs.erase(run);
+  }
+  for (auto& child : children) {
+    const auto size_before = child.size;
+    child.extract_if(matches, out);
+    size -= size_before - child.size;
+  }
+  children.remove_if(
+      [&](const branch& each) { return each.size == 0 && children_by_id.erase(each.id) > 0; });
+}
+
+void fair_queue::push(lane_id id, request_run run, time_point now) {
+  const auto count = run.end - run.begin;
+  auto* at = &root_;
+  for (const auto child_id : {id.user, id.flow, id.lane}) {
+    at->size += count;
+    const auto [entry, is_new] = at->children_by_id.try_emplace(child_id);
+    if (is_new) entry->second = at->children.insert(at->children.end(), branch{child_id, now, now});
+    at = &*entry->second;
+  }
+  at->size += count;
+  at->runs.push_back(std::move(run));
+}
+
+void fair_queue::end_turn() {
+  root_.pass_turn();
+}
+
+std::vector<request_run> fair_queue::extract_if(const std::function<bool(request_run&)>& matches) {
+  std::vector<request_run> extracted;
+  root_.extract_if(matches, extracted);
+  return extracted;
+}
+
+wait_estimate fair_queue::estimate(lane_id id, time_point now) {
+  auto* const user = root_.find(id.user);
+  auto* const flow = user == nullptr ? nullptr : user->find(id.flow);
+  if (flow == nullptr) return {};
+  auto& parent = *flow;
+  if (parent.served == 0) return {.backlog_age = now - parent.created_at};
+  using seconds = std::chrono::duration<double>;
+  const seconds interval = seconds{now - parent.measured_since} / parent.served;
+  if (now - parent.measured_since > flow_rate_window) {
+    parent.served = flow_rate_window / interval;
+    parent.measured_since = now - flow_rate_window;
+  }
+  // Each request of the same lane, and the new request, may wait for one turn of every lane.
+  const auto* lane = parent.find(id.lane);
+  const auto in_lane = lane == nullptr ? 0 : lane->size;
+  const auto ahead = std::min(parent.size, (in_lane + 1) * parent.children.size());
+  const auto wait = std::min<seconds>(interval * static_cast<double>(ahead), std::chrono::hours{1});
+  return {std::chrono::duration_cast<duration>(wait), now - parent.created_at};
+}
+
+}  // namespace understudy

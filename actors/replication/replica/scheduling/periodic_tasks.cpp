@@ -1,0 +1,49 @@
+#include "actors/replication/replica/scheduling/periodic_tasks.hpp"
+
+#include <memory>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+struct scheduled_task {
+  request_queue& queue;
+  const service::periodic_task& definition;
+  std::string group;
+  std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
+  std::string last_error = {};  ///< The error text of the previous run, to avoid logging repeats.
+};
+
+void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
+                       bool has_more) {
+  const auto run = [&self, scheduled] {
+    const auto outcome = scheduled->run(scheduled->definition);
+    if (!outcome) return;
+    // execute() has already logged an internal error.
+    const bool is_rejected =
+        outcome->error && outcome->error->reason != message::Reason::INTERNAL_ERROR;
+    auto reason = is_rejected ? outcome->error->text : std::string{};
+    if (!reason.empty() && reason != scheduled->last_error)
+      self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
+                                                        scheduled->group +
+                                                        " failed and changed nothing: " + reason);
+    scheduled->last_error = std::move(reason);
+    schedule_next_run(self, scheduled, outcome->has_more);
+  };
+  self.after(scheduled->definition.next_delay(has_more),
+             [&self, &queue = scheduled->queue, run] { queue.submit(self, run); });
+}
+
+}  // namespace
+
+void start_periodic_tasks(
+    node_actor& self, request_queue& queue, const service& svc, const std::string& group,
+    std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
+  for (const auto& definition : svc.periodic_tasks())
+    schedule_next_run(
+        self, std::make_shared<scheduled_task>(scheduled_task{queue, definition, group, run}),
+        false);
+}
+
+}  // namespace understudy

@@ -1,0 +1,25 @@
+#pragma once
+/// Schedules the periodic tasks of a service, such as expiring keys. The service's replication
+/// pattern, such as leader-follower, decides on which replica the tasks run.
+
+#include <understudy/actor.hpp>
+
+#include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace understudy {
+
+/// Calls `run` for each periodic task of `svc` at the task's interval, or sooner while the task
+/// reports more work. If `run` returns nullopt, the task is not scheduled again. A task's failure
+/// is logged only if the error text has changed. `svc` must outlive the actor `self`. `group` names
+/// the replica group in log messages. Each run waits for its turn in `queue`, which `self` must
+/// own.
+void start_periodic_tasks(
+    node_actor& self, request_queue& queue, const service& svc, const std::string& group,
+    std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run);
+
+}  // namespace understudy

@@ -1,0 +1,469 @@
+#include "actors/replication/replica/scheduling/request_scheduler.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/replication/replica/requests/transfer_time.hpp"
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <iterator>
+#include <utility>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The ratio of handler time to the pause that follows.
+constexpr int handler_time_per_pause = 8;
+constexpr duration slice_pause_max = 10ms;
+constexpr duration scheduler_sweep_interval = 50ms;
+/// The time after a slow batch in which its retries are dropped. Such retries were sent before the
+/// client could have the replies.
+constexpr duration crossing_retry_window = 100ms;
+/// The total wait that a request of a closed connection is allowed. The client may have closed only
+/// its sending side, or may want no reply, so a node that keeps up must execute the request.
+constexpr duration wait_after_disconnect = 200ms;
+/// Batches up to this size may use a reserve beyond the bound on the bytes.
+constexpr std::size_t small_batch_bytes_max = 4u << 10;
+/// Differs from the id of every real user, which has 32 bits.
+constexpr std::uint64_t background_user = UINT64_MAX;
+
+const auto& wait_too_long = *new rejection{
+    message::Reason::OVERLOADED,
+    "the node is overloaded: the request would wait too long for its turn; retry later"};
+const auto& too_many_waiting_bytes = *new rejection{
+    message::Reason::OVERLOADED,
+    "the node is overloaded: the waiting requests have used up their share of memory_max; retry "
+    "later"};
+const auto& deadline_passed = *new rejection{
+    message::Reason::OVERLOADED,
+    "the node is overloaded: the request did not get its turn within request_timeout_ms; retry "
+    "later"};
+const auto& caller_disconnected = *new rejection{
+    message::Reason::OVERLOADED,
+    "the node is overloaded, and the client closed its connection while the request was waiting"};
+
+/// Returns null if the requests of `run` may still be executed.
+const rejection* reason_to_stop_waiting(const request_run& run, time_point now) {
+  if (now >= run.cancelled_at) return &caller_disconnected;
+  return now >= run.batch->deadline ? &deadline_passed : nullptr;
+}
+
+/// The first slice of a batch that has found no other requests waiting.
+class first_slice final : public request_slice {
+ public:
+  first_slice(message::SubmitBatch::Reader header, const sender& from, const clock& time,
+              time_point end)
+      : request_slice(header, from), requests_(header.getRequests()), clock_(time), end_(end) {}
+
+  std::optional<sliced_request> next() override {
+    if (taken_ == requests_.size()) return std::nullopt;
+    if (taken_ > 0 && clock_.now() >= end_ && !requests_[taken_].getJoinsPrevious())
+      return std::nullopt;
+    return sliced_request{taken_++};
+  }
+  unsigned taken() const { return taken_; }
+
+ private:
+  capnp::List<message::Request>::Reader requests_;
+  const clock& clock_;
+  time_point end_;
+  unsigned taken_ = 0;
+};
+
+/// Takes requests from a queue for as long as the queue's next request belongs to the same batch.
+class queued_slice final : public request_slice {
+ public:
+  queued_slice(message::SubmitBatch::Reader header, const scheduled_batch& scheduled,
+               fair_queue& source, const clock& time, time_point end)
+      : request_slice(header, scheduled.client),
+        requests_(header.getRequests()),
+        scheduled_(scheduled),
+        source_(source),
+        clock_(time),
+        end_(end) {}
+
+  std::optional<sliced_request> next() override {
+    if (source_.empty() || source_.front().batch.get() != &scheduled_) return std::nullopt;
+    sliced_request request{source_.front().begin, source_.front().refusal};
+    if (request.refusal == nullptr) {
+      const auto now = clock_.now();
+      if (taken_ > 0 && now >= end_ && !requests_[request.position].getJoinsPrevious())
+        return std::nullopt;
+      request.refusal = reason_to_stop_waiting(source_.front(), now);
+    }
+    source_.pop();
+    ++taken_;
+    return request;
+  }
+  unsigned taken() const { return taken_; }
+
+ private:
+  capnp::List<message::Request>::Reader requests_;
+  const scheduled_batch& scheduled_;
+  fair_queue& source_;
+  const clock& clock_;
+  time_point end_;
+  unsigned taken_ = 0;
+};
+
+/// Returns the time since the client first sent the batch, or 0 if the wall clocks disagree.
+duration age_of_batch(const node_context& node, message::SubmitBatch::Reader header,
+                      node_id origin) {
+  constexpr std::int64_t negligible_ms = 100;
+  constexpr std::int64_t offset_ms_max = 500;
+  const auto sent_ms = static_cast<std::int64_t>(header.getFirstSentAt() >> 16);
+  if (sent_ms == 0 || node.ports.clock->wall_ms() - sent_ms < negligible_ms) return {};
+  if (std::abs(node.clock_offset_ms(origin)) > offset_ms_max ||
+      std::abs(node.clock_offset_ms(node.id)) > offset_ms_max)
+    return {};
+  return std::clamp<std::chrono::milliseconds>(
+      std::chrono::milliseconds{node.cluster_time_ms() - sent_ms}, 0ms, 24h);
+}
+
+bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
+  return a.getUser() == b.getUser() && a.getFlow() == b.getFlow() && a.getLane() == b.getLane() &&
+         a.getCaller() == b.getCaller();
+}
+
+}  // namespace
+
+request_scheduler::request_scheduler(const node_context& node)
+    : memory_(&node, memory_use::waiting_requests) {}
+
+// -- Arrival
+
+void request_scheduler::submit(request_queue& owner, const frame& encoded, const sender& client,
+                               slice_function execute) {
+  const auto& node = owner.actor_->node();
+  const auto now = node.ports.clock->now();
+  opened_frame opened{encoded};
+  const auto header = opened.body<message::SubmitBatch>();
+  const auto requests = header.getRequests();
+  if (requests.size() == 0) return;
+  const auto key_at = [&](unsigned position) {
+    return batch_key{{encoded.head().to, client.reply_address(), header.getSession()},
+                     requests[position].getSequence()};
+  };
+  if (!batches_.empty()) {
+    if (is_repeated(owner, key_at(0), now)) return;
+    if (waiting_.empty()) sweep(node, now);
+  }
+  scheduled_batch batch{&owner, encoded, client, std::move(execute)};
+  batch.arrived_at = now;
+  batch.deadline = deadline_of(node, batch, header, now);
+  unsigned position = 0;
+  if (may_run_at_once(now) && now < batch.deadline) {
+    first_slice slice{header, client, *node.ports.clock, now + slice_time - debt_};
+    batch.execute(slice);
+    charge(node, now);
+    position = slice.taken();
+    if (position == 0 || (position == requests.size() && debt_ < slice_time)) return;
+    batch.progress = slice.progress;
+    batch.progress.is_continued = true;
+  }
+  batch.number = ++batch_count_;
+  batch.first_sequence = requests[0].getSequence();
+  const auto shared = std::make_shared<scheduled_batch>(std::move(batch));
+  batches_.insert_or_assign(key_at(requests.size() - 1), shared);
+  enqueue(shared, header, position, node.ports.clock->now());
+  schedule_turn();
+}
+
+void request_scheduler::submit(request_queue& owner, std::function<void()> work) {
+  const auto now = owner.actor_->now();
+  if (may_run_at_once(now) || mutant(bug::periodic_task_not_queued)) {
+    const auto& node = owner.actor_->node();
+    work();
+    return charge(node, now);
+  }
+  const auto queued = std::make_shared<scheduled_batch>();
+  queued->owner = &owner;
+  queued->deadline = time_point::max();
+  queued->work = std::move(work);
+  waiting_.push({background_user}, {queued, 0, 1}, now);
+  schedule_turn();
+}
+
+/// Credits the time without handlers, and returns true if the current slice has time left.
+bool request_scheduler::may_run_at_once(time_point now) {
+  if (!waiting_.empty()) return false;
+  const auto pause = std::min(now - std::exchange(debt_at_, now), slice_pause_max);
+  debt_ = std::max(debt_ - pause * handler_time_per_pause, duration{0});
+  return debt_ < slice_time;
+}
+
+/// `first` names the first request of a batch. A retry has a subset of the original's requests.
+bool request_scheduler::is_repeated(const request_queue& owner, const batch_key& first,
+                                    time_point now) const {
+  const auto found = batches_.lower_bound(first);
+  if (found == batches_.end()) return false;
+  const auto& known = *found->second;
+  return known.owner == &owner && found->first.first == first.first &&
+         known.first_sequence <= first.second &&
+         (known.waiting_count > 0 || now - known.updated_at < crossing_retry_window);
+}
+
+/// Leaves a fifth of the timeout for the commit and the reply. The age of a batch rests on wall
+/// clocks, so the age counts only after congestion: a wrong clock must not stop an idle node.
+time_point request_scheduler::deadline_of(const node_context& node, const scheduled_batch& batch,
+                                          message::SubmitBatch::Reader header,
+                                          time_point now) const {
+  const std::chrono::milliseconds requested{header.getTimeoutMillis()};
+  const duration timeout = requested > 0ms ? requested : node.timing.request_timeout;
+  const auto age = now < congested_until_ ? age_of_batch(node, header, batch.client.node) : 0ns;
+  return now - age + timeout / 5 * 4 + transfer_time(batch.encoded.size());
+}
+
+/// Admits or refuses the requests from `position` on. A run is judged by its first request, so a
+/// pipeline is cut only at its deadline.
+void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
+                                message::SubmitBatch::Reader header, unsigned position,
+                                time_point now) {
+  const auto& node = batch->owner->actor_->node();
+  const auto requests = header.getRequests();
+  const auto bytes = batch->encoded.size();
+  const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
+  // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
+  const auto bytes_max = node.memory ? memory_.limit() : 2 * memory_.bound();
+  const bool is_full = memory_.bytes() >= bytes_max + reserve;
+  const duration standing_wait_max = node.timing.request_timeout / 10;
+  memory_.add(bytes);
+  batch->waiting_count = requests.size() - position;
+  batch->updated_at = now;
+  if (batch->waiting_count == 0) return release(*batch, 0, now);
+  while (position < requests.size()) {
+    const auto first = requests[position];
+    request_run run{batch, position, position + 1, first.getCaller()};
+    while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
+    position = run.end;
+    const bool is_background = first.getType() == capnp::typeId<message::OutboxRequest>();
+    const lane_id lane{is_background ? background_user : first.getUser(), first.getFlow(),
+                       batch->client.node.value ^ batch->client.actor.value ^ first.getLane()};
+    const auto [wait, backlog_age] = waiting_.estimate(lane, now);
+    const bool is_standing = run.caller != 0 && backlog_age > standing_wait_max;
+    if (now >= batch->deadline) {
+      refuse(std::move(run), deadline_passed);
+    } else if (is_full) {
+      refuse(std::move(run), too_many_waiting_bytes);
+    } else if (now + wait >= batch->deadline || (is_standing && wait > standing_wait_max)) {
+      run.refusal = &wait_too_long;
+      delayed_.push_back(std::move(run));
+    } else {
+      waiting_.push(lane, std::move(run), now);
+    }
+  }
+}
+
+void request_scheduler::refuse(request_run run, const rejection& reason) {
+  run.refusal = &reason;
+  refused_.push({}, std::move(run), {});
+}
+
+// -- Turns
+
+/// Starts the pause before the next turn, unless a turn is due already or nothing waits.
+void request_scheduler::schedule_turn() {
+  if (turn_owner_ != nullptr || (refused_.empty() && waiting_.empty() && delayed_.empty())) return;
+  const auto& next = !refused_.empty()   ? refused_.front()
+                     : !waiting_.empty() ? waiting_.front()
+                                         : delayed_.front();
+  pause_ = debt_ / handler_time_per_pause;
+  post_turn(*next.batch->owner, std::max(pause_, duration{1}));
+}
+
+/// Continues in the actor of `owner`: with a new turn after a pause, or with the current turn if
+/// `pause` is 0.
+void request_scheduler::post_turn(request_queue& owner, duration pause) {
+  turn_owner_ = &owner;
+  // The actor's node keeps the scheduler alive. remove() invalidates the task of a dead owner.
+  owner.actor_->after(pause, [this, number = ++turn_number_, pause] {
+    if (number != turn_number_) return;
+    if (pause > 0ns) {
+      has_served_clients_ = false;
+      debt_ = {};
+      waiting_.end_turn();
+    }
+    run_turn(*turn_owner_);
+  });
+}
+
+void request_scheduler::run_turn(request_queue& owner) {
+  const auto& node = owner.actor_->node();
+  sweep(node, node.ports.clock->now());
+  while (debt_ < slice_time && !(refused_.empty() && waiting_.empty())) {
+    auto& source = refused_.empty() ? waiting_ : refused_;
+    if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
+    // A slow background handler would hold up the commits of the requests that have just run.
+    const bool is_background = source.front_user() == background_user;
+    if (is_background && has_served_clients_ && pause_ > 0ns)
+      return post_turn(owner, std::exchange(pause_, 0ns));
+    has_served_clients_ |= !is_background && &source == &waiting_;
+    run_slice(source, slice_time - debt_);
+  }
+  turn_owner_ = nullptr;
+  schedule_turn();
+}
+
+/// Runs one slice of the batch at the front of `source`. Call in the actor that owns the batch.
+void request_scheduler::run_slice(fair_queue& source, duration length) {
+  const auto batch = source.front().batch;
+  const auto& node = batch->owner->actor_->node();
+  const auto started_at = node.ports.clock->now();
+  if (batch->work) {
+    source.pop();
+    batch->work();
+    return charge(node, started_at);
+  }
+  opened_frame opened{batch->encoded};
+  queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock,
+                     started_at + length};
+  slice.progress = batch->progress;
+  bool drops_rest = true;
+  try {
+    batch->execute(slice);
+    drops_rest = slice.taken() == 0;
+  } catch (const kj::Exception&) {
+    report_dropped(node, batch->encoded, "malformed");
+  }
+  charge(node, started_at);
+  batch->progress = slice.progress;
+  batch->progress.is_continued = true;
+  std::size_t count = slice.taken();
+  if (drops_rest) {
+    const auto is_rest = [&](const request_run& run) { return run.batch == batch; };
+    for (const auto& rest : {source.extract_if(is_rest), extract_if(is_rest)})
+      for (const auto& run : rest) count += run.end - run.begin;
+  }
+  // A dropped batch has no replies on the way, so its retry must not be dropped as well.
+  release(*batch, count, drops_rest ? debt_at_ - crossing_retry_window : debt_at_);
+}
+
+void request_scheduler::charge(const node_context& node, time_point started_at) {
+  debt_at_ = node.ports.clock->now();
+  debt_ = std::min(debt_ + (debt_at_ - started_at), slice_pause_max * handler_time_per_pause);
+  if (debt_ >= slice_time) congested_until_ = debt_at_ + node.timing.request_timeout;
+}
+
+// -- Removal
+
+/// Releases the delayed rejections, refuses overdue requests, notifies the clients that still wait,
+/// and forgets finished batches.
+void request_scheduler::sweep(const node_context& node, time_point now) {
+  const bool is_due = now >= next_sweep_at_;
+  if (is_due || waiting_.empty())
+    for (auto& run : std::exchange(delayed_, {})) refuse(std::move(run), wait_too_long);
+  if (!is_due) return;
+  // A router is the first to retry, after half of the heartbeat timeout.
+  const duration notice_interval = node.timing.heartbeat_timeout / 8;
+  next_sweep_at_ = now + std::min(scheduler_sweep_interval, notice_interval);
+  refuse_overdue([](request_run&) {}, now);
+  std::erase_if(batches_, [now](const auto& each) {
+    return each.second->waiting_count == 0 &&
+           now - each.second->updated_at >= crossing_retry_window;
+  });
+  notify_clients(node, notice_interval, now);
+}
+
+/// Applies `update` to each waiting run, and refuses the run if it is then overdue.
+void request_scheduler::refuse_overdue(const std::function<void(request_run&)>& update,
+                                       time_point now) {
+  const auto is_overdue = [&](request_run& run) {
+    update(run);
+    return reason_to_stop_waiting(run, now) != nullptr;
+  };
+  for (const auto& run : waiting_.extract_if(is_overdue))
+    refuse(run, *reason_to_stop_waiting(run, now));
+}
+
+/// Reports the batches that have waited for `interval` since their arrival or their last report.
+void request_scheduler::notify_clients(const node_context& node, duration interval,
+                                       time_point now) {
+  std::map<session_key, std::vector<std::uint64_t>> notices;
+  for (const auto& [key, batch] : batches_) {
+    if (batch->waiting_count == 0 || now - batch->updated_at < interval) continue;
+    batch->updated_at = now;
+    notices[key.first].push_back(key.second);
+  }
+  for (const auto& each : notices) {
+    const auto& to = each.first;
+    const auto fill = [&](message::ReplyBatch::Builder notice) {
+      notice.setSession(to.session);
+      notice.setWaiting(kj::arrayPtr(each.second.data(), each.second.size()));
+    };
+    const envelope head{0, {node.id, to.replica}, to.client.actor, {}, true};
+    (void)node.send(to.client.node,
+                    make_frame<message::ReplyBatch>(head, fill, 24 + each.second.size()));
+  }
+}
+
+void request_scheduler::cancel(node_id origin, std::uint64_t caller, time_point now) {
+  const auto mark = [&](request_run& run) {
+    if (run.caller == caller && run.batch->client.node == origin)
+      run.cancelled_at = run.batch->arrived_at + wait_after_disconnect;
+  };
+  refuse_overdue(mark, now);
+}
+
+void request_scheduler::flush(request_queue& owner) {
+  if (memory_.bytes() == 0) return;
+  auto runs = extract_if([&](const request_run& run) { return run.batch->owner == &owner; });
+  std::ranges::sort(runs, {}, [](const request_run& run) {
+    return std::pair{run.batch->number, run.begin};
+  });
+  fair_queue in_order;
+  for (auto& run : runs) in_order.push({}, std::move(run), {});
+  while (!in_order.empty()) run_slice(in_order, 24h);
+}
+
+void request_scheduler::remove(request_queue& owner) {
+  for (const auto& run :
+       extract_if([&](const request_run& each) { return each.batch->owner == &owner; }))
+    if (!run.batch->work) release(*run.batch, run.end - run.begin, {});
+  // A slice that has thrown leaves requests that were taken but never released.
+  std::erase_if(batches_, [&](const auto& each) {
+    auto& batch = *each.second;
+    if (batch.owner == &owner && batch.waiting_count > 0) release(batch, batch.waiting_count, {});
+    return batch.owner == &owner;
+  });
+  if (turn_owner_ != &owner || mutant(bug::ended_actor_keeps_turn)) return;
+  turn_owner_ = nullptr;
+  ++turn_number_;
+  schedule_turn();
+}
+
+progress_mark request_scheduler::progress(const request_queue& owner) const {
+  // Only the replacement of the turn's owner frees a lost turn. Other replicas merely wait for it.
+  const auto is_waiting = [&](const auto& each) {
+    return each.second->owner == &owner && each.second->waiting_count > 0;
+  };
+  if (turn_owner_ != nullptr ? turn_owner_ != &owner : std::ranges::none_of(batches_, is_waiting))
+    return std::nullopt;
+  return static_cast<std::uint64_t>(debt_at_.time_since_epoch().count());
+}
+
+/// Removes and returns the matching runs of all queues.
+std::vector<request_run> request_scheduler::extract_if(
+    const std::function<bool(const request_run&)>& matches) {
+  auto runs = waiting_.extract_if(matches);
+  std::ranges::move(refused_.extract_if(matches), std::back_inserter(runs));
+  std::ranges::copy_if(delayed_, std::back_inserter(runs), matches);
+  std::erase_if(delayed_, matches);
+  return runs;
+}
+
+/// Records that `count` requests of `batch` no longer wait, and frees the frame after the last one.
+void request_scheduler::release(scheduled_batch& batch, std::size_t count, time_point now) {
+  batch.waiting_count -= count;
+  if (batch.waiting_count > 0) return;
+  memory_.remove(std::exchange(batch.encoded, {}).size());
+  batch.execute = nullptr;
+  batch.updated_at = now;
+}
+
+}  // namespace understudy

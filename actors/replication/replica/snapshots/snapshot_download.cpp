@@ -1,0 +1,246 @@
+#include "actors/replication/replica/snapshots/snapshot_download.hpp"
+
+#include "actors/replication/replica/snapshots/transfer_window.hpp"
+#include "messages/text.hpp"
+#include "runtime/core/coverage.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::uint64_t download_bytes_max = std::uint64_t{1} << 40;
+/// A download is synced after this many chunks. Every sync delays the log syncs on the same disk,
+/// but a single sync of the whole file would delay the logs for too long.
+constexpr std::uint64_t chunks_per_sync = 16;
+
+std::string incoming_path(const log_files& files, const snapshot_id& id) {
+  return path_in(files.directory, {id.index, id.salt, snapshot_kind::incoming});
+}
+
+/// Deletes all ".incoming" files except the file `kept_path`.
+status remove_downloads(const log_files& files, const std::string& kept_path) {
+  auto names = list_snapshots(*files.storage, files.directory);
+  if (!names) return names.error();
+  for (const auto& name : *names)
+    if (const auto path = path_in(files.directory, name);
+        name.kind == snapshot_kind::incoming && path != kept_path)
+      if (auto removed = files.storage->remove(path); !removed) return removed;
+  return done{};
+}
+
+/// Deletes the file at `path` if `outcome` is an error. After a failed fsync, the data may be
+/// readable but never reach the disk. On a full disk, the log needs the space.
+status remove_on_error(status outcome, disk& storage, const std::string& path) {
+  if (!outcome) (void)storage.remove(path);
+  return outcome;
+}
+
+/// Creates the file of snapshot `id`, or truncates the file to its verified prefix. Deletes the
+/// downloads of other snapshots. Returns the size of the file.
+result<std::uint64_t> prepare_download(const log_files& files, const snapshot_id& id) {
+  auto& storage = *files.storage;
+  const auto path = incoming_path(files, id);
+  if (auto created = make_log_directory(storage, files.directory); !created) return created.error();
+  if (auto removed = remove_downloads(files, path); !removed) return removed.error();
+  auto opened = storage.open(path, open_mode::create);
+  if (!opened) return opened.error();
+  auto verified_bytes = verified_prefix_bytes(storage, path, id);
+  if (!verified_bytes) return verified_bytes;
+  auto prepared = (*opened)->truncate(*verified_bytes);
+  if (prepared) prepared = remove_on_error((*opened)->sync(), storage, path);
+  if (prepared) prepared = storage.sync_directory(files.directory);
+  return prepared ? verified_bytes : prepared.error();
+}
+
+}  // namespace
+
+rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& download,
+                                        const snapshot_chunk& chunk) {
+  if (download && download->busy) return chunk_verdict::ignore;
+  if (!download || (download->id != chunk.id && !mutant(bug::foreign_snapshot_chunk_accepted))) {
+    if (download) coverage_mark(coverage_point::chunk_of_another_snapshot);
+    return chunk_verdict::start_new;
+  }
+  const auto end = chunk.offset + chunk.bytes.size();
+  const bool is_next = chunk.offset == download->next_offset() && !chunk.bytes.empty() &&
+                       end <= (chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max);
+  if (!is_next && !chunk.bytes.empty()) coverage_mark(coverage_point::chunk_out_of_order);
+  return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
+}
+
+rules::snapshot_chunk read_snapshot_chunk(message::SnapshotChunk::Reader chunk) {
+  return {{{chunk.getIndex()}, {chunk.getEntryEpoch()}, chunk.getSalt()},
+          chunk.getTotalBytes(),
+          chunk.getOffset(),
+          text_of(chunk.getBytes()),
+          chunk.getChecksum(),
+          chunk.getAttempt()};
+}
+
+snapshot_download::snapshot_download(node_actor& owner, std::shared_ptr<log_files> files,
+                                     callbacks handlers)
+    : owner_(owner),
+      files_(std::move(files)),
+      callbacks_(std::move(handlers)),
+      queued_memory_(std::make_unique<memory_claim>(&owner.node(), memory_use::links)) {}
+
+std::string snapshot_download::path() const {
+  return incoming_path(*files_, progress_->id);
+}
+
+// -- Receiving
+
+void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id sender) {
+  const auto verdict = rules::check_chunk(progress_, chunk);
+  if (verdict == rules::chunk_verdict::ignore || chunk.total_bytes > download_bytes_max) return;
+  sender_ = sender;
+  attempt_ = chunk.attempt;
+  if (verdict == rules::chunk_verdict::start_new) return start(chunk);
+  if (verdict == rules::chunk_verdict::accept) return write(chunk);
+  if (chunk.offset > progress_->next_offset())
+    return reply(sender_, progress_->id, progress_->written_bytes, reply_kind::gap);
+  // A resumed file may already be complete when the sender first announces the size.
+  if (chunk.total_bytes == progress_->written_bytes) progress_->total_bytes = chunk.total_bytes;
+  on_written(progress_->written_bytes);
+}
+
+void snapshot_download::start(const rules::snapshot_chunk& chunk) {
+  progress_ = {chunk.id, chunk.total_bytes, 0, /*busy=*/true};
+  queued_memory_->set(0);
+  token_ = std::make_shared<const done>();
+  const auto size = std::make_shared<std::uint64_t>();
+  run_job(
+      [size, id = chunk.id](const log_files& files) -> status {
+        const auto prepared = prepare_download(files, id);
+        if (!prepared) return prepared.error();
+        *size = *prepared;
+        return done{};
+      },
+      [this, size] {
+        if (*size > 0) coverage_mark(coverage_point::snapshot_transfer_resumed);
+        on_written(*size);
+      });
+}
+
+void snapshot_download::write(const rules::snapshot_chunk& chunk) {
+  if (!has_room_for_chunk(*queued_memory_) ||
+      chunk_checksum(progress_->id, chunk.offset, chunk.bytes) != chunk.checksum)
+    return;  // The next chunk or probe reveals the gap.
+  queued_memory_->set(progress_->queued_bytes += chunk.bytes.size());
+  const auto end = chunk.offset + chunk.bytes.size();
+  const auto sync_bytes = chunks_per_sync * chunk.bytes.size();
+  const bool needs_sync = end == chunk.total_bytes || end / sync_bytes > chunk.offset / sync_bytes;
+  run_job(
+      [path = path(), offset = chunk.offset, bytes = std::string{chunk.bytes},
+       needs_sync](const log_files& files) -> status {
+        auto opened = files.storage->open(path, open_mode::read_write);
+        if (!opened) return opened.error();
+        auto written = (*opened)->write_at(offset, std::as_bytes(std::span{bytes}));
+        if (written && needs_sync) written = (*opened)->sync();
+        return remove_on_error(written, *files.storage, path);
+      },
+      [this, end, total_bytes = chunk.total_bytes] {
+        if (progress_->busy) return;  // The sender has sent bytes beyond the end.
+        queued_memory_->set(progress_->queued_bytes = progress_->next_offset() - end);
+        progress_->total_bytes = total_bytes;
+        on_written(end);
+      });
+}
+
+void snapshot_download::on_written(std::uint64_t written_bytes) {
+  progress_->written_bytes = written_bytes;
+  progress_->busy = progress_->is_complete();
+  if (progress_->is_complete()) return callbacks_.on_complete();
+  reply(sender_, progress_->id, written_bytes, reply_kind::written);
+}
+
+// -- Ending
+
+void snapshot_download::decline(const rules::snapshot_chunk& chunk, node_id sender) {
+  if (!is_busy()) abandon();
+  reply(sender, chunk.id, chunk.total_bytes, reply_kind::finished);
+}
+
+void snapshot_download::finish(bool corrupted) {
+  reply(sender_, progress_->id, corrupted ? 0 : progress_->total_bytes,
+        corrupted ? reply_kind::corrupted : reply_kind::finished);
+  abandon();
+}
+
+void snapshot_download::abandon() {
+  progress_.reset();
+  queued_memory_->set(0);
+  token_.reset();
+}
+
+void snapshot_download::remove_files() {
+  if (progress_) return;
+  owner_.run_job(
+      lane::bulk,
+      [files = files_] {
+        return files->allocation_gate.enter([&] { return remove_downloads(*files, {}); });
+      },
+      [](const status&) {});  // After an error, the next download deletes the files.
+}
+
+void snapshot_download::reply(node_id to, const snapshot_id& id, std::uint64_t offset,
+                              reply_kind kind) const {
+  const auto fill = [&](message::SnapshotReply::Builder out) {
+    out.setIndex(id.index.value);
+    out.setSalt(id.salt);
+    out.setOffset(offset);
+    out.setFinished(kind == reply_kind::finished);
+    out.setCorrupted(kind == reply_kind::corrupted);
+    out.setHasGap(kind == reply_kind::gap);
+    out.setAttempt(attempt_);
+  };
+  (void)owner_.node().send(to,
+                           make_frame<message::SnapshotReply>(callbacks_.make_header(), fill, 16));
+}
+
+// -- Background jobs
+
+void snapshot_download::run_job(std::function<status(const log_files&)> job,
+                                std::function<void()> on_done) {
+  const auto outcome = std::make_shared<status>(done{});
+  owner_.node().ports.executor->run(
+      lane::bulk,
+      [outcome, files = files_, job = std::move(job), token = std::weak_ptr{token_}] {
+        if (!token.expired()) *outcome = files->allocation_gate.enter([&] { return job(*files); });
+      },
+      owner_.handle(), make_completion(outcome, std::move(on_done)));
+}
+
+/// Checks the token inside the gate, because the next download may be using the same files.
+void snapshot_download::run_steps(std::function<std::optional<status>(const log_files&)> step,
+                                  std::function<void()> on_done) {
+  const auto outcome = std::make_shared<status>(done{});
+  owner_.node().ports.executor->run_steps(
+      [outcome, files = files_, step = std::move(step), token = std::weak_ptr{token_}] {
+        bool has_more = false;
+        *outcome = files->allocation_gate.enter([&]() -> status {
+          if (token.expired()) return done{};
+          const auto stepped = step(*files);
+          has_more = !stepped;
+          return stepped.value_or(done{});
+        });
+        return has_more;
+      },
+      owner_.handle(), make_completion(outcome, std::move(on_done)));
+}
+
+task snapshot_download::make_completion(std::shared_ptr<status> outcome,
+                                        std::function<void()> on_done) {
+  return task{[this, outcome, on_done = std::move(on_done), token = std::weak_ptr{token_}] {
+    if (token.expired()) return;
+    if (*outcome) return on_done();
+    abandon();
+    callbacks_.on_failure(outcome->error());
+  }};
+}
+
+}  // namespace understudy

@@ -1,0 +1,98 @@
+#include "actors/replication/replica/snapshots/snapshot_export.hpp"
+
+#include "runtime/service/execute.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
+#include "runtime/storage/state/state.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// The memory for remembering one key in a std::set.
+constexpr std::size_t changed_key_bytes = 48;
+
+}  // namespace
+
+void snapshot_export::before_change(const committed_records& records, std::string_view key) try {
+  const auto id = id_of(key);
+  const bool is_passed =
+      id.first < next_slot_ || (bookmark_.is_inside(id.first) && key <= bookmark_.key);
+  if (!is_scanning() || is_passed || !changed_.insert(id).second) return;
+  auto added_bytes = changed_key_bytes;
+  if (const auto value = records.get(key)) {
+    if (saved_.empty() || saved_.back().size() >= chunk_bytes) {
+      if (!saved_.empty()) saved_.back().shrink_to_fit();
+      saved_.emplace_back();
+    }
+    const auto size_before = saved_.back().size();
+    encode_record(key, *value, saved_.back());
+    added_bytes += saved_.back().size() - size_before;
+  }
+  charge(added_bytes);
+} catch (...) {  // The service's merge function has failed.
+  fail({errc::invalid_input, rejection_from_exception().text});
+}
+
+result<std::string> snapshot_export::read_chunk(const committed_records& records) try {
+  if (failure_) return *failure_;
+  std::string chunk;
+  if (!saved_.empty()) {
+    chunk = std::move(saved_.front());
+    saved_.pop_front();
+    release(chunk.size());
+  }
+  // A steady trickle of saved values must not stop the scan.
+  if (saved_.empty() && is_scanning()) chunk += scan_chunk(records);
+  return chunk;
+} catch (...) {  // The service's merge function has failed.
+  fail({errc::invalid_input, rejection_from_exception().text});
+  return *failure_;
+}
+
+std::string snapshot_export::scan_chunk(const committed_records& records) {
+  std::string chunk;
+  scan_budget budget{scan_budget::default_steps, bookmark_};
+  const auto next =
+      records.scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
+        if (changed_.empty() || !changed_.contains(id_of(key))) encode_record(key, value, chunk);
+        if (chunk.size() >= chunk_bytes) budget.exhaust();
+      });
+  next_slot_ = next == 0 && !bookmark_.is_inside(0) ? slots_per_partition : next;
+  while (!changed_.empty() && changed_.begin()->first < next_slot_) {
+    release(changed_key_bytes);
+    changed_.erase(changed_.begin());
+  }
+  return chunk;
+}
+
+void snapshot_export::fail(failure cause) {
+  if (failure_ || is_complete()) return;
+  failure_ = std::move(cause);
+  changed_.clear();
+  saved_.clear();
+  release(charged_bytes_);
+}
+
+snapshot_export::key_id snapshot_export::id_of(std::string_view key) const {
+  return {state::slot_of(key), siphash(salt_, 0, key)};
+}
+
+void snapshot_export::charge(std::size_t bytes) {
+  charged_bytes_ += bytes;
+  budget_->bytes += bytes;
+  if (budget_->bytes <= budget_->bytes_max) return;
+  fail({errc::overloaded,
+        "records are overwritten faster than the backup is stored, and the old values exceed " +
+            std::to_string(budget_->bytes_max >> 20) +
+            " MiB; write the backup to a faster disk, or try again under less load"});
+}
+
+void snapshot_export::release(std::size_t bytes) {
+  charged_bytes_ -= bytes;
+  budget_->bytes -= bytes;
+}
+
+}  // namespace understudy

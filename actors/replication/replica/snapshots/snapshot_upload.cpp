@@ -1,0 +1,160 @@
+#include "actors/replication/replica/snapshots/snapshot_upload.hpp"
+
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "messages/text.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constexpr duration snapshot_probe_interval = std::chrono::milliseconds{300};
+
+}  // namespace
+
+snapshot_upload::snapshot_upload(node_actor& owner, const settings& options, source read)
+    : owner_(owner),
+      settings_(options),
+      read_(std::move(read)),
+      held_memory_(&owner.node(), memory_use::links),
+      started_at_(owner.now()),
+      next_send_at_(started_at_) {
+  send({});
+}
+
+unsigned snapshot_upload::percent_sent() const {
+  if (!is_active() || settings_.total_bytes == 0) return 0;
+  return static_cast<unsigned>(offset_ * 100 / settings_.total_bytes);
+}
+
+void snapshot_upload::handle_reply(message::SnapshotReply::Reader reply) {
+  if (!is_active() || reply.getSalt() != settings_.id.salt) return;
+  if (reply.getCorrupted() || reply.getFinished()) {
+    state_ = reply.getCorrupted() ? state::corrupted : state::installed;
+    return continue_at(offset_);
+  }
+  if (reply.getAttempt() != attempt_) return;
+  if (std::exchange(state_, state::sending) == state::probing)
+    window_.on_acknowledged(0, started_at_, owner_.now());
+  const auto total = settings_.total_bytes;
+  const auto written = total == 0 ? reply.getOffset() : std::min(reply.getOffset(), total);
+  acknowledge(written);
+  if (reply.getHasGap()) {
+    // A late reply may be behind `offset_`. Only a receiver that has lost data is behind the start
+    // of the attempt.
+    if (written < attempt_offset_) continue_at(written);
+    ++attempt_;
+    attempt_offset_ = offset_;
+    inflight_chunks_ = inflight_bytes_ = 0;
+    window_.on_loss();
+  }
+  schedule_chunk();
+}
+
+void snapshot_upload::acknowledge(std::uint64_t offset) {
+  for (; !held_.empty() && offset_ + held_.front().bytes.size() <= offset; held_.pop_front()) {
+    const auto bytes = held_.front().bytes.size();
+    offset_ += bytes;
+    held_memory_.remove(bytes);
+    if (inflight_chunks_ == 0) continue;
+    --inflight_chunks_;
+    inflight_bytes_ -= bytes;
+    window_.on_acknowledged(bytes, held_.front().sent_at, owner_.now());
+  }
+  if (offset > offset_) continue_at(offset);  // The receiver resumes an earlier download.
+}
+
+/// Frees the held chunks, so that the source is read at `offset` next.
+void snapshot_upload::continue_at(std::uint64_t offset) {
+  offset_ = offset;
+  held_.clear();
+  held_memory_.set(0);
+  inflight_chunks_ = inflight_bytes_ = 0;
+}
+
+transfer_budget* snapshot_upload::budget() const {
+  return settings_.is_for_move ? owner_.node().move_budget.get() : nullptr;
+}
+
+bool snapshot_upload::can_send() const {
+  if (!is_active() || !window_.is_open(inflight_bytes_)) return false;
+  if (inflight_chunks_ < held_.size()) return true;
+  return (settings_.total_bytes == 0 || offset_ + inflight_bytes_ < settings_.total_bytes) &&
+         has_room_for_chunk(held_memory_);
+}
+
+/// Even a chunk that is due takes a timer, so that requests run between the chunks of a window.
+void snapshot_upload::schedule_chunk() {
+  if (awaited_ != awaited::window || !can_send()) return;
+  awaited_ = awaited::rate_limit;
+  const auto now = owner_.now();
+  const auto due = std::max({now, next_send_at_, budget() ? budget()->available_at() : now});
+  owner_.after(due - now, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->on_chunk_due();
+  });
+}
+
+void snapshot_upload::on_chunk_due() {
+  awaited_ = awaited::window;
+  if (!can_send()) return;
+  if (inflight_chunks_ < held_.size()) return send_held_chunk();
+  awaited_ = awaited::source;
+  const auto offset = offset_ + inflight_bytes_;
+  read_(offset, [weak = weak_from_this(), offset](result<chunk> read) {
+    if (const auto self = weak.lock()) self->on_chunk_read(offset, std::move(read));
+  });
+}
+
+void snapshot_upload::on_chunk_read(std::uint64_t offset, result<chunk> read) {
+  awaited_ = awaited::window;
+  if (!is_active() || offset != offset_ + held_memory_.bytes()) return schedule_chunk();
+  if (!read || read->bytes.empty()) {
+    state_ = state::unreadable;
+    const std::string error = read ? "the snapshot is truncated" : read.error().text;
+    return owner_.node().ports.log->write(severity::warning, "snapshot_not_read",
+                                          {{"error", error}});
+  }
+  settings_.total_bytes = read->total_bytes;
+  held_memory_.add(read->bytes.size());
+  held_.push_back({std::move(read->bytes), owner_.now()});
+  send_held_chunk();
+}
+
+void snapshot_upload::send_held_chunk() {
+  const auto& bytes = held_[inflight_chunks_].bytes;
+  send(bytes);
+  ++inflight_chunks_;
+  inflight_bytes_ += bytes.size();
+  next_send_at_ = std::max(next_send_at_, owner_.now() - transfer_budget::burst) +
+                  settings_.rate.time_for(bytes.size());
+  if (budget() != nullptr) budget()->consume(bytes.size(), owner_.now());
+  schedule_chunk();
+}
+
+void snapshot_upload::tick() {
+  if (is_active() && owner_.now() - last_sent_at_ > snapshot_probe_interval) send({});
+}
+
+void snapshot_upload::send(std::string_view bytes) {
+  last_sent_at_ = owner_.now();
+  const auto offset = offset_ + inflight_bytes_;
+  const auto fill = [&](message::SnapshotChunk::Builder out) {
+    out.setIndex(settings_.id.index.value);
+    out.setEntryEpoch(settings_.id.epoch.value);
+    out.setSalt(settings_.id.salt);
+    out.setTotalBytes(settings_.total_bytes);
+    out.setOffset(offset);
+    out.setBytes(data_of(bytes));
+    out.setChecksum(chunk_checksum(settings_.id, offset, bytes));
+    out.setWitness(settings_.witness);
+    out.setIsWaiting(awaited_ == awaited::rate_limit);
+    out.setAttempt(attempt_);
+  };
+  // If the link rejects the frame, the next chunk or probe reveals the gap.
+  (void)owner_.node().send(settings_.receiver, make_frame<message::SnapshotChunk>(
+                                                   settings_.header, fill, 32 + bytes.size() / 8));
+}
+
+}  // namespace understudy

@@ -1,0 +1,33 @@
+#include "actors/replication/replica/snapshots/transfer_window.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+bool transfer_window::is_open(std::size_t inflight_bytes) const {
+  return inflight_bytes == 0 || inflight_bytes < bytes_;
+}
+
+void transfer_window::on_acknowledged(std::size_t bytes, time_point sent_at, time_point now) {
+  const duration delay = std::max<duration>(now - sent_at, duration{0});
+  round_trip_min_ = std::min(round_trip_min_, delay);
+  recent_.push_back({now, bytes});
+  while (now - recent_.front().at > round_trip_min_ * 3 / 2) recent_.pop_front();
+  // One more chunk keeps the link busy while a reply travels. If a chunk takes four round trips,
+  // the link is already busy for three quarters of the time, and a short queue is worth more.
+  bytes_ = delay < 4 * round_trip_min_ ? bytes : 0;
+  for (const auto& each : recent_) bytes_ += each.bytes;
+}
+
+void transfer_window::on_loss() {
+  recent_.clear();
+  bytes_ = 0;
+}
+
+bool has_room_for_chunk(const memory_claim& claim) {
+  const auto& account = claim.account();
+  const auto available = std::min(claim.bound(), account.left_for(memory_use::links));
+  return claim.bytes() == 0 || account.held(memory_use::links) < available / 2;
+}
+
+}  // namespace understudy

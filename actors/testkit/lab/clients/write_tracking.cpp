@@ -1,0 +1,170 @@
+#include "actors/testkit/lab/clients/write_tracking.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/service/crdt/merge_plan.hpp"
+
+#include <capnp/message.h>
+#include <capnp/serialize.h>
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace understudy::compare {
+
+namespace {
+
+/// The record kind under which write IDs are stored. See record_kinds.hpp.
+constexpr const char* kind_name = "compare";
+
+std::string write_ids_key(capnp::Data::Reader key) {
+  return std::string{'\0'} + kind_name + '\0' + std::string{text_of(key)};
+}
+
+/// A record_view decorator that detects whether a request changes any record.
+class change_detecting_view final : public record_view {
+ public:
+  explicit change_detecting_view(record_view& records) : inner_(records) {}
+
+  bool changed() const { return changed_; }
+
+  record_bytes get(std::string_view key) override { return inner_.get(key); }
+  std::vector<record_bytes> siblings(std::string_view key) override { return inner_.siblings(key); }
+  void put(std::string_view key, std::string value) override {
+    changed_ = true;
+    inner_.put(key, std::move(value));
+  }
+  void overwrite(std::string_view key, std::string value) override {
+    changed_ = true;
+    inner_.overwrite(key, std::move(value));
+  }
+  void erase(std::string_view key) override {
+    changed_ = true;
+    inner_.erase(key);
+  }
+  void clear() override {
+    changed_ = true;
+    inner_.clear();
+  }
+  std::uint64_t size() override { return inner_.size(); }
+  bool empty() override { return inner_.empty(); }
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
+    return inner_.scan(from, budget, f);
+  }
+  std::int64_t now_ms() const override { return inner_.now_ms(); }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return inner_.ordered_keys(range, count_max);
+  }
+  void read_only() override { inner_.read_only(); }
+  std::uint64_t revision(std::string_view key) override { return inner_.revision(key); }
+  partition_id partition() const override { return inner_.partition(); }
+
+ private:
+  record_view& inner_;
+  bool changed_ = false;
+};
+
+/// Executes the wrapped request and, if the request changed a record, stores the write ID. `Record`
+/// is the Cap'n Proto struct that holds the write IDs.
+template <class Record>
+void execute_tracked(const understudy::service& inner, record_view& records,
+                     capnp::AnyPointer::Reader envelope, capnp::MessageBuilder& reply_message) {
+  const auto request = envelope.getAs<message::TrackedRequest>();
+  auto reply = reply_message.initRoot<message::TrackedReply>();
+  record<Record> stored{records, write_ids_key(request.getKey())};
+  write_id_set ids{stored.read().getWriteIds()};
+  ids.write(reply.initWriteIds(ids.range_count()));
+  if (request.getType() == 0) return records.read_only();
+  const auto* type = inner.find(request.getType());
+  if (type == nullptr) throw rejected{"the service has no such request"};
+  change_detecting_view view{records};
+  capnp::MallocMessageBuilder inner_reply;
+  capnp::FlatArrayMessageReader body{as_words(text_of(request.getBody())), record_reader_options()};
+  type->run(view, body.getRoot<capnp::AnyPointer>(), inner_reply);
+  const auto bytes = capnp::messageToFlatArray(inner_reply);
+  reply.setBody(bytes.asBytes());
+  reply.setChanged(view.changed());
+  if (!view.changed() || request.getWriteId() == 0) return;
+  ids.add(request.getWriteId());
+  ids.write(stored.edit().initWriteIds(ids.range_count()));
+  stored.flush();
+}
+
+/// Returns true if any record kind of the service merges concurrent writes, so that both of two
+/// concurrent writes can take effect.
+bool has_mergeable_records(const understudy::service& inner) {
+  return std::ranges::any_of(inner.kinds().all(), [](const record_kinds::kind& each) {
+    const auto plan = crdt::merge_plan::from_schema(each.type);
+    return each.merge || (plan && !(*plan).merged_fields.empty());
+  });
+}
+
+template <class Record>
+understudy::service wrap_service(const understudy::service& inner) {
+  auto outer = inner;  // The copy keeps the service's record kinds and merge functions.
+  outer.kind<Record>(kind_name);
+  detail::service_access::requests(outer).push_back(
+      {.id = capnp::typeId<message::TrackedRequest>(),
+       .request = capnp::Schema::from<message::TrackedRequest>(),
+       .reply = capnp::Schema::from<message::TrackedReply>(),
+       .run = entities::forwarding_handler{std::make_shared<const understudy::service>(inner),
+                                           execute_tracked<Record>},
+       .label = "a request of the lab"});
+  return outer;
+}
+
+}  // namespace
+
+write_id_set::write_id_set(capnp::List<message::WriteIdRange>::Reader ranges) {
+  for (const auto each : ranges) ranges_.push_back({each.getFirst(), each.getLast()});
+}
+
+void write_id_set::add(std::uint64_t id) {
+  const auto preceding = std::ranges::find(ranges_, id - 1, &id_range::last);
+  if (preceding != ranges_.end() && !contains(id))
+    preceding->last = id;
+  else
+    ranges_.push_back({id, id});
+}
+
+bool write_id_set::contains(std::uint64_t id) const {
+  return std::ranges::any_of(
+      ranges_, [&](const id_range& each) { return each.first <= id && id <= each.last; });
+}
+
+std::uint64_t write_id_set::duplicate_count() const {
+  auto ranges = ranges_;
+  std::ranges::sort(ranges, {}, &id_range::first);
+  std::uint64_t count = 0;
+  std::uint64_t next = 0;  // One past the highest ID in the ranges visited so far.
+  for (const auto& each : ranges) {
+    if (each.first < next) count += std::min(each.last + 1, next) - each.first;
+    next = std::max(next, each.last + 1);
+  }
+  return count;
+}
+
+void write_id_set::write(capnp::List<message::WriteIdRange>::Builder to) const {
+  for (unsigned i = 0; i < to.size(); ++i) {
+    to[i].setFirst(ranges_[i].first);
+    to[i].setLast(ranges_[i].last);
+  }
+}
+
+void write(const tracked_request& from, message::TrackedRequest::Builder to) {
+  to.setKey(data_of(from.key));
+  to.setWriteId(from.write_id);
+  to.setType(from.type);
+  to.setBody(from.body.asBytes());
+}
+
+understudy::service with_write_tracking(const understudy::service& inner) {
+  if (const auto error = inner.validate(); !error.empty()) throw std::invalid_argument{error};
+  return has_mergeable_records(inner) ? wrap_service<message::MergedWriteIds>(inner)
+                                      : wrap_service<message::WriteIds>(inner);
+}
+
+}  // namespace understudy::compare

@@ -1,0 +1,89 @@
+#include "actors/testkit/lab/named_plans.hpp"
+
+#include "actors/testkit/lab/data_file.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/simulation/faults/plan_duration.hpp"
+#include "runtime/simulation/faults/plan_file.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+#include <string_view>
+#include <utility>
+
+namespace understudy::compare {
+
+namespace {
+
+std::string first_comment(std::string_view text) {
+  if (!text.starts_with('#')) return "";
+  text = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(text.find_first_not_of("# "), text.size()));
+  return std::string{text};
+}
+
+result<named_plan> read_named_plan(std::string_view text, const std::string& name) {
+  auto plan = read_fault_plan(text, name);
+  if (!plan) return plan.error();
+  return named_plan{name, first_comment(text), std::move(*plan)};
+}
+
+std::vector<named_plan> load_builtin_plans(const std::vector<std::string>& names) {
+  std::vector<named_plan> plans;
+  for (const auto& name : names) {
+    auto plan = read_named_plan(data_file("faults/" + name + ".toml"), name);
+    if (!plan) throw std::logic_error{plan.error().text};
+    plans.push_back(std::move(*plan));
+  }
+  return plans;
+}
+
+bool is_node(const std::string& name, std::size_t nodes) {
+  return name.size() == 1 && name.front() >= 'a' &&
+         static_cast<std::size_t>(name.front() - 'a') < nodes;
+}
+
+}  // namespace
+
+const std::vector<named_plan>& named_plans() {
+  static const auto plans =
+      load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way",
+                          "slow-leader", "two-die", "rolling-restart", "wrong-clock"});
+  return plans;
+}
+
+std::vector<named_plan> all_named_plans() {
+  auto plans = named_plans();
+  for (auto& each : load_builtin_plans(
+           {"slow-disk", "lossy-node", "regions", "overload", "grow", "replace-node"}))
+    plans.push_back(std::move(each));
+  return plans;
+}
+
+result<named_plan> load_named_plan(const std::string& file) {
+  const auto text = load_text(file);
+  if (!text) return text.error();
+  return read_named_plan(*text, file);
+}
+
+std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
+  const auto length = std::max(plan.length, plan.generate ? plan.generate->length : duration{0});
+  if (length <= duration{0}) return "the plan has zero length: set `length`";
+  for (const auto& each : plan.faults) {
+    if (each.at >= length)
+      return "the plan ends after " + format_duration(length) +
+             ", before this fault begins: " + to_string(each) + "; increase `length`";
+    for (const auto& name : each.nodes)
+      if (changes_nodes(each.kind) && name == current_leader) {
+        return to_string(each.kind) + " needs the name of a node, not leader";
+      } else if (each.kind == fault_kind::join) {
+        if (is_node(name, nodes))
+          return name + " cannot join, because the cluster has such a node already";
+      } else if (name != current_leader && !is_node(name, nodes))
+        return "there is no node " + name + "; choose from a" +
+               (nodes < 2 ? "" : std::string{" to "} + static_cast<char>('a' + nodes - 1)) +
+               ", or leader";
+  }
+  return "";
+}
+
+}  // namespace understudy::compare

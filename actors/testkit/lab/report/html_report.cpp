@@ -1,0 +1,185 @@
+#include "actors/testkit/lab/report/html_report.hpp"
+
+#include "actors/testkit/lab/data_file.hpp"
+#include "actors/testkit/lab/report/columns.hpp"
+#include "actors/testkit/lab/report/units.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string_view>
+
+namespace understudy::compare {
+
+namespace {
+
+constexpr std::size_t bucket_count = 200;
+constexpr std::size_t lost_shown_max = 100;
+
+/// Quotes `text` as a JSON string that is safe inside an HTML script element. Replaces DEL and
+/// non-ASCII bytes with "?".
+std::string json_string(std::string_view text) {
+  std::string json = "\"";
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
+      json += fmt::format("\\u{:04x}", byte);
+    else
+      json += byte < 0x7f ? c : '?';
+  }
+  return json + '"';
+}
+
+template <class List, class Write>
+std::string json_array(List&& list, Write write) {
+  std::string json = "[";
+  for (auto& each : list) {
+    if (json.size() > 1) json += ',';
+    json += write(each);
+  }
+  return json + "]";
+}
+
+std::string json_of(const results& value) {
+  const auto latency = [&](auto... fault_phase) {
+    return fmt::format("[{:.3f},{:.3f},{:.3f}]", to_ms(value.percentile(0.5, fault_phase...)),
+                       to_ms(value.percentile(0.99, fault_phase...)),
+                       to_ms(value.percentile(0.999, fault_phase...)));
+  };
+  return fmt::format(
+      "{{requests:{},answered:{},inTime:{},outage:{:.3f},reads:{},stale:{},maxAge:{:.3f},lost:{},"
+      "journaled:{},duplicated:{},conflicts:{},latency:[{},{},{},{}]}}",
+      value.requests, value.answered, value.within_target, to_seconds(value.longest_outage),
+      value.reads, value.stale_reads, to_seconds(value.staleness_max), value.lost, value.journaled,
+      value.duplicated, value.conflicts, latency(), latency(phase::before), latency(phase::during),
+      latency(phase::after));
+}
+
+std::string json_of(const resource_usage& value) {
+  return fmt::format("{{nodes:{},disk:{},memory:{},sent:{:.1f},syncs:{:.3f}}}", value.nodes,
+                     value.disk_bytes, value.memory_bytes, value.bytes_sent_per_write,
+                     value.syncs_per_write);
+}
+
+/// The outcomes and latencies of the requests that started in one time bucket. `median` and
+/// `longest` are in milliseconds.
+struct time_bucket {
+  unsigned done = 0, slow = 0, rejected = 0, unknown = 0;
+  double median = 0, longest = 0;
+  std::vector<duration> latencies = {};
+};
+
+std::vector<time_bucket> bucketize(const run_record& run, duration latency_target) {
+  std::vector<time_bucket> buckets(bucket_count);
+  for (const auto& each : run.requests) {
+    if (each.started_at < duration{0} || each.started_at >= run.length) continue;
+    const auto index =
+        each.started_at.count() * static_cast<std::int64_t>(bucket_count) / run.length.count();
+    auto& bucket = buckets[static_cast<std::size_t>(index)];
+    if (!each.is_answered()) {
+      ++(each.outcome == request_outcome::rejected ? bucket.rejected : bucket.unknown);
+      continue;
+    }
+    bucket.latencies.push_back(each.completed_at - each.started_at);
+    ++(bucket.latencies.back() > latency_target ? bucket.slow : bucket.done);
+  }
+  for (auto& each : buckets) {
+    if (each.latencies.empty()) continue;
+    std::ranges::sort(each.latencies);
+    each.median = to_ms(each.latencies[each.latencies.size() / 2]);
+    each.longest = to_ms(each.latencies.back());
+  }
+  return buckets;
+}
+
+/// Returns one metric of all buckets as a JSON array. Returns an empty array if the metric is 0 in
+/// every bucket, because zeros would otherwise make up most of the report.
+template <class Metric>
+std::string series_of(const std::vector<time_bucket>& buckets, Metric time_bucket::*metric) {
+  if (std::ranges::all_of(buckets, [&](const time_bucket& each) { return each.*metric == 0; }))
+    return "[]";
+  return json_array(
+      buckets, [&](const time_bucket& each) { return fmt::format("{:.3g}", 1.0 * each.*metric); });
+}
+
+std::string json_of(const std::vector<time_bucket>& buckets) {
+  return fmt::format(
+      "[{},{},{},{},{},{}]", series_of(buckets, &time_bucket::done),
+      series_of(buckets, &time_bucket::slow), series_of(buckets, &time_bucket::rejected),
+      series_of(buckets, &time_bucket::unknown), series_of(buckets, &time_bucket::median),
+      series_of(buckets, &time_bucket::longest));
+}
+
+std::string json_of(const run_record& run, duration latency_target) {
+  auto lost = lost_writes(run);
+  const auto count = lost.size();
+  lost.resize(std::min(count, lost_shown_max));
+  const auto lost_list = json_array(lost, [&](std::size_t i) {
+    const auto& each = run.requests[i];
+    return fmt::format("[{:.3f},{},{},{},{:.1f},{}]", to_seconds(each.started_at), each.client,
+                       json_string(std::string_view{run.keys[each.key]}.substr(0, 60)),
+                       json_string(run.node_names[each.node]),
+                       to_ms(each.completed_at - each.started_at),
+                       run.journaled.contains({each.key, each.write_id}) ? 1 : 0);
+  });
+  const auto nodes = json_array(run.role_spans, [](const node_span& each) {
+    return fmt::format("[{},{},{:.2f},{:.2f}]", each.node, json_string(each.role),
+                       to_seconds(each.from), to_seconds(each.to));
+  });
+  return fmt::format("{{names:{},nodes:{},lostCount:{},lost:{},\nsteps:{}}}",
+                     json_array(run.node_names, json_string), nodes, count, lost_list,
+                     json_of(bucketize(run, latency_target)));
+}
+
+std::string json_of(const named_plan& plan, const run_record& run) {
+  const auto faults = json_array(run.faults, [](const fault_span& each) {
+    return fmt::format("[{},{:.3f},{:.3f}]", json_string(each.description), to_seconds(each.from),
+                       to_seconds(each.to));
+  });
+  return fmt::format("{{name:{},description:{},length:{:.3f},faults:{}}}", json_string(plan.name),
+                     json_string(plan.description), to_seconds(run.length), faults);
+}
+
+std::string json_of(const labeled_choice& value) {
+  return "{name:" + json_string(value.name) + ",description:" + json_string(value.description) +
+         "}";
+}
+
+std::string json_of(const comparison& result, const std::string& setup_text) {
+  std::string plans;
+  for (std::size_t i = 0; i < result.fault_plans.size(); ++i)
+    plans +=
+        (i == 0 ? "" : ",\n") + json_of(result.fault_plans[i], result.rows.front().sample_runs[i]);
+  const auto rows = json_array(result.rows, [&](const comparison_row& each) {
+    const auto runs = json_array(each.sample_runs, [&](const run_record& run) {
+      return json_of(run, result.latency_target);
+    });
+    const auto by_plan =
+        json_array(each.by_plan, [](const results& value) { return json_of(value); });
+    return fmt::format(
+        "\n{{name:{},replication:{},failover:{},stateful:{},cost:{},all:{},\nplans:{},\nruns:{}}}",
+        json_string(each.name), json_of(each.replication_label), json_of(each.failover_label),
+        each.is_stateful, json_of(each.total.usage), json_of(each.total), by_plan, runs);
+  });
+  const auto terms = json_array(column_descriptions(), [](const column_info& each) {
+    return "[" + json_string(each.name) + "," + json_string(each.description) + "]";
+  });
+  return fmt::format("{{latencyTarget:{:.0f},setup:{},terms:{},\nplans:[{}],\nrows:{}}}",
+                     to_ms(result.latency_target), json_string(setup_text), terms, plans, rows);
+}
+
+void replace_placeholder(std::string& page, std::string_view placeholder, std::string_view text) {
+  page.replace(page.find(placeholder), placeholder.size(), text);
+}
+
+}  // namespace
+
+std::string to_html(const comparison& result, const std::string& setup_text) {
+  std::string page{data_file("report/page.html")};
+  replace_placeholder(page, "@script@", data_file("report/page.js"));
+  replace_placeholder(page, "@data@", json_of(result, setup_text));
+  replace_placeholder(page, "@style@", data_file("report/page.css"));
+  return page;
+}
+
+}  // namespace understudy::compare

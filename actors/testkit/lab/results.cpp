@@ -1,0 +1,182 @@
+#include "actors/testkit/lab/results.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy::compare {
+
+namespace {
+
+using kind = request_record::kind;
+
+/// Returns the longest gap between two consecutive replies to the same client. The gaps from a
+/// client's first request to the first reply, and from the last reply to the last request, also
+/// count.
+duration find_longest_outage(const std::vector<request_record>& requests) {
+  struct client_activity {
+    std::vector<duration> reply_times;
+    duration first = duration::max();
+    duration last{0};
+  };
+  std::map<std::uint32_t, client_activity> clients;
+  for (const auto& each : requests) {
+    auto& activity = clients[each.client];
+    activity.first = std::min(activity.first, each.started_at);
+    activity.last = std::max(activity.last, each.started_at);
+    if (each.is_answered()) activity.reply_times.push_back(each.completed_at);
+  }
+  duration longest{0};
+  for (auto& [name, activity] : clients) {
+    std::ranges::sort(activity.reply_times);
+    auto previous = activity.first;
+    activity.reply_times.push_back(std::max(activity.last, previous));
+    for (const auto time : activity.reply_times) {
+      longest = std::max(longest, time - previous);
+      previous = std::max(previous, time);
+    }
+  }
+  return longest;
+}
+
+/// Returns the start of the first fault and the end of the last fault.
+std::pair<duration, duration> fault_window(const std::vector<fault_span>& faults) {
+  auto from = duration::max();
+  duration to{0};
+  for (const auto& each : faults) {
+    from = std::min(from, each.from);
+    to = std::max(to, each.to);
+  }
+  return {from, to};
+}
+
+bool survived(const std::map<std::uint32_t, write_id_set>& final_writes,
+              const request_record& write) {
+  const auto it = final_writes.find(write.key);
+  return it != final_writes.end() && it->second.contains(write.write_id);
+}
+
+duration quantile_of(const std::vector<duration>& sorted, double quantile) {
+  if (sorted.empty()) return duration{0};
+  const auto rank = std::ceil(quantile * static_cast<double>(sorted.size()));
+  return sorted[static_cast<std::size_t>(std::max(rank, 1.0)) - 1];
+}
+
+void merge_sorted(std::vector<duration>& into, const std::vector<duration>& sorted) {
+  const auto middle = static_cast<std::ptrdiff_t>(into.size());
+  into.insert(into.end(), sorted.begin(), sorted.end());
+  std::inplace_merge(into.begin(), into.begin() + middle, into.end());
+}
+
+/// Counts the answered reads and the stale reads. Only writes that survived to the end can make a
+/// read stale, so that a lost write is not counted again for every later read.
+void count_reads(const run_record& run, results& summary) {
+  std::map<std::uint32_t, std::vector<const request_record*>> surviving;
+  for (const auto& each : run.requests)
+    if (each.operation == kind::write && each.is_answered() && survived(run.final_writes, each))
+      surviving[each.key].push_back(&each);
+  for (const auto& each : run.requests) {
+    if (each.operation != kind::read || !each.is_answered()) continue;
+    ++summary.reads;
+    duration staleness{0};
+    for (const auto* write : surviving[each.key])
+      if (write->completed_at < each.started_at && !each.observed_writes.contains(write->write_id))
+        staleness = std::max(staleness, each.started_at - write->completed_at);
+    if (staleness > duration{0}) ++summary.stale_reads;
+    summary.staleness_max = std::max(summary.staleness_max, staleness);
+  }
+}
+
+std::uint64_t count_conflicts(const std::vector<request_record>& requests) {
+  std::map<std::uint32_t, std::vector<const request_record*>> writes;
+  for (const auto& each : requests)
+    if (each.operation == kind::write && each.is_answered()) writes[each.key].push_back(&each);
+  std::uint64_t count = 0;
+  for (const auto& [key, key_writes] : writes)
+    count += static_cast<std::uint64_t>(
+        std::ranges::count_if(key_writes, [&key_writes = key_writes](const auto* one) {
+          return std::ranges::any_of(key_writes, [one](const auto* other) {
+            return one->completed_at < other->completed_at &&
+                   !one->observed_writes.contains(other->write_id) &&
+                   !other->observed_writes.contains(one->write_id);
+          });
+        }));
+  return count;
+}
+
+}  // namespace
+
+std::vector<std::size_t> lost_writes(const run_record& run) {
+  std::vector<std::size_t> lost;
+  for (std::size_t i = 0; i < run.requests.size(); ++i) {
+    const auto& each = run.requests[i];
+    if (each.operation == kind::write && each.is_answered() && !survived(run.final_writes, each))
+      lost.push_back(i);
+  }
+  return lost;
+}
+
+results summarize(const run_record& run, duration latency_target) {
+  results summary;
+  summary.usage = run.usage;
+  summary.requests = run.requests.size();
+  summary.longest_outage = find_longest_outage(run.requests);
+  const auto [from, to] = fault_window(run.faults);
+  for (const auto& each : run.requests) {
+    if (!each.is_answered()) continue;
+    ++summary.answered;
+    summary.within_target += each.completed_at - each.started_at <= latency_target ? 1 : 0;
+    summary.writes += each.operation == kind::write ? 1 : 0;
+    const auto fault_phase = each.completed_at < from ? phase::before
+                             : each.started_at > to   ? phase::after
+                                                      : phase::during;
+    summary.latencies[static_cast<std::size_t>(fault_phase)].push_back(each.completed_at -
+                                                                       each.started_at);
+  }
+  for (auto& each : summary.latencies) std::ranges::sort(each);
+  count_reads(run, summary);
+  for (const auto i : lost_writes(run)) {
+    ++summary.lost;
+    summary.journaled += run.journaled.count({run.requests[i].key, run.requests[i].write_id});
+  }
+  for (const auto& [key, ids] : run.final_writes) summary.duplicated += ids.duplicate_count();
+  summary.conflicts = count_conflicts(run.requests);
+  return summary;
+}
+
+void resource_usage::merge_max(const resource_usage& other) {
+  nodes = std::max(nodes, other.nodes);
+  disk_bytes = std::max(disk_bytes, other.disk_bytes);
+  memory_bytes = std::max(memory_bytes, other.memory_bytes);
+  bytes_sent_per_write = std::max(bytes_sent_per_write, other.bytes_sent_per_write);
+  syncs_per_write = std::max(syncs_per_write, other.syncs_per_write);
+}
+
+results& results::operator+=(const results& other) {
+  requests += other.requests;
+  answered += other.answered;
+  within_target += other.within_target;
+  longest_outage = std::max(longest_outage, other.longest_outage);
+  for (std::size_t i = 0; i < phase_count; ++i) merge_sorted(latencies[i], other.latencies[i]);
+  reads += other.reads;
+  stale_reads += other.stale_reads;
+  staleness_max = std::max(staleness_max, other.staleness_max);
+  writes += other.writes;
+  lost += other.lost;
+  journaled += other.journaled;
+  duplicated += other.duplicated;
+  conflicts += other.conflicts;
+  usage.merge_max(other.usage);
+  return *this;
+}
+
+duration results::percentile(double quantile) const {
+  std::vector<duration> merged;
+  for (const auto& each : latencies) merge_sorted(merged, each);
+  return quantile_of(merged, quantile);
+}
+
+duration results::percentile(double quantile, phase fault_phase) const {
+  return quantile_of(latencies[static_cast<std::size_t>(fault_phase)], quantile);
+}
+
+}  // namespace understudy::compare

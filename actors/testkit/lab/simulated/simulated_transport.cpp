@@ -1,0 +1,109 @@
+#include "actors/testkit/lab/simulated/simulated_transport.hpp"
+
+#include "actors/failover/active_active/router/router_actor.hpp"
+
+#include <algorithm>
+
+namespace understudy::compare {
+
+namespace {
+
+/// The one-way latency between a client and a node.
+constexpr std::chrono::microseconds client_latency{100};
+
+}  // namespace
+
+bool simulated_transport::is_listening(std::size_t node) const {
+  const auto& host = cluster_.node(cluster_.nodes()[node]);
+  return host.running() && !host.stopping();
+}
+
+bool simulated_transport::is_reachable(std::size_t from, std::size_t to) const {
+  return from == to || !cluster_.network().is_cut(from, to);
+}
+
+/// After a process dies, the node's kernel keeps the virtual IP address for some time and refuses
+/// connections to the address. If several reachable nodes hold the address, prefer a listening
+/// node.
+std::optional<std::size_t> simulated_transport::vip_holder(std::uint32_t client) const {
+  std::optional<std::size_t> found;
+  for (const auto& name : addresses_.holders()) {
+    const auto index = static_cast<std::size_t>(std::ranges::find(cluster_.nodes(), name) -
+                                                cluster_.nodes().begin());
+    if (is_reachable(home_node(client), index) && (!found || is_listening(index))) found = index;
+  }
+  return found;
+}
+
+simulated_client& simulated_transport::connection(std::size_t node, std::uint32_t client) {
+  auto& found = connections_[{node, client}];
+  auto& host = cluster_.node(cluster_.nodes()[node]);
+  if (!found)
+    found = combo_.is_stateful()
+                ? std::make_unique<simulated_client>(host, service_, client)
+                : std::make_unique<simulated_client>(host, service_, client, router_key(service_));
+  return *found;
+}
+
+node_reply simulated_transport::to_reply(const call& completed) const {
+  using kind = node_reply::kind;
+  if (completed.handler_failed() || completed.has_internal_error()) return {kind::handler_failed};
+  if (!completed.done())
+    return {completed.outcome() == outcome_kind::rejected ? kind::rejected : kind::unknown};
+  if (!track_writes_) return {kind::done};
+  const auto reply = completed.reply().getAs<message::TrackedReply>();
+  return {kind::done, write_id_set{reply.getWriteIds()}, reply.getChanged()};
+}
+
+void simulated_transport::send(std::uint32_t client, std::size_t node,
+                               std::shared_ptr<const tracked_request> request,
+                               reply_callback callback) {
+  after(client_latency, [this, client, node, request = std::move(request),
+                         callback = std::move(callback)]() mutable {
+    submit(client, node, std::move(request), std::move(callback));
+  });
+}
+
+void simulated_transport::submit(std::uint32_t client, std::size_t node,
+                                 std::shared_ptr<const tracked_request> request,
+                                 reply_callback callback) {
+  const auto& host = cluster_.node(cluster_.nodes()[node]);
+  if (host.powered_off() || !is_reachable(home_node(client), node)) return;
+  // The request waits in the socket buffer of the paused process. The process executes the request
+  // after resuming, even if the client has timed out by then.
+  if (host.paused())
+    return queue_while_paused(
+        node, [this, client, node, request = std::move(request), callback = std::move(callback)] {
+          submit(client, node, request, callback);
+        });
+  const auto send_reply = [this, client, node, &host,
+                           callback = std::move(callback)](const node_reply& reply) {
+    if (host.powered_off() || !is_reachable(node, home_node(client))) return;
+    after(client_latency, [callback, reply] { callback(reply); });
+  };
+  if (!is_listening(node)) return send_reply({node_reply::kind::rejected});
+  auto pending = connection(node, client).call_any([&](understudy::message::Request::Builder to) {
+    if (track_writes_) {
+      to.setType(capnp::typeId<message::TrackedRequest>());
+      return write(*request, to.getBody().initAs<message::TrackedRequest>());
+    }
+    capnp::FlatArrayMessageReader body{request->body};
+    to.setType(request->type);
+    to.getBody().set(body.getRoot<capnp::AnyPointer>());
+  });
+  pending.then([this, send_reply](const call& completed) { send_reply(to_reply(completed)); });
+}
+
+void simulated_transport::queue_while_paused(std::size_t node, std::function<void()> request) {
+  socket_backlog_[node].push_back(std::move(request));
+  if (socket_backlog_[node].size() == 1) wait_for_resume(node);
+}
+
+void simulated_transport::wait_for_resume(std::size_t node) {
+  after(client_latency, [this, node] {
+    if (cluster_.node(cluster_.nodes()[node]).paused()) return wait_for_resume(node);
+    for (const auto& each : std::exchange(socket_backlog_[node], {})) each();
+  });
+}
+
+}  // namespace understudy::compare

@@ -1,0 +1,82 @@
+#include "apps/cli/commands/common.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cctype>
+
+namespace understudy {
+
+namespace {
+
+bool is_plain_host(std::string host, const std::string& cluster) {
+  for (auto& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (host.starts_with("*.")) host.erase(0, 2);
+  return !host.ends_with(".node." + cluster) && !host.ends_with(".user." + cluster) &&
+         parse_endpoint(host.find(':') == host.npos ? host + ":1" : "[" + host + "]:1");
+}
+
+result<certificate_request> certificate_request_for(const cluster_config& config,
+                                                    const certs_options& options) {
+  const auto validity = valid_for_days(options.days.value_or(365));
+  const auto& name = options.name;
+  const auto* node = config.find_node(name);
+  if (options.action == "node") {
+    if (node == nullptr) return failure{errc::invalid_input, unknown_node_message(config, name)};
+    for (const auto& host : options.hosts)
+      if (!is_plain_host(host, config.name))
+        return failure{errc::invalid_input, "--host: " + host +
+                                                " must be a DNS name or an IP address without a "
+                                                "port, and not the identity of a node or user"};
+    return certificate_request{certificate_kind::node,
+                               node_certificate_names(config, *node, options.hosts), validity};
+  }
+  if (name.size() > 63 ||
+      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return failure{
+        errc::invalid_input,
+        "\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -"};
+  if (node != nullptr)
+    return failure{
+        errc::invalid_input,
+        name + " is the name of a node, whose files would be replaced; choose another name"};
+  return certificate_request{
+      certificate_kind::user, {user_certificate_name(config.name, name)}, validity};
+}
+
+}  // namespace
+
+int run_certs_command(const certs_options& options,
+                      const std::function<result<cluster_config>()>& load_cluster) {
+  if (options.action == "init") {
+    auto permitted = options.permitted;
+    if (!permitted.empty()) {
+      const auto cluster = load_cluster();
+      if (!cluster) return usage_error(cluster.error().text);
+      permitted.insert(permitted.end(), {"node." + (*cluster).name, "user." + (*cluster).name});
+    }
+    const auto validity = valid_for_days(options.days.value_or(3650));
+    if (const auto made = create_authority(options.directory, validity, permitted); !made)
+      return report_failure(made.error().text);
+    print_line("{}/ca.crt: a new authority, valid until {}", options.directory,
+               utc_text(validity.not_after));
+    print_line("keep {}/ca.key off the nodes", options.directory);
+    return exit_ok;
+  }
+  const auto config = load_cluster();
+  if (!config) return usage_error(config.error().text);
+  const auto request = certificate_request_for(*config, options);
+  if (!request) return usage_error(request.error().text);
+  const auto directory = options.directory + "/" + options.name;
+  if (const auto issued = issue_certificate(options.directory, *request, directory); !issued)
+    return report_failure(issued.error().text);
+  print_line("{}: a certificate for {}, valid until {}", directory,
+             fmt::join((*request).names, ", "), utc_text((*request).validity.not_after));
+  return exit_ok;
+}
+
+}  // namespace understudy

@@ -1,0 +1,330 @@
+#include "actors/admin/http/dashboard_api.hpp"
+#include "actors/admin/http/nodes_api.hpp"
+#include "actors/admin/status/cluster_health.hpp"
+#include "actors/admin/status/verdict.hpp"
+#include "actors/cluster/metadata/node_rules.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <capnp/message.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using node_list = message::NodeList;
+
+constexpr std::chrono::milliseconds node_list_timeout{3000};
+constexpr std::chrono::milliseconds progress_interval{500};
+/// The number of failed polls in a row after which a command stops waiting.
+constexpr unsigned failed_polls_max = 60;
+
+/// Returns the nodes to contact. The node `last` may be about to leave, and is contacted last.
+std::vector<const node_config*> contacts_of(const cluster_config& config, const std::string& last) {
+  auto nodes = admin_nodes(config);
+  std::stable_partition(nodes.begin(), nodes.end(),
+                        [&](const node_config* each) { return each->name != last; });
+  return nodes;
+}
+
+failure no_node_responds(const failure& cause) {
+  return {cause.code,
+          "no node responds (" + cause.text +
+              "); start a node, or pass the admin address of a running node to --admin"};
+}
+
+/// Fetches the status document from the first of `nodes` that responds, and moves that node to the
+/// front.
+status fetch_document(const cluster_config& config, std::vector<const node_config*>& nodes,
+                      message::ClusterStatus::Builder out) {
+  failure last{errc::unreachable, config.file + ": no node has an admin address"};
+  for (auto it = nodes.begin(); it != nodes.end(); ++it) {
+    auto response =
+        call_node(config, **it, {"GET", std::string{cluster_path}, ""}, node_list_timeout);
+    if (response && response->status == 200) {
+      std::rotate(nodes.begin(), it, it + 1);
+      return from_json(response->body, out, unknown_fields::skip);
+    }
+    last = response ? failure{errc::unreachable, explanation_in(*response)}
+                    : no_node_responds(response.error());
+  }
+  return last;
+}
+
+std::string or_dash(capnp::Text::Reader text) {
+  return text.size() == 0 ? "-" : text.cStr();
+}
+
+std::string moved_group_name(node_list::Move::Reader move) {
+  const std::string group = move.getGroup();
+  return group == metadata_group_name ? "metadata"
+                                      : fmt::format("{}/{}", group, move.getPartition());
+}
+
+void print_moves(node_list::Reader list) {
+  if (list.getMoves().size() == 0) return print_line("no move is in progress");
+  text_table rows{{"MOVE", "FROM", "TO", "STEP", "COPIED", "WAITS FOR"}};
+  for (const auto each : list.getMoves())
+    rows.push_back({moved_group_name(each), or_dash(each.getFrom()), or_dash(each.getTo()),
+                    each.getStep(), fmt::format("{} %", each.getPercent()),
+                    or_dash(each.getWaitsFor())});
+  print_line("");
+  print(rows);
+}
+
+void print_rebuilds(node_list::Reader list) {
+  for (const auto each : list.getNodes()) {
+    const auto seconds = (each.getRebuildInMillis() + 999) / 1000;
+    if (each.getRebuildInMillis() == 0)
+      print_line("the replicas of {} are due to be rebuilt on other nodes", each.getName().cStr());
+    else if (seconds > 0)
+      print_line(
+          "the replicas of {0} are rebuilt on other nodes in {1} s, or at once after: nodes remove "
+          "{0}",
+          each.getName().cStr(), seconds);
+  }
+}
+
+void print_node_list(node_list::Reader list) {
+  print_line("cluster {}, view {} of node {}, controller {}", list.getCluster().cStr(),
+             version_in_generation(list.getViewVersion()), list.getNode().cStr(),
+             list.getController().size() == 0 ? "none" : list.getController().cStr());
+  text_table rows{
+      {"NODE", "STATE", "MEMBERSHIP", "ZONE", "ADDRESS", "REPLICAS", "LEADERS", "METADATA"}};
+  for (const auto each : list.getNodes())
+    rows.push_back({each.getName(), each.getState(), each.getMembership(), or_dash(each.getZone()),
+                    or_dash(each.getAddress()),
+                    std::to_string(each.getReplicas()) + (each.getWitness() ? " (witness)" : ""),
+                    std::to_string(each.getLeaders()), each.getInMetadataGroup() ? "yes" : "-"});
+  print(rows);
+  print_moves(list);
+  if (list.getPauseReason().size() > 0) print_line("paused: {}", list.getPauseReason().cStr());
+  print_rebuilds(list);
+  for (const auto each : list.getNotes()) print_line("note: {}", each.cStr());
+}
+
+int list_nodes(const cluster_config& config, bool json) {
+  capnp::MallocMessageBuilder arena;
+  auto cluster = arena.initRoot<message::ClusterStatus>();
+  auto nodes = admin_nodes(config);
+  if (const auto fetched = fetch_document(config, nodes, cluster); !fetched)
+    return report_failure(fetched.error().text);
+  const auto list = cluster.asReader().getMembership();
+  json ? print_document(to_json_document(list)) : print_node_list(list);
+  return exit_ok;
+}
+
+/// Returns one line about the replicas that `node` still stores.
+std::string progress_line(node_list::Reader list, node_list::Node::Reader node) {
+  auto line = fmt::format("{} has {} {} left", node.getName().cStr(), node.getReplicas(),
+                          node.getReplicas() == 1 ? "replica" : "replicas");
+  for (const auto each : list.getMoves()) {
+    if (each.getFrom() != node.getName()) continue;
+    line += fmt::format("; {}{}{}: {}, {} %", moved_group_name(each),
+                        each.getTo().size() == 0 ? "" : " to ", each.getTo().cStr(),
+                        each.getStep().cStr(), each.getPercent());
+    if (each.getWaitsFor().size() > 0) line += fmt::format(" ({})", each.getWaitsFor().cStr());
+    break;
+  }
+  if (list.getPauseReason().size() > 0)
+    line += fmt::format("; paused: {}", list.getPauseReason().cStr());
+  return line;
+}
+
+/// Follows a drain or a removal, and prints a line whenever the progress changes.
+class departure_watcher {
+ public:
+  /// `version` is the first view that reflects the command.
+  departure_watcher(const cluster_config& config, const nodes_options& options,
+                    std::uint64_t version)
+      : config_(config),
+        name_(options.name),
+        is_removal_(options.action == "remove"),
+        version_(version),
+        nodes_(contacts_of(config, options.name)) {}
+
+  /// Blocks until the node is drained or removed. Returns the exit code.
+  int wait() {
+    for (unsigned failures = 0;; std::this_thread::sleep_for(progress_interval)) {
+      std::fflush(stdout);
+      capnp::MallocMessageBuilder arena;
+      auto cluster = arena.initRoot<message::ClusterStatus>();
+      const auto fetched = fetch_document(config_, nodes_, cluster);
+      const auto list = cluster.asReader().getMembership();
+      if (fetched && list.getViewVersion() >= version_) {
+        failures = 0;
+        if (const auto code = examine(list)) return *code;
+        continue;
+      }
+      std::rotate(nodes_.begin(), nodes_.begin() + 1, nodes_.end());
+      if (++failures == failed_polls_max)
+        return report_failure("no node reports the progress of " + name_ +
+                              ", but the cluster continues by itself; check it with: nodes list");
+    }
+  }
+
+ private:
+  /// Prints the progress. Returns the exit code once there is nothing left to wait for.
+  std::optional<int> examine(node_list::Reader list) {
+    for (const auto each : list.getNodes()) {
+      if (each.getName() != name_) continue;
+      if (each.getMembership() == "active")
+        return report_failure(name_ +
+                              " is active again, because somebody ran nodes undrain; repeat the "
+                              "command if that was a mistake");
+      if (each.getMembership() == "drained" && !is_removal_) {
+        print_drained(each.getState() == "up");
+        return exit_ok;
+      }
+      if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
+      const auto line = progress_line(list, each);
+      if (std::exchange(last_line_, line) != line) print_line("{}", line);
+      return std::nullopt;
+    }
+    print_line(
+        "{0} is removed, and stops by itself; next, delete its data directory, and take {0} out of "
+        "the configuration files",
+        name_);
+    return exit_ok;
+  }
+
+  /// A node journals the writes that it alone may have when it deletes its replicas. An unreachable
+  /// node has not done that yet.
+  void print_drained(bool is_up) const {
+    if (!is_up && std::ranges::any_of(config_.services, has_async_leader))
+      return print_line(
+          "{0} is drained, but unreachable, and may have acknowledged writes that no other node "
+          "has; next, start or reconnect {0}, check its data directory with losses, and then run "
+          "nodes remove {0}",
+          name_);
+    print_line(
+        "{0} is drained and can be stopped; next, run nodes remove {0}, or nodes undrain {0} "
+        "to use the node again",
+        name_);
+  }
+
+  static bool has_async_leader(const service_config& service) {
+    return service.replication == replication_pattern::leader_follower &&
+           service.acknowledge == acknowledgement::async;
+  }
+
+  /// Warns once if a service lets an unreachable node acknowledge writes by itself.
+  void warn_of_unreplicated_writes() {
+    const auto acknowledges_alone = [](const service_config& each) {
+      return has_async_leader(each) || each.replication == replication_pattern::leader_leader ||
+             each.replication == replication_pattern::leaderless;
+    };
+    if (std::ranges::none_of(config_.services, acknowledges_alone)) return;
+    if (std::exchange(has_warned_, true)) return;
+    print_line(
+        "warning: {0} is unreachable, so writes that only {0} has stored (acknowledge = \"async\") "
+        "are lost; "
+        "keep {0} stopped, because {0} accepts such writes until it learns of its removal",
+        name_);
+  }
+
+  const cluster_config& config_;
+  std::string name_;
+  bool is_removal_;
+  bool has_warned_ = false;
+  std::uint64_t version_;
+  std::vector<const node_config*> nodes_;
+  std::string last_line_;
+};
+
+int change_membership(const cluster_config& config, const nodes_options& options) {
+  const http_request request{"POST",
+                             fmt::format("{}/{}/{}", nodes_path, options.name, options.action), ""};
+  auto response = call_first_reachable(config, contacts_of(config, options.name), request,
+                                       call_timeout(config) + node_list_timeout);
+  if (!response && response.error().code == errc::unreachable)
+    return report_failure(no_node_responds(response.error()).text);
+  if (!response)
+    return report_failure(response.error().text + "; repeat the command, which is safe");
+  if (response->status != 200) {
+    const bool is_unknown_node = codes_in(*response).code == to_string(errc::not_found);
+    return report_failure(explanation_in(*response), is_unknown_node ? exit_usage : exit_failed);
+  }
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  if (const auto parsed = from_json(response->body, reply, unknown_fields::skip); !parsed)
+    return report_failure(parsed.error().text);
+  auto behind = read_names(reply.asReader().getBehind());
+  std::erase(behind, options.name);
+  warn_of_nodes_behind(behind);
+  if (options.action == "revoke") {
+    print_line(
+        "the keys of {0} are revoked; next, stop {0}, which still serves its old users, and remove "
+        "it, or replace it with a new certificate",
+        options.name);
+    return exit_ok;
+  }
+  if (options.action == "undrain") {
+    print_line("{} is active, and receives replicas again; follow the moves with: nodes list",
+               options.name);
+    return exit_ok;
+  }
+  print_line("{} is {}; {}", options.name, options.action == "drain" ? "draining" : "leaving",
+             options.no_wait ? "follow the moves with: nodes list"
+                             : "the moves continue if you interrupt this command");
+  return options.no_wait ? exit_ok
+                         : departure_watcher{config, options, reply.getViewVersion()}.wait();
+}
+
+/// Runs `pause`, `resume` or `cancel`.
+int control_moves(const cluster_config& config, const std::string& action) {
+  const auto response = call_first_reachable(config, admin_nodes(config),
+                                             {"POST", fmt::format("{}/{}", nodes_path, action), ""},
+                                             call_timeout(config) + node_list_timeout);
+  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if ((*response).status != 200) return report_failure(explanation_in(*response));
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  if (from_json((*response).body, reply, unknown_fields::skip))
+    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  if (action == "resume")
+    print_line("the moves continue; follow them with: nodes list");
+  else
+    print_line("{}all moves are paused, so no replica is rebuilt; continue with: nodes resume",
+               action == "cancel" ? "the copies in progress are cancelled, and " : "");
+  return exit_ok;
+}
+
+}  // namespace
+
+int run_init_command(const cluster_config& config) {
+  if (const auto agreed = check_listed_nodes(config); !agreed)
+    return report_failure("the cluster was not created: " + agreed.error().text);
+  const auto response = call_first_reachable(
+      config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
+  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if ((*response).status != 200) return report_failure(explanation_in(*response));
+  print_line("{}", explanation_in(*response));
+  return exit_ok;
+}
+
+int run_nodes_command(const cluster_config& config, const cluster_view& view,
+                      const nodes_options& options) {
+  if (options.action == "list") return list_nodes(config, options.json);
+  if (options.name.empty()) return control_moves(config, options.action);
+  const int code = change_membership(config, options);
+  // The view does not record the former members of the metadata group.
+  if (code == exit_ok && !view.authority_id.empty() &&
+      (options.action == "remove" || options.action == "revoke"))
+    print_line(stderr,
+               "note: if {} has ever been in the metadata group, its disk has the key of the "
+               "intermediate authority; erase the disk, or rotate the authority",
+               options.name);
+  return code;
+}
+
+}  // namespace understudy

@@ -1,0 +1,138 @@
+#include "apps/cli/commands/cluster/settings_command.hpp"
+
+#include "actors/admin/http/settings_api.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/node/host/node_configuration.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/settings/repair.hpp"
+
+#include <algorithm>
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+text_store cluster_store(const discovered_cluster& found, store_options options) {
+  auto nodes = admin_nodes(found.config);
+  std::stable_partition(nodes.begin(), nodes.end(),
+                        [&](const auto* each) { return each->name == found.contact; });
+  const std::string path{options.is_users ? users_path : settings_path};
+  const auto call = [&found, nodes, path](const http_request& request, auto reply) -> status {
+    const auto response = call_first_reachable(
+        found.config, nodes, request, call_timeout(found.config) + std::chrono::seconds{2});
+    if (!response)
+      return failure{
+          response.error().code,
+          response.error().text + "; if the cluster is not running, pass --data DIR" +
+              (path == users_path ? " for a stopped node, or --file FILE for a new cluster"
+                                  : " for a stopped node")};
+    if ((*response).status == 200) return from_json((*response).body, reply, unknown_fields::skip);
+    const auto text = explanation_in(*response);
+    if ((*response).status == 504)
+      return failure{errc::timed_out, "the change may still take effect: " + text};
+    for (const auto code : {errc::conflict, errc::not_permitted})
+      if (codes_in(*response).code == to_string(code)) return failure{code, text};
+    return failure{errc::invalid_input, text};
+  };
+  const auto version = std::make_shared<std::uint64_t>();
+  const auto load = [call, path, version]() -> result<std::string> {
+    capnp::MallocMessageBuilder arena;
+    auto reply = arena.initRoot<message::SharedText>();
+    if (const auto called = call({"GET", path, ""}, reply); !called) return called.error();
+    *version = reply.getVersion();
+    return std::string{reply.getText().cStr()};
+  };
+  const auto save = [call, path, version, options](const std::string& text) {
+    capnp::MallocMessageBuilder arena;
+    auto reply = arena.initRoot<message::NodeCommandReply>();
+    http_request request{"POST", path + (options.only_checks ? "/check" : ""),
+                         make_json<message::SharedText>([&](auto out) {
+                           out.setText(text);
+                           out.setVersion(*version);
+                         })};
+    // This program has read the file, and may be newer than the nodes.
+    if (!options.is_users) request.query.emplace("new_tables", "true");
+    if (options.is_forced) request.query.emplace("force", "true");
+    const auto called = call(request, reply);
+    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+    return called;
+  };
+  return {load, save};
+}
+
+result<text_store> offline_store(const app& application, const std::string& directory,
+                                 store_options options) {
+  auto storage = live_disk::open_read_only(directory);
+  if (storage) storage = live_disk::open_directory(directory);
+  if (!storage)
+    return failure{storage.error().code,
+                   storage.error().text + "; pass the data directory of a stopped node to --data"};
+  const auto view = load_view(**storage);
+  if (!view)
+    return failure{view.error().code, directory + " has no cluster view (" + view.error().text +
+                                          "); repair another node"};
+  const auto earlier = load_repair(**storage).pending_in(*view);
+  const auto repaired = earlier.applied_to(*view);
+  const auto current = options.is_users ? repaired.users : repaired.settings;
+  const auto save = [&application, earlier, options, current, view,
+                     disk = *storage](const std::string& wanted) -> status {
+    const auto text = options.is_users
+                          ? revise_users(current.text, wanted, command_time_ms(), options.is_forced)
+                          : wanted;
+    if (!text) return text.error();
+    auto next = earlier;
+    (options.is_users ? next.users : next.settings) = versioned_text{*text, current.version};
+    // A node must not start with a repair that the cluster would refuse.
+    auto valid = metadata::check_shared(*view, options.is_users ? versioned_text{} : next.settings,
+                                        next.users);
+    const bool uses_tls = std::ranges::any_of((*view).nodes, [](const peer& each) {
+      return !each.file_keys.empty() || !each.key_hash.empty();
+    });
+    if (valid && !options.is_users)
+      valid = check_program_settings(application, *view, *text, uses_tls);
+    if (!valid || options.only_checks) return valid;
+    const auto stored = store_repair(*disk, next);
+    if (stored)
+      print_line(stderr,
+                 "Start the node. It uses the change at once, and passes it to the other nodes "
+                 "when the metadata group has a majority.");
+    return stored;
+  };
+  return text_store{[current] { return current.text; }, save};
+}
+
+int run_settings_command(const settings_options& options, const cluster_config& file,
+
+                         const text_store& store) {
+  const auto current = store.load();
+  if (!current) return report_failure(current.error().text);
+  if (options.action == "show") {
+    print_document(*current);
+    return exit_ok;
+  }
+  const auto next = with_removed_services(file.file_settings, *current);
+  const auto differences = compare_settings(*current, next);
+  auto checked = check_settings_change(*current, next);
+  for (const auto& each : differences)
+    print_line("{}{}", each.describe(), each.is_live() || !checked ? "" : "  (needs a restart)");
+  if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
+  std::fflush(stdout);
+  if (differences.empty()) return exit_ok;
+  if (const auto saved = store.save(next); !saved)
+    return report_failure(
+        (saved.error().code == errc::invalid_input ? "nothing was changed: " : "") +
+        saved.error().text);
+  if (options.dry_run) return exit_ok;
+  print_line("applied {}{}", file.file,
+             std::ranges::all_of(differences, &settings_difference::is_live)
+                 ? ""
+                 : "; next, restart the nodes that `status` names, one at a time");
+  return exit_ok;
+}
+
+}  // namespace understudy

@@ -1,0 +1,93 @@
+// The subcommand `nodes token`, which creates, lists and revokes join tokens.
+#include "actors/admin/http/token_api.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/core/json/json.hpp"
+#include "runtime/live/net/tls/certificate_authority.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <fmt/ranges.h>
+
+#include <cstdlib>
+
+#include "actors/admin/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// Sends a request about tokens, and reads the response into `reply`.
+template <class Reply>
+status call_tokens_api(const cluster_config& cluster, const http_request& request, Reply reply) {
+  auto response = call_first_reachable(cluster, admin_nodes(cluster), request,
+                                       call_timeout(cluster) + std::chrono::seconds{2});
+  if (!response) return response.error();
+  if (response->status != 200) return failure{errc::invalid_input, explanation_in(*response)};
+  return from_json(response->body, reply, unknown_fields::skip);
+}
+
+status print_tokens(const cluster_config& cluster) {
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::TokenList>();
+  const auto called = call_tokens_api(cluster, {"GET", std::string{tokens_path}, ""}, reply);
+  text_table rows{{"ID", "CREATOR", "EXPIRES", "USES LEFT", "REPLACES", "HOSTS"}};
+  const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text; };
+  for (const auto each : reply.asReader().getTokens())
+    rows.push_back({each.getId(), each.getCreator(), each.getExpiresAt(),
+                    std::to_string(each.getUsesLeft()), or_dash(each.getReplaces()),
+                    or_dash(fmt::format("{}", fmt::join(read_names(each.getHosts()), " ")))});
+  if (called) print(rows);
+  return called;
+}
+
+status revoke_tokens(const cluster_config& cluster, const std::string& id) {
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  const auto called = call_tokens_api(
+      cluster, {"POST", std::string{tokens_path} + "/" + id + "/revoke", ""}, reply);
+  warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  if (called) print_line("revoked {}", id == "all" ? "all tokens" : "the token " + id);
+  return called;
+}
+
+status print_new_token(const cluster_config& cluster, const token_options& options) {
+  const auto authority = options.authority.empty()
+                             ? std::string{}
+                             : create_cluster_authority(options.authority, valid_for_days(365));
+  if (!authority) return authority.error();
+  const auto body = make_json<message::TokenRequest>([&](auto out) {
+    out.setValidSeconds(options.valid_seconds);
+    if (!options.replaces.empty()) out.setReplaces(options.replaces);
+    if (!options.authority.empty()) out.setAuthority(*authority);
+    out.setUses(options.uses);
+    write_names(options.hosts, out.initHosts(static_cast<unsigned>(options.hosts.size())));
+  });
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::TokenReply>();
+  if (auto called = call_tokens_api(cluster, {"POST", std::string{tokens_path}, body}, reply);
+      !called)
+    return called;
+  if (!options.authority.empty())
+    print_line(stderr,
+               "The cluster has a new intermediate authority, valid for one year. {}/ca.key has "
+               "not left this machine.",
+               options.authority);
+  print_line(stderr, "On the new node, pass this token to run --join with --token-file FILE:");
+  print_line("{}", reply.getToken().cStr());
+  return done{};
+}
+
+}  // namespace
+
+int run_token_command(const cluster_config& cluster, const token_options& options) {
+  if (!cluster.uses_tls() && std::getenv("UNDERSTUDY_TLS") == nullptr)
+    return usage_error(std::string{token_needs_tls_text});
+  const auto outcome = options.lists                 ? print_tokens(cluster)
+                       : options.revokes_all         ? revoke_tokens(cluster, "all")
+                       : !options.revoked_id.empty() ? revoke_tokens(cluster, options.revoked_id)
+                                                     : print_new_token(cluster, options);
+  return outcome ? exit_ok : report_failure(outcome.error().text);
+}
+
+}  // namespace understudy

@@ -1,0 +1,269 @@
+#include "apps/cli/commands/data/backup_commands.hpp"
+
+#include "actors/admin/http/admin_responses.hpp"
+#include "actors/admin/http/backup_api.hpp"
+#include "actors/cluster/backup/restore_backup.hpp"
+#include "actors/cluster/backup/take_backup.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/common.hpp"
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/live/posix/atomic_file.hpp"
+#include "runtime/node/settings/schema_rules.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <atomic>
+#include <csignal>
+#include <fcntl.h>
+#include <poll.h>
+#include <random>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+std::atomic<bool> is_transfer_interrupted{false};
+
+/// Lets the first SIGINT or SIGTERM end the command in order, so that the command releases the
+/// nodes and deletes its temporary file. A second signal ends the process.
+void catch_interruptions() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { is_transfer_interrupted = true; };
+  action.sa_flags = static_cast<int>(SA_RESETHAND);
+  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+  std::signal(SIGPIPE, SIG_IGN);
+}
+
+failure interruption() {
+  return {errc::io_failed, "stopped by a signal"};
+}
+
+std::uint64_t random_attempt_id() {
+  std::random_device source;
+  return std::uint64_t{source()} << 32 | source();
+}
+
+std::string describe_size(const backup::totals& size) {
+  return fmt::format("{} record{}, {:.1f} MiB", size.records, size.records == 1 ? "" : "s",
+                     static_cast<double>(size.bytes) / (1 << 20));
+}
+
+/// Prints the progress to stderr: in place on a terminal, otherwise one line every two seconds.
+class progress_display {
+ public:
+  progress_display() = default;
+  progress_display(const progress_display&) = delete;
+  ~progress_display() { clear(); }
+
+  void show(const std::string& text) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - last_shown_ < std::chrono::milliseconds{is_terminal_ ? 200 : 2000}) return;
+    last_shown_ = now;
+    clear();
+    print_text(stderr, text, is_terminal_ ? "" : "\n");
+  }
+  void clear() const {
+    if (is_terminal_) print_text(stderr, "", "\r\033[K");
+  }
+
+ private:
+  bool is_terminal_ = ::isatty(STDERR_FILENO) == 1;
+  std::chrono::steady_clock::time_point last_shown_ = std::chrono::steady_clock::now();
+};
+
+/// Sends a serialized BackupRequest to `node`. See backup::transport::call.
+result<std::string> call_over_http(const cluster_config& config, const std::string& node,
+                                   std::string request, bool is_probe) {
+  auto response = call_node(config, *config.find_node(node),
+                            {"POST", std::string{backup::api_path}, std::move(request)},
+                            is_probe ? config.timing.request_timeout
+                                     : backup::step_timeout(config.timing) + event_loop_grace);
+  if (!response) return response.error();
+  if (response->status == 200) return std::move(response->body);
+  const bool is_refused = response->status == 401 || response->status == 403;
+  return failure{is_refused ? errc::invalid_config : errc::unreachable, response->body};
+}
+
+backup::transport admin_transport(const cluster_config& config, const std::string& preferred) {
+  backup::transport nodes{
+      {},
+      [&config](const std::string& node, std::string request, bool is_probe) {
+        return call_over_http(config, node, std::move(request), is_probe);
+      },
+      [](std::chrono::milliseconds delay) { ::poll(nullptr, 0, static_cast<int>(delay.count())); }};
+  for (const auto* each : admin_nodes(config))
+    nodes.nodes.insert(each->name == preferred ? nodes.nodes.begin() : nodes.nodes.end(),
+                       each->name);
+  return nodes;
+}
+
+/// The target of a backup: a regular file that is replaced atomically, or a stream.
+class backup_target {
+ public:
+  status open(const std::string& path) {
+    name_ = path == "-" ? "the standard output" : path;
+    struct stat info {};
+    if (path == "-" && ::isatty(STDOUT_FILENO) == 1)
+      return failure{errc::invalid_input,
+                     "--to -: redirect the standard output to a file or a pipe"};
+    if (path == "-" || (::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode))) {
+      stream_ = owned_socket{path == "-" ? ::dup(STDOUT_FILENO)
+                                         : ::open(path.c_str(), O_WRONLY | O_CLOEXEC)};
+      return stream_ ? status{done{}} : posix_failure("write", name_, errno);
+    }
+    auto created = atomic_file::create(path, 0600);
+    if (!created) return created.error();
+    file_.emplace(std::move(*created));
+    return done{};
+  }
+
+  status append(std::string_view bytes) {
+    if (is_transfer_interrupted) return interruption();
+    return file_ ? file_->append(bytes) : write_fully(stream_.get(), bytes, name_);
+  }
+  status commit() { return file_ ? file_->commit() : status{done{}}; }
+  const std::string& name() const { return name_; }
+
+ private:
+  std::string name_;
+  std::optional<atomic_file> file_;
+  owned_socket stream_;
+};
+
+result<backup::byte_source> open_backup_file(const std::string& path) {
+  if (path == "-" && ::isatty(STDIN_FILENO) == 1)
+    return failure{errc::invalid_input,
+                   "--from -: redirect the standard input from a file or a pipe"};
+  const auto input = std::make_shared<owned_socket>(
+      path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  struct stat info {};
+  if (!*input || ::fstat(input->get(), &info) != 0) return posix_failure("read", path, errno);
+  if (S_ISDIR(info.st_mode)) return posix_failure("read", path, EISDIR);
+  const bool is_file = S_ISREG(info.st_mode);
+  const auto read = [input, path, is_file](std::uint64_t offset,
+                                           std::size_t count) -> result<std::string> {
+    std::string bytes;
+    // The buffer grows with the data, because a damaged length must not allocate 512 MiB.
+    for (ssize_t received = 1; received != 0 && bytes.size() < count;) {
+      if (is_transfer_interrupted) return interruption();
+      const auto filled = bytes.size();
+      bytes.resize(std::min(count, filled + (64u << 10)));
+      received = is_file ? ::pread(input->get(), bytes.data() + filled, bytes.size() - filled,
+                                   static_cast<off_t>(offset + filled))
+                         : ::read(input->get(), bytes.data() + filled, bytes.size() - filled);
+      if (received < 0 && errno != EINTR) return posix_failure("read", path, errno);
+      bytes.resize(filled + static_cast<std::size_t>(std::max<ssize_t>(received, 0)));
+    }
+    return bytes;
+  };
+  return backup::byte_source{
+      path == "-" ? "the standard input" : path,
+      is_file ? std::optional{static_cast<std::uint64_t>(info.st_size)} : std::nullopt, read};
+}
+
+void print_backup_warnings(const backup::manifest& content) {
+  for (const auto& each : content.warnings)
+    print_line(stderr, "warning: the backup may lack writes or messages: {}", each);
+}
+
+std::string describe_backup(const backup::manifest& content, const backup::totals& size) {
+  std::string services;
+  for (const auto& [name, count] : content.partitions)
+    services += fmt::format("{}{} with {} partition{}", services.empty() ? "" : ", ", name, count,
+                            count == 1 ? "" : "s");
+  return fmt::format("{}cluster {} at {:%Y-%m-%d %H:%M:%S} UTC: {}; {}",
+                     content.is_frozen ? "frozen " : "", content.cluster,
+                     fmt::gmtime(static_cast<std::time_t>(content.created_ms / 1000)), services,
+                     describe_size(size));
+}
+
+int unfreeze(const cluster_config& config) {
+  const auto outcome = backup::unfreeze_cluster(admin_transport(config, {}), random_attempt_id());
+  if (!outcome) return report_failure("the cluster may still be frozen: " + outcome.error().text);
+  print_line("cluster {} is not frozen any more", config.name);
+  return exit_ok;
+}
+
+}  // namespace
+
+int run_backup_command(const cluster_config& config, const backup_command_options& options) {
+  if (options.unfreeze) return unfreeze(config);
+  if (!options.node.empty() && admin_nodes(config, options.node).empty())
+    return usage_error("--node: there is no node " + options.node + " with an admin address");
+  backup_target target;
+  if (const auto opened = target.open(options.to); !opened) return usage_error(opened.error().text);
+  catch_interruptions();
+  progress_display progress;
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto report = backup::take_backup(
+      admin_transport(config, options.node),
+      {.backup_id = random_attempt_id(),
+       .cluster = config.name,
+       .now_ms = now / std::chrono::milliseconds{1},
+       .best_effort = options.best_effort,
+       .freezes = options.freeze,
+       .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},
+      [&](std::string_view bytes) { return target.append(bytes); });
+  progress.clear();
+  if (!report) return report_failure("no backup was written: " + report.error().text);
+  if (const auto saved = target.commit(); !saved)
+    return report_failure(fmt::format("no backup was written: {}{}{}", saved.error().text,
+                                      options.freeze ? "; " : "",
+                                      options.freeze ? backup::frozen_cluster_advice : ""));
+  print_backup_warnings((*report).content);
+  print_line(options.to == "-" ? stderr : stdout, "saved to {}: {}", target.name(),
+             describe_backup((*report).content, (*report).size));
+  if (options.freeze)
+    print_line(stderr, "cluster {} is frozen; `backup --unfreeze` lets it continue", config.name);
+  return exit_ok;
+}
+
+int run_restore_command(const app& application, const cluster_config* config,
+                        const restore_command_options& options) {
+  const auto source = open_backup_file(options.from);
+  if (!source) return usage_error(source.error().text);
+  catch_interruptions();
+  progress_display progress;
+  const backup::restore_options settings{
+      random_attempt_id(), application.services,
+      [&](backup::restore_phase phase, const backup::totals& size) {
+        const auto total = (*source).size;
+        progress.show(fmt::format("{}: {}{}",
+                                  phase == backup::restore_phase::verifying   ? "verifying"
+                                  : phase == backup::restore_phase::surveying ? "planning"
+                                                                              : "restoring",
+                                  describe_size(size),
+                                  total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
+      },
+      options.accepted_schema_change};
+  const auto report = options.verify_only
+                          ? backup::verify_backup(*source, settings)
+                          : backup::restore_backup(admin_transport(*config, {}), *source, settings);
+  progress.clear();
+  if (!report) return report_failure(report.error().text);
+  if (options.verify_only)  // A restore checks the programs of the nodes instead.
+    if (const auto readable =
+            add_schemas_to_backup((*report).content.schemas,
+                                  describe_stored_types(application.services, application.version),
+                                  options.accepted_schema_change);
+        !readable)
+      return report_failure(options.from + " is intact, but " + readable.error().text);
+  print_backup_warnings((*report).content);
+  if ((*report).content.schemas.empty())
+    print_line(stderr,
+               "warning: the backup has no schemas, so the program was not compared with them");
+  print_line("{} {}: {}", options.verify_only ? "verified" : "restored", options.from,
+             describe_backup((*report).content, (*report).size));
+  for (const auto& [name, count] : (*report).multiplied)
+    print_line("{} now has {} partitions", name, count);
+  if (!(*report).multiplied.empty() && !(*report).content.is_frozen)
+    print_line(
+        stderr,
+        "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
+  return exit_ok;
+}
+
+}  // namespace understudy

@@ -1,7 +1,0 @@
-#include <understudy/app.hpp>
-
-#include "apps/counter/counter.hpp"
-
-int main(int argc, char** argv) {
-  return understudy::main(argc, argv, counter_service);
-}

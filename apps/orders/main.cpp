@@ -1,7 +1,0 @@
-#include <understudy/app.hpp>
-
-#include "apps/orders/orders.hpp"
-
-int main(int argc, char** argv) {
-  return understudy::main(argc, argv, order_shop::orders);
-}

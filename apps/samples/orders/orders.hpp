@@ -1,0 +1,143 @@
+#pragma once
+/// An order as a saga: reserve the stock, wait for an approval, charge, and ship. If a step fails,
+/// the earlier steps are undone. `Place` returns the final outcome, even days and failovers later.
+
+#include <understudy/steps.hpp>
+
+#include <kj/encoding.h>
+
+#include <cstdio>
+#include <cstdlib>
+
+#include "apps/samples/orders/orders.capnp.h"
+
+namespace order_shop {
+
+namespace us = understudy;
+using std::chrono_literals::operator""h, std::chrono_literals::operator""min,
+    std::chrono_literals::operator""s;
+
+/// The stock of one product. The key is the product's SKU.
+struct product : us::entity<Product> {
+  using requests = us::list<Restock>;
+  using messages = us::list<Reserve>;
+  static constexpr bool public_state = true;
+
+  void on(Restock::Reader in) {
+    if (in.getCount() > UINT32_MAX - read().getStock()) throw us::rejected{"too much stock"};
+    edit().setStock(read().getStock() + in.getCount());
+  }
+  void on(Reserve::Reader in) {
+    if (read().getStock() < in.getCount()) throw us::rejected{"sold out"};
+    edit().setStock(read().getStock() - in.getCount());
+  }
+};
+
+/// Calls the bank and the warehouse at `url`, or prints the calls if that is empty. The bank must
+/// accept a refund without a charge and remember it, because an abandoned charge can arrive later.
+struct partners : us::effect {
+  using messages = us::list<Charge, Refund, Ship>;
+  explicit partners(std::string url) : url_(std::move(url)) {}
+
+  void on(Charge::Reader in) {
+    if (in.getAmount() > 100'000) throw us::rejected{"the card's limit is 100000"};
+    post("charge", in.getOrder(), std::to_string(in.getAmount()));
+  }
+  void on(Refund::Reader in) { post("refund", in.getOrder()); }
+  void on(Ship::Reader in) { post("ship", in.getOrder()); }
+
+ private:
+  void post(const std::string& action, capnp::Text::Reader order, const std::string& amount = {}) {
+    if (url_.empty()) return print(amount.empty() ? action : action + " " + amount, order);
+    const auto url = url_ + "/" + action + "?order=" + kj::encodeUriComponent(order).cStr();
+    const auto json = amount.empty() ? "{}" : R"({"amount":)" + amount + "}";
+    const auto response = http().post(url, json);
+    // Reject only if the response proves that nothing has happened. Status 409, for example, can
+    // mean that an earlier attempt is still running.
+    if (response.status == 402) throw us::rejected{response.body};
+    if (!response.ok()) throw std::runtime_error{"status " + std::to_string(response.status)};
+  }
+  /// Escapes the key, which a client has chosen: a line break could forge a line of the node.
+  void print(const std::string& action, capnp::Text::Reader order) {
+    std::printf("%s: %s for %s\n", id().c_str(), action.c_str(), kj::encodeCEscape(order).cStr());
+    std::fflush(stdout);
+  }
+
+  std::string url_;
+};
+
+/// One order. The client chooses the key.
+struct order : us::steps<order, Order> {
+  using requests = us::list<Place, Decide, Cancel>;
+  using messages = us::list<Timeout>;
+
+  static auto plan() {
+    return std::array{step{"reserve", &order::reserve, /*undo*/ &order::release},
+                      step{"approve", &order::ask_manager},
+                      step{"charge", &order::charge, /*undo*/ &order::refund},
+                      step{"ship", &order::ship}.as_final()};
+  }
+
+  void on(Place::Reader place, us::responder<Placed> client) {
+    if (exists()) throw us::rejected{"the order exists"};
+    if (place.getSku().size() == 0) throw us::rejected{"the SKU must not be empty"};
+    if (place.getCount() == 0) throw us::rejected{"the count must be positive"};
+    edit().setSku(place.getSku());
+    edit().setCount(place.getCount());
+    edit().setTotal(place.getTotal());
+    edit().setCustomer(caller().name);
+    edit().setRequest(client.id());
+    start_steps();
+  }
+  void on(Cancel::Reader) {
+    if (caller().name != read().getCustomer().cStr()) throw us::forbidden{};
+    fail("the customer has cancelled the order");  // Rejects the request once "ship" has started.
+  }
+
+  // A step succeeds once its messages are done, and fails if one of them is not.
+  void reserve() { send<Reserve>(us::ref<product>{read().getSku()}).setCount(read().getCount()); }
+  void release() { send<Restock>(us::ref<product>{read().getSku()}).setCount(read().getCount()); }
+
+  void ask_manager() {
+    if (read().getTotal() > 1000) timer<Timeout>(24h);  // The step waits.
+  }
+  void on(Decide::Reader decide) {
+    require_step("approve");
+    if (const auto name = caller().name; !name.empty() && name == read().getCustomer().cStr())
+      throw us::forbidden{"customers cannot decide on their own orders"};
+    decide.getApprove() ? next() : fail("a manager has declined the order");
+  }
+  void on(Timeout::Reader) { fail("the order was not approved in time"); }
+
+  void charge() {
+    auto payment =
+        send<Charge>(us::ref<partners>{}, {.attempts = 5, .within = 2min, .backoff = {5s}});
+    payment.setOrder(key());
+    payment.setAmount(read().getTotal());
+  }
+  void refund() { send<Refund>(us::ref<partners>{}).setOrder(key()); }
+
+  void ship() { send<Ship>(us::ref<partners>{}).setOrder(key()); }
+
+  void finished(const us::ending& end) {
+    auto placed = reply<Placed>(read().getRequest());
+    if (end.done()) return placed.setOutcome(Placed::Outcome::SHIPPED);
+    placed.setOutcome(end.abandoned()         ? Placed::Outcome::UNDER_REVIEW
+                      : end.is_cancelled      ? Placed::Outcome::CANCELLED
+                      : end.step == "reserve" ? Placed::Outcome::SOLD_OUT
+                                              : Placed::Outcome::DECLINED);
+    placed.setReason(end.reason);
+    log("not shipped: " + end.reason);
+  }
+};
+
+/// Creates the service. The names appear in URLs: /api/v1/services/orders/order/KEY.
+inline us::service orders() {
+  us::service service{"orders"};
+  service.add<order>("order").add<product>("product");
+  const char* url = std::getenv("ORDERS_PARTNERS_URL");
+  service.add<partners>("partners", std::string{url != nullptr ? url : ""});
+  return service;
+}
+
+}  // namespace order_shop

@@ -1,7 +1,0 @@
-#include <understudy/app.hpp>
-
-#include "apps/workers/workers.hpp"
-
-int main(int argc, char** argv) {
-  return understudy::main(argc, argv, primes::workers_app);
-}

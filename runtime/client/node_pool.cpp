@@ -1,0 +1,237 @@
+#include "runtime/client/node_pool.hpp"
+
+#include "runtime/core/net/kj_support.hpp"
+#include "runtime/core/net/tls_stream.hpp"
+
+#include <algorithm>
+
+namespace understudy::outside {
+
+namespace {
+
+/// A node closes a connection after 75 s without a request. The client stops using a connection
+/// much earlier, because a request that crosses the node's close would be in doubt.
+constexpr auto idle_time_max = 30 * kj::SECONDS;
+constexpr auto directory_lifetime = 5 * kj::SECONDS;
+/// The client notices a node that has come back as soon as a node that has joined.
+constexpr auto probe_interval = directory_lifetime;
+/// As many connections as the client has calls at a time (client_thread.hpp).
+constexpr std::size_t idle_connections_max = 64 + 256;
+
+}  // namespace
+
+node_pool::node_pool(const cluster_access& access, kj::AsyncIoProvider& io)
+    : access_(access), io_(io) {
+  for (const auto& each : access.nodes) add_node(each);
+  home_ = nodes_.front();
+}
+
+void node_pool::add_node(const node_address& address) {
+  nodes_.push_back(std::make_shared<const node_address>(address));
+  if (std::ranges::any_of(access_.nodes,
+                          [&](const auto& seed) { return seed.admin.host == address.admin.host; }))
+    candidates_.try_emplace(nodes_.back());
+}
+
+void node_pool::move_to_least_busy_node(attempt& at) {
+  at.load = nullptr;
+  at.node = home_;
+  const candidate* best = nullptr;
+  for (std::size_t i = 0, first = turn_; i < nodes_.size(); ++i) {
+    const auto position = (first + i) % nodes_.size();
+    const auto found = candidates_.find(nodes_[position]);
+    if (found == candidates_.end()) continue;
+    auto& [node, state] = *found;
+    if (state.health == state.failed || (state.health == state.untested && node != home_)) {
+      if (timer().now() >= state.probe_due_at) probe(node, state);
+    } else if (node != at.overloaded &&
+               (best == nullptr || state.load.use_count() < best->load.use_count())) {
+      best = &state;
+      at.node = node;
+      turn_ = position + 1;
+    }
+  }
+  if (best != nullptr) at.load = best->load;
+}
+
+void node_pool::probe(const node_ref& node, candidate& state) {
+  const auto timeout = access_.attempt_timeout.count() * kj::MILLISECONDS;
+  state.probe_due_at = timer().now() + timeout + probe_interval;
+  auto at = kj::heap(attempt{node});
+  auto answered = kj::evalNow([&] { return send(*at, {"GET", "/readyz", ""}); });
+  state.probe = timer()
+                    .timeoutAfter(timeout, answered.attach(kj::mv(at)))
+                    .then([](const http_response& head) { return head.status == 200; },
+                          [](kj::Exception&&) { return false; })
+                    .then([this, &state](bool is_ready) {
+                      state.health = is_ready ? state.ready : state.failed;
+                      state.probe_due_at = timer().now() + probe_interval;
+                    })
+                    .eagerlyEvaluate(nullptr);
+}
+
+node_ref node_pool::node_after(const node_ref& node) const {
+  const auto found = std::ranges::find(nodes_, node);
+  return found == nodes_.end() || found + 1 == nodes_.end() ? nodes_.front() : found[1];
+}
+
+void node_pool::report_failure(const node_ref& node) {
+  std::erase_if(idle_, [&](const auto& each) { return each->node == node; });
+  if (const auto found = candidates_.find(node); found != candidates_.end()) {
+    found->second.health = candidate::failed;
+    found->second.probe_due_at = timer().now() + probe_interval;
+    found->second.probe = nullptr;
+  }
+  move_home_from(node);
+}
+
+void node_pool::move_home_from(const node_ref& node) {
+  if (node != home_) return;
+  home_ = node_after(node);
+  auto next = home_;
+  for (std::size_t i = 0; i < nodes_.size() && next != node; ++i, next = node_after(next)) {
+    const auto found = candidates_.find(next);
+    if (found == candidates_.end() || found->second.health != candidate::ready) continue;
+    home_ = next;
+    return;
+  }
+}
+
+void node_pool::learn_nodes(const std::vector<node_address>& listed) {
+  const auto is_same = [](const node_address& known, const node_address& other) {
+    return known.admin == other.admin &&
+           (known.identity.empty() || known.identity == other.identity);
+  };
+  const auto is_listed = [&](const node_ref& known) {
+    return std::ranges::any_of(listed, [&](const auto& each) { return is_same(*known, each); });
+  };
+  uses_cluster_addresses_ |= std::ranges::any_of(nodes_, is_listed);
+  if (!uses_cluster_addresses_ || listed.empty()) return;
+  const auto learned = nodes_.begin() + std::ssize(access_.nodes);
+  nodes_.erase(std::remove_if(learned, nodes_.end(), std::not_fn(is_listed)), nodes_.end());
+  std::erase_if(candidates_,
+                [this](const auto& each) { return std::ranges::count(nodes_, each.first) == 0; });
+  for (const auto& each : listed)
+    if (std::ranges::none_of(nodes_, [&](const node_ref& known) { return is_same(*known, each); }))
+      add_node(each);
+}
+
+kj::Duration node_pool::backoff(unsigned failures) {
+  const auto limit_ms = std::min(500, 4 << std::min(failures, 7u));
+  return std::uniform_int_distribution{limit_ms / 2, limit_ms}(random_)*kj::MILLISECONDS;
+}
+
+kj::Promise<std::variant<routed_call, attempt_result>> node_pool::route(attempt& at,
+                                                                        const encoded_call& call) {
+  using routing = std::variant<routed_call, attempt_result>;
+  if (auto cached = directory_.route(call); cached && timer().now() < directory_expires_at_)
+    return routing{std::move(*cached)};
+  directory_expires_at_ = timer().now() + directory_lifetime;  // The other calls use the cache.
+  return send(at, {"GET", "/api/v1/services", ""})
+      .then([this, &at](http_response head) { return read_body(at, std::move(head)); })
+      .then([this, &call](const http_response& response) -> routing {
+        auto parsed = service_directory::parse(response.body);
+        if (response.status != 200 || !parsed) return interpret_failure(response);
+        directory_ = std::move(*parsed);
+        learn_nodes(directory_.nodes());
+        auto routed = directory_.route(call);
+        if (routed) return std::move(*routed);
+        return final_rejection(message::Reason::UNKNOWN_TYPE, routed.error().text);
+      });
+}
+
+kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
+  at.is_sent = false;
+  auto owned = kj::heap(std::move(request));
+  std::erase_if(idle_,
+                [&](const auto& each) { return timer().now() - each->idle_since > idle_time_max; });
+  while ((at.link = take_idle(at.node)).get() != nullptr) {
+    try {
+      auto sent = write_request(at, *owned);
+      return sent.attach(kj::mv(owned));
+    } catch (const kj::Exception&) {
+      // KJ throws before it writes anything if the node has closed the idle connection.
+      if (at.is_sent) throw;
+    }
+  }
+  auto sent = connect(at.node).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
+    at.link = kj::mv(link);
+    return write_request(at, unsent);
+  });
+  return sent.attach(kj::mv(owned));
+}
+
+kj::Own<node_pool::connection> node_pool::take_idle(const node_ref& node) {
+  const auto found = std::ranges::find(
+      idle_.rbegin(), idle_.rend(), node, [](const auto& each) -> auto& { return each->node; });
+  if (found == idle_.rend()) return {};
+  auto link = kj::mv(*found);
+  idle_.erase(std::next(found).base());
+  return link;
+}
+
+kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_ref& node) {
+  auto connected =
+      kj::evalNow(
+          [&] { return io_.getNetwork().parseAddress(node->admin.host.c_str(), node->admin.port); })
+          .then(
+              [](kj::Own<kj::NetworkAddress> peer) { return peer->connect().attach(kj::mv(peer)); })
+          .then([this, node](kj::Own<kj::AsyncIoStream> socket) {
+            return access_.credentials.secure(kj::mv(socket), node->certificate_name);
+          })
+          .then([this, node](kj::Own<kj::AsyncIoStream> stream) {
+            auto http = kj::newHttpClient(kj_header_table(), *stream);
+            return kj::heap(connection{kj::mv(stream), kj::mv(http), timer().now(), node});
+          });
+  return timer().timeoutAfter(access_.attempt_timeout.count() * kj::MILLISECONDS,
+                              kj::mv(connected));
+}
+
+kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& request) {
+  const auto& node = *at.node;
+  if (!node.identity.empty()) request.headers["Understudy-Node"] = node.identity;
+  if (const auto& login = access_.credentials.authorization(); !login.empty())
+    request.headers["Authorization"] = login;
+  auto started =
+      at.link->http->request(request.method == "POST" ? kj::HttpMethod::POST : kj::HttpMethod::GET,
+                             encode_target(request).c_str(),
+                             kj_headers_of(request, to_string(node.admin)), request.body.size());
+  at.is_sent = true;
+  // A failed write is ignored, because a node may reject a request before reading the body.
+  auto writing = request.body.empty()
+                     ? kj::Promise<void>{kj::READY_NOW}
+                     : started.body->write(request.body.data(), request.body.size());
+  return started.response
+      .then([&at](kj::HttpClient::Response head) {
+        at.body = kj::mv(head.body);
+        return make_response_head(head.statusCode, *head.headers);
+      })
+      .attach(writing.attach(kj::mv(started.body)).eagerlyEvaluate([](kj::Exception&&) {}));
+}
+
+kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head) {
+  return at.body->readAllText(response_bytes_max)
+      .then([this, &at, response = std::move(head)](kj::String body) mutable {
+        response.body.assign(body.cStr(), body.size());
+        at.body = nullptr;
+        at.link->idle_since = timer().now();
+        at.load = nullptr;
+        if (idle_.size() >= idle_connections_max) idle_.erase(idle_.begin());
+        idle_.push_back(kj::mv(at.link));
+        return std::move(response);
+      });
+}
+
+// KJ's descriptions can quote the bytes of a message, so only TLS errors are passed on.
+std::string node_pool::describe(const node_ref& node, const kj::Exception& error) const {
+  const std::string cause = error.getDescription().cStr();
+  const auto address = to_string(node->admin);
+  if (is_tls_exception(error)) return address + ": " + cause;
+  if (error.getType() == kj::Exception::Type::OVERLOADED)
+    return address + " did not respond in time";
+  if (error.getType() == kj::Exception::Type::DISCONNECTED)
+    return address + " refused or closed the connection";
+  return address + " cannot be resolved, or sent an incomplete, invalid or oversized response";
+}
+
+}  // namespace understudy::outside

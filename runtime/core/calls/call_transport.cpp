@@ -1,0 +1,131 @@
+#include "runtime/core/calls/call_transport.hpp"
+
+#include <understudy/record.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/core/calls/receiver_info.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <stdexcept>
+#include <utility>
+
+namespace understudy::detail {
+
+void check_request_id(std::string_view id) {
+  const auto is_valid = [](unsigned char c) { return c < 128 && std::isalnum(c) != 0; };
+  if (id.empty() || id.size() > 32 || !std::ranges::all_of(id, is_valid))
+    throw rejected{
+        "the id of an open request has 1 to 32 letters and digits; pass the id of an "
+        "accepted call"};
+}
+
+void check_timeout(std::chrono::milliseconds timeout) {
+  if (timeout.count() < 0 || timeout > call_timeout_max)
+    throw rejected{"the timeout of a call is " + std::to_string(timeout.count()) +
+                   " ms; choose at most five minutes, and resume() a request that takes longer"};
+}
+
+std::string checked_error_code(std::string code) {
+  const auto is_valid = [](unsigned char c) {
+    return (c < 128 && std::isalnum(c) != 0) || c == '_' || c == '-' || c == '.';
+  };
+  if (code.size() <= 64 && std::ranges::all_of(code, is_valid)) return code;
+  throw std::invalid_argument{"the code " + quote_key(code) +
+                              " of a rejection must have at most 64 letters, digits, '_', '-' and "
+                              "'.'; pass the text first, and the code second"};
+}
+
+void call_state::complete(call_outcome result) {
+  std::unique_lock lock{mutex_};
+  if (is_complete_) return;
+  result_ = std::move(result);
+  if (result_.kind == outcome_kind::done)
+    reader_.emplace(as_words(result_.reply), record_reader_options());
+  is_complete_ = true;
+  const auto callback = std::exchange(callback_, nullptr);
+  lock.unlock();
+  completed_.notify_all();
+  if (callback) callback();
+}
+
+void call_state::set_callback(std::function<void()> callback) {
+  if (!set_callback_if_pending(callback)) callback();
+}
+
+bool call_state::set_callback_if_pending(std::function<void()>& callback) {
+  const std::lock_guard lock{mutex_};
+  if (!is_complete_) callback_.swap(callback);
+  return !is_complete_;
+}
+
+void call_state::drop_callback() {
+  std::function<void()> dropped;
+  (void)set_callback_if_pending(dropped);
+}
+
+void call_state::block() {
+  std::unique_lock lock{mutex_};
+  completed_.wait(lock, [this] { return is_complete(); });
+}
+
+void call_state::wait() {
+  if (!waiter_)
+    throw std::logic_error{"wait() would block the node's event loop: use then() in an actor"};
+  if (!is_complete_) waiter_(*this);
+}
+
+const call_outcome& call_state::result() const {
+  static const auto& pending = *new call_outcome{};
+  return is_complete_ ? result_ : pending;
+}
+
+capnp::AnyPointer::Reader call_state::reply() {
+  if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
+  if (!reader_) throw std::logic_error{"the call is not done: " + result_.text};
+  const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
+  return reader_->getRoot<capnp::AnyPointer>();
+}
+
+bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
+                          bool owns_frame) {
+  struct frame_owner {
+    std::coroutine_handle<> owned;
+    ~frame_owner() {
+      if (owned) owned.destroy();
+    }
+  };
+  const auto owner = std::make_shared<frame_owner>();
+  if (owns_frame) owner->owned = suspended;
+  std::function<void()> callback = [owner, suspended] {
+    suspended.resume();
+    owner->owned = {};  // The coroutine has ended, or its next call owns it.
+  };
+  if (call->set_callback_if_pending(callback)) return true;
+  owner->owned = {};
+  return false;
+}
+
+void watch_state::deliver(std::string_view bytes, bool is_stale) const {
+  const std::lock_guard lock{delivery_mutex};
+  if (is_cancelled) return;
+  if (bytes.empty()) return notify({}, is_stale, nullptr);
+  capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+  notify(reader.getRoot<capnp::AnyPointer>(), is_stale, nullptr);
+}
+
+void watch_state::end(const call_outcome& rejection,
+                      const std::function<void(const std::string&)>& log) {
+  const std::lock_guard lock{delivery_mutex};
+  if (is_cancelled.exchange(true)) return;
+  if (sees_ending) return notify({}, /*is_stale=*/true, &rejection);
+  log("the watch of " + class_name(read.to.receiver_class) + " " + quote_key(read.to.key) +
+      " has ended: " + rejection.text);
+}
+
+void watch_state::cancel() {
+  is_cancelled = true;
+  const std::lock_guard lock{delivery_mutex};
+}
+
+}  // namespace understudy::detail

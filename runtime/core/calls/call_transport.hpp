@@ -1,0 +1,136 @@
+#pragma once
+/// The untyped interface below understudy::caller. Actors, simulated clients, probes and the client
+/// outside the cluster each implement this interface.
+
+#include <understudy/options.hpp>
+
+#include "runtime/core/calls/outcome.hpp"
+
+#include <capnp/any.h>
+#include <capnp/message.h>
+#include <capnp/schema.h>
+#include <capnp/serialize.h>
+
+#include <atomic>
+#include <condition_variable>
+#include <coroutine>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <type_traits>
+
+namespace understudy::detail {
+
+/// The default `fill` function of a call, which leaves the request at its default values.
+struct no_fill {
+  template <class Builder>
+  void operator()(Builder) const {}
+};
+
+/// Writes the root of `message` by the function `fill(Root::Builder)`, or copies the Reader `fill`.
+template <class Root, class Fill>
+void fill_root(capnp::MessageBuilder& message, Fill&& fill) {
+  if constexpr (std::is_convertible_v<Fill, typename Root::Reader>)
+    message.setRoot(typename Root::Reader(fill));
+  else
+    fill(message.initRoot<Root>());
+}
+
+struct call_address {
+  /// See receiver_info::class_id. Null for a service.
+  const char* receiver_class = nullptr;
+  /// The key of an entity, the node of a plain actor, or the name of a service. Empty for a
+  /// singleton.
+  std::string key = {};
+};
+
+struct call_request {
+  call_address to;
+  capnp::StructSchema type = {};
+  std::shared_ptr<capnp::MessageBuilder> body = {};  ///< Null to read the state of an entity.
+  capnp::StructSchema reply = {};
+  submit_options options = {};
+  /// If set, the call runs no handler, and waits for the reply to the open request with this id.
+  std::optional<std::string> resume = {};
+};
+
+/// Throws `rejected` unless `id` has the form of an open request's id.
+void check_request_id(std::string_view id);
+/// Throws `rejected` unless `timeout` is a valid submit_options::timeout.
+void check_timeout(std::chrono::milliseconds timeout);
+
+/// The state that all copies of a call_result share. Thread-safe.
+class call_state {
+ public:
+  /// `waiter` blocks until the call is complete. Without a waiter, wait() throws.
+  explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
+
+  /// Stores the outcome and runs the callback. Does nothing if the call is already complete.
+  void complete(call_outcome result);
+  /// Sets the function that complete() runs. Runs `callback` at once if the call is complete.
+  void set_callback(std::function<void()> callback);
+  /// Like set_callback(), but returns false instead of running `callback` if the call is complete.
+  bool set_callback_if_pending(std::function<void()>& callback);
+  /// Destroys the callback of a call that will never complete.
+  void drop_callback();
+  void wait();
+  /// Blocks the thread until the call is complete. For use by a waiter.
+  void block();
+
+  bool is_complete() const { return is_complete_; }
+  /// Returns the outcome, or default values while the call is pending.
+  const call_outcome& result() const;
+  /// Returns the root of the reply. Throws std::logic_error unless the call is done.
+  capnp::AnyPointer::Reader reply();
+
+ private:
+  std::function<void(call_state&)> waiter_;
+  std::mutex mutex_;
+  std::condition_variable completed_;
+  std::atomic<bool> is_complete_{false};
+  std::function<void()> callback_;
+  call_outcome result_;
+  std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
+};
+
+/// Makes `call` resume `suspended` when it completes. Returns false if the call is complete
+/// already. With `owns_frame`, destroys the coroutine if it throws, or if the call will never
+/// complete.
+bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
+                          bool owns_frame);
+
+/// One watch of an entity's state or of a query.
+struct watch_state {
+  call_request read;  ///< The read that the watch repeats.
+  /// Runs the user's callback. `state` is a null pointer if the entity does not exist. `ending` is
+  /// null unless the watch has ended.
+  std::function<void(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending)>
+      notify;
+  std::atomic<bool> is_cancelled{false};
+  bool sees_ending = true;  ///< False if the user's callback takes only a Reader.
+
+  /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
+  /// mean that the entity does not exist.
+  void deliver(std::string_view bytes, bool is_stale) const;
+  /// Cancels the watch, and calls `notify` for the last time, with the rejection of the query.
+  /// Passes a sentence to `log` instead if the user's callback cannot see the rejection.
+  void end(const call_outcome& rejection, const std::function<void(const std::string&)>& log);
+  /// Sets `is_cancelled`, and waits until `notify` has returned if another thread is running it.
+  void cancel();
+
+  /// Held while `notify` runs. Recursive, because `notify` may call cancel().
+  mutable std::recursive_mutex delivery_mutex{};
+};
+
+class call_transport {
+ public:
+  virtual ~call_transport() = default;
+  /// Starts a call. Every failure, including an unknown receiver, completes the returned state.
+  virtual std::shared_ptr<call_state> start_call(call_request request) = 0;
+  /// Starts a watch. Throws std::invalid_argument if the address is invalid.
+  virtual void start_watch(std::shared_ptr<watch_state> watch) = 0;
+};
+
+}  // namespace understudy::detail

@@ -1,0 +1,54 @@
+#include "runtime/core/calls/invocation.hpp"
+
+#include <understudy/service.hpp>
+
+#include <kj/encoding.h>
+
+#include <algorithm>
+
+namespace understudy::detail {
+
+void check_entity_key(std::string_view key) {
+  if (key.empty()) throw rejected{"the key of an entity must not be empty"};
+  if (key.size() > entity_key_bytes_max)
+    throw rejected{"the key of an entity has " + std::to_string(key.size()) +
+                   " bytes; the maximum is " + std::to_string(entity_key_bytes_max)};
+  // Handlers copy keys into Text fields, which end at a zero byte and must hold UTF-8.
+  const bool is_ascii = std::ranges::all_of(key, [](char c) { return (c & 0x80) == 0; });
+  if (key.find('\0') != std::string_view::npos ||
+      (!is_ascii && kj::encodeUtf32({key.data(), key.size()}).hadErrors))
+    throw rejected{"the key of an entity must be UTF-8 text without a zero byte, but is " +
+                   quote_key(key)};
+}
+
+capnp::AnyPointer::Reader staged_state::read() {
+  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
+  return exists() ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
+}
+
+capnp::AnyPointer::Builder staged_state::edit() {
+  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>();
+  const auto current = read();
+  auto root = replace();
+  root.set(current);
+  return root;
+}
+
+capnp::AnyPointer::Builder staged_state::replace() {
+  auto root = (edited_ ? *edited_ : edited_.emplace()).getRoot<capnp::AnyPointer>();
+  if (!root.isNull()) retired_.push_back(root.disown());
+  is_edited_ = true;
+  return root;
+}
+
+void staged_state::erase() {
+  is_edited_ = false;
+  was_erased_ = true;
+}
+
+std::optional<std::string> staged_state::edited_bytes() {
+  retired_.clear();
+  return is_edited_ ? std::optional{to_bytes(*edited_)} : std::nullopt;
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,70 @@
+#include "runtime/core/calls/read_policy.hpp"
+
+#include <charconv>
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr duration staleness_max = 1h;
+
+}  // namespace
+
+std::optional<read_policy> parse_read_policy(std::string_view text) {
+  if (text == "linearizable" || text == "quorum")
+    return read_policy{.mode = read_policy::kind::linearizable};
+  if (text == "all") return read_policy{.mode = read_policy::kind::all};
+  if (text == "local") return read_policy{.mode = read_policy::kind::local};
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc{}) return std::nullopt;
+  const std::string_view unit{end, static_cast<std::size_t>(text.data() + text.size() - end)};
+  if (unit != "ms" && unit != "s") return std::nullopt;
+  const duration bound = unit == "s" ? duration{number * 1s} : duration{number * 1ms};
+  if (bound > staleness_max) return std::nullopt;
+  return read_policy{.mode = read_policy::kind::bounded, .staleness = bound};
+}
+
+std::string to_string(const read_policy& policy) {
+  switch (policy.mode) {
+    case read_policy::kind::configured:
+    case read_policy::kind::linearizable: return "linearizable";
+    case read_policy::kind::local: return "local";
+    case read_policy::kind::all: return "all";
+    case read_policy::kind::bounded: break;
+  }
+  return std::to_string(policy.staleness / 1ms) + "ms";
+}
+
+std::string format_read_token(log_index index, std::string_view vector) {
+  if (!index.is_none()) return to_string(index);
+  if (vector.empty()) return {};
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text = "v";
+  for (const char each : vector) {
+    text += digits[static_cast<unsigned char>(each) >> 4];
+    text += digits[static_cast<unsigned char>(each) & 15];
+  }
+  return text;
+}
+
+bool apply_read_token(std::string_view text, read_policy& policy) {
+  const auto parse = [](std::string_view from, auto& number, int base) {
+    const auto [end, error] = std::from_chars(from.data(), from.data() + from.size(), number, base);
+    return !from.empty() && error == std::errc{} && end == from.data() + from.size();
+  };
+  if (!text.starts_with('v')) return parse(text, policy.min_index.value, 10);
+  if (text.size() < 3 || text.size() % 2 == 0) return false;
+  std::string vector;
+  for (std::size_t offset = 1; offset < text.size(); offset += 2) {
+    unsigned char byte = 0;
+    if (!parse(text.substr(offset, 2), byte, 16)) return false;
+    vector += static_cast<char>(byte);
+  }
+  policy.min_vector = std::move(vector);
+  return true;
+}
+
+}  // namespace understudy

@@ -1,0 +1,99 @@
+#include "runtime/core/calls/receiver_info.hpp"
+
+#include <cxxabi.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <memory>
+
+namespace understudy::detail {
+
+namespace {
+
+bool is_valid_receiver_name(std::string_view name) {
+  return !name.empty() &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
+}
+
+template <class Part>
+std::string check_unique_names(const receiver_info& receiver, const std::string& noun,
+                               const std::vector<Part>& parts) {
+  for (const auto& each : parts)
+    if (each.name.empty() || std::ranges::count(parts, each.name, &Part::name) > 1)
+      return receiver.name + " has a " + noun + " with the empty or repeated name \"" + each.name +
+             "\": give each " + noun + " its own name";
+  return {};
+}
+
+}  // namespace
+
+const handler_info* receiver_info::find(std::uint64_t type, bool is_answer) const {
+  for (const auto& each : handlers)
+    if (each.is_answer == is_answer && each.type() == type) return &each;
+  return nullptr;
+}
+
+const handler_info* receiver_info::find_public(std::string_view request) const {
+  for (const auto& each : handlers)
+    if (each.is_public && each.request.getShortDisplayName().cStr() == request) return &each;
+  return nullptr;
+}
+
+const step_info* receiver_info::find_step(std::string_view stored_name) const {
+  const auto found = std::ranges::find(steps, stored_name, &step_info::stored_name);
+  return found == steps.end() ? nullptr : &*found;
+}
+
+std::string class_name(std::string_view class_id) {
+  const std::string mangled{class_id};
+  const std::unique_ptr<char, void (*)(void*)> readable{
+      abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free};
+  const std::string name = readable ? readable.get() : mangled;
+  const auto scope_end = name.rfind("::");
+  return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
+}
+
+std::string actor_address_error(const std::string& name, std::string_view class_id,
+                                bool is_singleton) {
+  const auto reference = "ref<" + class_name(class_id) + ">";
+  return is_singleton ? name + " is a singleton: call it through " + reference + "{}, without a key"
+                      : name + " runs on each node: name the node, as in " + reference + "{\"a\"}";
+}
+
+std::string validate_parts(const receiver_info& receiver) {
+  for (const auto& step : receiver.steps) {
+    if (step.is_final && step.undo)
+      return "the final step \"" + step.name + "\" of " + receiver.name +
+             " has an undo, which would never run: remove the undo or as_final()";
+  }
+  const auto error = check_unique_names(receiver, "table", receiver.tables);
+  for (const auto& each : receiver.steps)
+    if (each.stored_name != each.name &&
+        (each.stored_name.empty() ||
+         std::ranges::count(receiver.steps, each.stored_name, &step_info::stored_name) > 1))
+      return receiver.name + " has a step with the empty or repeated former name \"" +
+             each.stored_name + "\": a name in formerly() stays reserved for its step";
+  return error.empty() ? check_unique_names(receiver, "step", receiver.steps) : error;
+}
+
+std::string validate_receivers(const std::vector<receiver_info>& receivers) {
+  for (const auto& receiver : receivers) {
+    if (!is_valid_receiver_name(receiver.name))
+      return "the name \"" + receiver.name + "\" of the class " + class_name(receiver.class_id) +
+             " is invalid: use lowercase letters, digits, '-' and '_'";
+    if (std::ranges::count(receivers, receiver.name, &receiver_info::name) > 1)
+      return "two classes are named \"" + receiver.name + "\": give each class its own name";
+    if (auto error = validate_parts(receiver); !error.empty()) return error;
+    for (const auto& handler : receiver.handlers) {
+      if (receiver.find(handler.type(), handler.is_answer) != &handler)
+        return receiver.name + " lists " + handler.name() +
+               " twice in `requests` and `messages`: remove one";
+      if (handler.is_public && receiver.find_public(handler.name()) != &handler)
+        return receiver.name + " has two requests named " + handler.name() +
+               ", but JSON calls identify a request by name: rename one";
+    }
+  }
+  return {};
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,88 @@
+#include "runtime/core/calls/request_budget.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+constinit thread_local request_budget* innermost_budget = nullptr;
+constinit thread_local std::uint64_t last_budget_id = 0;
+
+/// Lets a handler open some records, however small the limit is.
+constexpr std::size_t free_buffer_bytes = 1u << 20;
+
+}  // namespace
+
+std::string too_large_message(std::size_t bytes, std::size_t bytes_max, const char* subject) {
+  return fmt::format(
+      "request too large: its {} take at least {} bytes, and the limit is {}; split the request "
+      "(the limit follows memory_max)",
+      subject, bytes, bytes_max);
+}
+
+request_budget::request_budget(const request_limits& limits, const capnp::MessageBuilder* reply)
+    : limits_(limits),
+      reply_(reply),
+      outer_(std::exchange(innermost_budget, this)),
+      id_(++last_budget_id) {}
+
+request_budget::request_budget(std::size_t bytes_max) : request_budget(request_limits{bytes_max}) {
+  if (outer_ == nullptr) return;
+  reply_ = outer_->reply_;
+  limits_.reply_room = outer_->limits_.reply_room;
+}
+
+request_budget::~request_budget() {
+  innermost_budget = outer_;
+}
+
+request_budget* request_budget::current() {
+  return innermost_budget;
+}
+
+void request_budget::require_writable() {
+  if (limits_.read_only) stop(std::make_exception_ptr(not_read_only_error{not_a_read_text}));
+}
+
+void request_budget::charge_change(std::size_t bytes) {
+  require_writable();
+  change_bytes_ += bytes + change_overhead_bytes;
+  check("changes and reply", change_bytes_, limits_.bytes_max);
+}
+
+void request_budget::charge_read(std::size_t bytes) {
+  read_bytes_ += bytes;
+  check("reads", read_bytes_, 16 * limits_.bytes_max);
+}
+
+void request_budget::resize_buffer(std::size_t old_bytes, std::size_t new_bytes) {
+  const auto total = buffer_bytes_ - old_bytes + new_bytes;
+  if (new_bytes > old_bytes)
+    check("open records and unfinished messages", total, 3 * limits_.bytes_max + free_buffer_bytes);
+  buffer_bytes_ = total;
+}
+
+void request_budget::check_message(const capnp::MessageBuilder& message, std::size_t bytes) {
+  const bool is_reply = &message == reply_;
+  check("changes and reply", is_reply ? change_bytes_ + bytes : bytes, limits_.bytes_max);
+  if (is_reply && bytes > limits_.reply_room)
+    stop(std::make_exception_ptr(overload_error{
+        "the replies that wait at this node have reached their limit, which follows memory_max: "
+        "ask for fewer large values at a time"}));
+}
+
+void request_budget::stop(std::exception_ptr cause) {
+  if (!stopped_by_) stopped_by_ = std::move(cause);
+  std::rethrow_exception(stopped_by_);
+}
+
+void request_budget::check(const char* subject, std::size_t bytes, std::size_t bytes_max) {
+  throw_if_stopped();
+  if (bytes > bytes_max)
+    stop(std::make_exception_ptr(rejected{too_large_message(bytes, bytes_max, subject)}));
+}
+
+}  // namespace understudy

@@ -1,0 +1,116 @@
+#include "runtime/core/config/patterns.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace understudy {
+
+namespace {
+
+using rejected_key = pattern_traits::rejected_key;
+
+constexpr std::string_view needs_replication_to_acknowledge =
+    "does not apply to replication = \"none\", which acknowledges no writes; remove this key";
+constexpr std::string_view needs_replication =
+    "does not apply to replication = \"none\", which stores no records; remove this key";
+constexpr std::string_view needs_leader_follower =
+    "needs replication = \"leader-follower\"; remove this key";
+
+constexpr std::string_view needs_multi_writer =
+    "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; remove this key";
+
+constexpr std::string_view leaders_store_everything =
+    "does not apply to replication = \"leader-leader\", where every node stores all partitions; "
+    "remove this key";
+
+constexpr std::string_view coordinator_needs_leaderless =
+    "needs replication = \"leaderless\"; remove this key";
+
+constexpr rejected_key none_rejects[]{
+    {"replicas", "", needs_replication},
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"conflicts", "", needs_multi_writer},
+    {"failover", "active-passive",
+     "\"active-passive\" needs replication, because the active node is the replica that executes "
+     "requests; use the guard program for a server without replication"},
+    {"acknowledge", "", needs_replication_to_acknowledge},
+    {"in_sync_lag_ms", "", needs_replication_to_acknowledge},
+    {"durability", "", needs_replication},
+    {"sync_interval_ms", "", needs_replication},
+    {"state", "", needs_replication},
+    {"idempotency_seconds", "", needs_replication},
+    {"idempotency_memory", "", needs_replication},
+    {"read_lease", "", needs_replication},
+    {"clock_drift_ppm", "", needs_replication},
+    {"partitions", "", needs_replication},
+    {"witnesses", "", needs_replication},
+    {"reads", "", needs_replication}};
+
+constexpr rejected_key leader_follower_rejects[]{
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"conflicts", "", needs_multi_writer},
+    {"reads", "local",
+     "with replication = \"leader-follower\" each request selects its own read policy; remove this "
+     "key"}};
+
+constexpr std::string_view only_local_reads =
+    "replication = \"leader-leader\" supports only \"local\" reads, because another leader may "
+    "have a newer write that is not replicated yet; use \"leader-follower\" or \"leaderless\", or "
+    "remove this key";
+
+constexpr rejected_key leader_leader_rejects[]{
+    {"replicas", "", leaders_store_everything},
+    {"coordinator", "", coordinator_needs_leaderless},
+    {"reads", "linearizable", only_local_reads},
+    {"reads", "quorum", only_local_reads},
+    {"in_sync_lag_ms", "", "\"all\" waits for every reachable leader; remove this key"},
+    {"read_lease", "", needs_leader_follower},
+    {"clock_drift_ppm", "", needs_leader_follower},
+    {"witnesses", "", "replication = \"leader-leader\" has no elections; remove this key"},
+    {"state", "rocksdb",
+     "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
+
+constexpr rejected_key leaderless_rejects[]{
+    {"in_sync_lag_ms", "", "\"all\" waits for every replica; remove this key"},
+    {"read_lease", "", needs_leader_follower},
+    {"clock_drift_ppm", "", needs_leader_follower},
+    {"witnesses", "", "replication = \"leaderless\" has no elections; remove this key"},
+    {"state", "rocksdb",
+     "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
+
+constexpr pattern_labels stateless_labels{
+    "active", "serves", "serves", "LEADER",
+    "is not replicated: every node serves requests, and there is no leader"};
+
+constexpr pattern_labels leader_follower_labels{"follower", "leads", "follows", "LEADER", ""};
+
+constexpr pattern_labels leader_leader_labels{
+    "leader", "leads", "leads", "LEADER",
+    "is led by every node: there is no single leader to select"};
+
+constexpr pattern_labels leaderless_labels{
+    "replica", "serves", "serves", "LEADER",
+    "is leaderless: every replica accepts requests, and there is no leader to select"};
+
+constexpr std::array<pattern_traits, 4> patterns{{
+    {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,
+     stateless_labels},
+    {replication_pattern::leader_follower, "leader-follower", acknowledgement::quorum,
+     leader_follower_rejects, "", leader_follower_labels},
+    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async,
+     leader_leader_rejects, "/leaders", leader_leader_labels},
+    {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, leaderless_rejects,
+     "/replicas", leaderless_labels, true},
+}};
+
+}  // namespace
+
+std::span<const pattern_traits> all_patterns() {
+  return patterns;
+}
+
+const pattern_traits& traits_of(replication_pattern pattern) {
+  return *std::ranges::find(patterns, pattern, &pattern_traits::pattern);
+}
+
+}  // namespace understudy

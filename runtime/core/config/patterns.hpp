@@ -1,0 +1,85 @@
+#pragma once
+/// The table of replication patterns, the ways in which a service can be replicated. For each
+/// pattern, the table holds the configuration rules, the name of the data directory and the terms
+/// for command output. actors/cluster/partitions/replica_factory.cpp starts the replicas.
+
+#include "runtime/core/calls/acknowledgement.hpp"
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace understudy {
+
+/// How a service's records are replicated (the key `replication`).
+enum class replication_pattern : unsigned char {
+  none,             ///< The service stores no records, and every node executes requests.
+  leader_follower,  ///< Raft: one leader per partition executes writes and replicates its log.
+  leader_leader,    ///< Multi-leader: every node executes writes, and concurrent writes are merged.
+  leaderless        ///< Dynamo-style: reads and writes use quorums of a partition's replicas.
+};
+
+/// The pattern-specific terms for replicas in status output, events and error messages.
+struct pattern_labels {
+  /// The role name that status output shows for a replica that does not execute client requests.
+  std::string_view follower_role;
+  /// The verb for a replica that executes requests, as in "a leads".
+  std::string_view leader_verb;
+  /// The verb that messages use for a replica that does not execute client requests, as in "b
+  /// follows".
+  std::string_view follower_verb;
+  /// The heading of the status column that names the executing replica.
+  std::string_view leader_column;
+  /// The error text, printed after the service name, that explains why the `lead` command
+  /// (leadership transfer) does not apply to this replication pattern. Empty if the pattern
+  /// supports the command.
+  std::string_view lead_unsupported;
+};
+
+/// The properties of one replication pattern.
+struct pattern_traits {
+  /// A key of `[service.NAME]`, or one value of such a key, that is an error with this pattern.
+  struct rejected_key {
+    /// The name of the configuration key that the replication pattern rejects.
+    std::string_view key;
+    /// The value of `key` that is a configuration error. If empty, every value of `key` is an
+    /// error.
+    std::string_view value;
+    /// The error message for a configuration that uses the rejected key, including how to fix the
+    /// error.
+    std::string_view reason;
+  };
+
+  /// The replication pattern whose properties this struct holds.
+  replication_pattern pattern;
+  /// The value of the key `replication` that selects the pattern.
+  std::string_view name;
+  /// The default for how many replicas must have a write before the client gets a reply.
+  acknowledgement acknowledge;
+  /// The configuration keys and values that are errors for a service with this replication pattern.
+  std::span<const rejected_key> rejected_keys;
+  /// The suffix that is appended to the service name to form the service's directory. Each pattern
+  /// has a different suffix, so no pattern opens the files of another pattern. nullopt if the
+  /// pattern stores no files.
+  std::optional<std::string_view> directory_suffix;
+  /// The words that status output, events and error messages use for the replicas of this
+  /// replication pattern.
+  pattern_labels labels;
+  /// True if the configuration key `reads` selects the service's default read consistency. If
+  /// false, the replication pattern has only one read behavior, and `reads` may name only that
+  /// behavior.
+  bool has_read_policy = false;
+
+  /// Returns the directory of `service` under this pattern, relative to the node's data directory.
+  std::string directory(const std::string& service) const {
+    return service + std::string{directory_suffix.value_or("")};
+  }
+};
+
+/// Returns the properties of all replication patterns.
+std::span<const pattern_traits> all_patterns();
+/// Returns the properties of `pattern`.
+const pattern_traits& traits_of(replication_pattern pattern);
+
+}  // namespace understudy

@@ -1,0 +1,102 @@
+#include "runtime/core/coverage.hpp"
+
+#include <string_view>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::array<std::string_view, coverage_point_count> coverage_point_names{
+    "conflict_truncated",
+    "append_duplicate",
+    "append_stale_epoch",
+    "append_after_gap",
+    "append_conflict",
+    "commit_held_back",
+    "election_timer_late",
+    "leader_busy",
+    "vote_rejected_already_cast",
+    "vote_rejected_log_behind",
+    "pre_vote_rejected_leader_alive",
+    "pre_vote_rejected_log_behind",
+    "old_epoch_committed",
+    "quorum_lost",
+    "newer_epoch_seen",
+    "timeout_now_sent",
+    "leadership_transfer_aborted",
+    "follower_probed",
+    "window_full",
+    "read_from_disk",
+    "batch_kept_open",
+    "batch_split",
+    "entries_lingered",
+    "read_waited",
+    "group_quiesced",
+    "stale_read_waited",
+    "stale_read_expired",
+    "read_by_lease",
+    "vote_rejected_by_lease",
+    "disk_stalled",
+    "witness_directory_mismatch",
+    "witness_snapshot_sent",
+    "replied_before_commit",
+    "in_sync_shrunk",
+    "in_sync_expanded",
+    "loss_journaled",
+    "loss_survived",
+    "loss_reexecuted",
+    "loss_uncertain",
+    "retry_deduplicated",
+    "retry_before_commit",
+    "late_request_dropped",
+    "no_op_outcome_logged",
+    "client_retried",
+    "client_timed_out",
+    "client_found_no_leader",
+    "snapshot_created",
+    "snapshot_fuzzy",
+    "snapshot_aborted",
+    "snapshot_corrupted",
+    "snapshot_without_log",
+    "chunk_of_another_snapshot",
+    "chunk_out_of_order",
+    "snapshot_installed",
+    "snapshot_obsolete",
+    "snapshot_rejected",
+    "snapshot_transfer_started",
+    "snapshot_transfer_resumed",
+    "snapshot_transfer_queued",
+    "snapshot_transfer_aborted",
+    "disk_lost",
+    "data_corrupted",
+    "vote_rejected_recovering",
+    "reply_from_lost_disk",
+    "admitted",
+    "member_added",
+    "member_promoted",
+    "member_removed",
+    "conf_change_deferred",
+    "conf_change_rejected",
+    "conf_change_reverted",
+    "configuration_from_snapshot",
+    "campaigned_while_removed",
+    "power_lost",
+    "uncertain_vote_counted",
+    "majority_lost_power",
+    "disk_rolled_back",
+    "committed_log_diverged",
+    "torn_tail",
+    "tail_rewritten",
+    "truncation_waited",
+    "owner_changed_during_write",
+    "disk_failed",
+};
+static_assert(!coverage_point_names.back().empty());
+
+}  // namespace
+
+std::string to_string(coverage_point point) {
+  return std::string{coverage_point_names[static_cast<std::size_t>(point)]};
+}
+
+}  // namespace understudy

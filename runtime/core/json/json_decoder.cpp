@@ -1,0 +1,399 @@
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/json/json_document.hpp"
+#include "runtime/core/json/json_format.hpp"
+#include "runtime/core/printable.hpp"
+
+#include <fmt/format.h>
+#include <kj/encoding.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <exception>
+#include <limits>
+#include <optional>
+#include <vector>
+
+namespace understudy {
+
+namespace {
+
+using json_format::data_encoding;
+using schema_field = capnp::StructSchema::Field;
+
+/// Leaves room for the messages that wrap a request, below Cap'n Proto's limit of 64 levels.
+constexpr std::size_t request_depth_max = 32;
+/// The two bytes {} become a struct of any size. Every other value takes at most 16 bytes more than
+/// its JSON text.
+constexpr std::size_t request_struct_bytes_max = 8u << 20;
+
+struct integer_range {
+  std::int64_t min;
+  std::uint64_t max;
+};
+
+template <class Integer>
+constexpr integer_range range_of{std::numeric_limits<Integer>::min(),
+                                 std::numeric_limits<Integer>::max()};
+
+/// Returns nullopt if `type` is not an integer type.
+std::optional<integer_range> integer_range_of(capnp::Type type) {
+  switch (type.which()) {
+    case capnp::schema::Type::INT8: return range_of<std::int8_t>;
+    case capnp::schema::Type::INT16: return range_of<std::int16_t>;
+    case capnp::schema::Type::INT32: return range_of<std::int32_t>;
+    case capnp::schema::Type::INT64: return range_of<std::int64_t>;
+    case capnp::schema::Type::UINT8: return range_of<std::uint8_t>;
+    case capnp::schema::Type::UINT16: return range_of<std::uint16_t>;
+    case capnp::schema::Type::UINT32: return range_of<std::uint32_t>;
+    case capnp::schema::Type::UINT64: return range_of<std::uint64_t>;
+    default: return std::nullopt;
+  }
+}
+
+std::string display_name(capnp::StructSchema schema) {
+  return schema.getShortDisplayName().cStr();
+}
+
+/// Lists the fields of a struct, for example "has name and amount".
+std::string describe_fields(capnp::StructSchema schema) {
+  std::string text;
+  const auto fields = schema.getFields();
+  for (unsigned i = 0; i < fields.size(); ++i)
+    text.append(i == 0                   ? ""
+                : i + 1 == fields.size() ? " and "
+                                         : ", ")
+        .append(json_format::name_of(fields[i]));
+  return text.empty() ? "has no fields" : "has " + text;
+}
+
+/// Describes the JSON values that a field of `type` accepts.
+std::string describe_type(capnp::Type type, data_encoding encoding) {
+  if (type.isInt64()) return "an integer (beyond 2^53 in double quotes)";
+  if (type.isUInt64()) return "an integer of at least 0 (beyond 2^53 in double quotes)";
+  if (const auto range = integer_range_of(type))
+    return fmt::format("an integer from {} to {}", range->min, range->max);
+  if (encoding == data_encoding::base64) return "a Base64 string";
+  if (encoding == data_encoding::hex) return "a string of hexadecimal digits";
+  switch (type.which()) {
+    case capnp::schema::Type::VOID: return "null";
+    case capnp::schema::Type::BOOL: return "true or false";
+    case capnp::schema::Type::FLOAT32: return "a number from -3.4e38 to 3.4e38";
+    case capnp::schema::Type::FLOAT64: return "a number";
+    case capnp::schema::Type::TEXT: return "a string";
+    case capnp::schema::Type::DATA: return "a string or an array of bytes (0 to 255)";
+    case capnp::schema::Type::LIST: return "an array";
+    case capnp::schema::Type::STRUCT: return "an object";
+    case capnp::schema::Type::ENUM: {
+      std::string names;
+      for (const auto each : type.asEnum().getEnumerants())
+        names.append(names.empty() ? "" : ", ").append(json_format::name_of(each));
+      return "one of the strings " + names;
+    }
+    default: return "omitted, because an AnyPointer or an interface has no JSON form";
+  }
+}
+
+/// Returns the field with this JSON name. A zero byte must follow `name`.
+std::optional<schema_field> find_field(capnp::StructSchema schema, std::string_view name) {
+  KJ_IF_MAYBE (field, schema.findFieldByName({name.data(), name.size()}))
+    if (json_format::name_of(*field) == name) return *field;
+  for (const auto renamed : schema.getFields())
+    if (json_format::name_of(renamed) == name) return renamed;
+  return std::nullopt;
+}
+
+template <class Number>
+std::optional<Number> parse_number(std::string_view text) {
+  Number number{};
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error != std::errc{} || end != text.end()) return std::nullopt;
+  return number;
+}
+
+/// Builds a message from a json_document. A function that returns false has set the error.
+class json_decoder {
+ public:
+  json_decoder(const json_document& document, unknown_fields unknown)
+      : document_(document), unknown_(unknown) {}
+
+  status decode(capnp::DynamicStruct::Builder out) {
+    if (read_struct(0, out)) return done{};
+    const auto where = path_.empty() ? "the request" : path_.substr(1);
+    return failure{errc::invalid_input, names_path_ ? where + ": " + error_ : error_};
+  }
+
+ private:
+  using kind = json_document::kind;
+  using scalar = std::optional<capnp::DynamicValue::Reader>;
+
+  bool read_struct(std::size_t position, capnp::DynamicStruct::Builder out) {
+    const auto schema = out.getSchema();
+    if (document_[position].type != kind::object) return mismatch(position, schema);
+    const auto siblings_begin = assigned_.size();
+    for (auto at = position + 1; at < document_[position].end; at = document_.after(at + 1)) {
+      const auto name = document_.string(at);
+      const auto field = find_field(schema, name);
+      if (unknown_ == unknown_fields::skip && (!field || json_format::is_embedded(*field)))
+        continue;
+      if (!field) return unknown_field(schema, name);
+      if (!assign_once(*field, siblings_begin)) return false;
+      if (!read_value(at + 1, field->getType(), out, *field))
+        return within(fmt::format(".{}", name));
+    }
+    assigned_.resize(siblings_begin);
+    return true;
+  }
+
+  /// Fails if `field` would overwrite an earlier member of the same object.
+  bool assign_once(const schema_field& field, std::size_t siblings_begin) {
+    const bool is_in_union = json_format::is_union_member(field);
+    for (auto i = siblings_begin; i < assigned_.size(); ++i) {
+      if (assigned_[i] == field)
+        return fail(fmt::format("has the field {} twice", json_format::name_of(field)));
+      if (is_in_union && json_format::is_union_member(assigned_[i]))
+        return fail(fmt::format("has both {} and {}, but a union takes only one member",
+                                json_format::name_of(assigned_[i]), json_format::name_of(field)));
+    }
+    assigned_.push_back(field);
+    return true;
+  }
+
+  /// Stores the value at `position` in a field of a struct, or in an element of a list.
+  template <class Parent, class Slot>
+  bool read_value(std::size_t position, capnp::Type type, Parent& parent, const Slot& slot) {
+    if (type.isStruct()) return read_nested(position, type.asStruct(), parent, slot);
+    if (type.isList()) {
+      const auto element = type.asList().getElementType();
+      const auto size = document_[position].size;
+      if (element.isAnyPointer() || element.isInterface()) return mismatch(position, element);
+      if (document_[position].type != kind::array) return mismatch(position, type);
+      if (element.isStruct() && !charge(element.asStruct(), size)) return false;
+      return read_list(position, element,
+                       parent.init(slot, size).template as<capnp::DynamicList>());
+    }
+    const auto encoding = type.isData() ? json_format::encoding_of(slot) : data_encoding::plain;
+    const auto value = read_scalar(position, type, encoding);
+    if (!value) return mismatch(position, type, encoding);
+    parent.set(slot, *value);
+    return true;
+  }
+
+  bool read_nested(std::size_t position, capnp::StructSchema schema,
+                   capnp::DynamicStruct::Builder& parent, const schema_field& field) {
+    const bool is_pointer = field.getProto().isSlot();
+    if (is_pointer && document_[position].type == kind::null &&
+        json_format::is_union_member(field)) {
+      parent.clear(field);  // Also selects the member.
+      return true;
+    }
+    return (!is_pointer || charge(schema, 1)) &&
+           read_struct(position, parent.init(field).as<capnp::DynamicStruct>());
+  }
+
+  bool read_nested(std::size_t position, capnp::StructSchema, capnp::DynamicList::Builder& parent,
+                   unsigned index) {
+    return read_struct(position, parent[index].as<capnp::DynamicStruct>());
+  }
+
+  bool read_list(std::size_t position, capnp::Type element, capnp::DynamicList::Builder out) {
+    auto at = position + 1;
+    for (unsigned i = 0; i < out.size(); ++i, at = document_.after(at))
+      if (!read_value(at, element, out, i)) return within(fmt::format("[{}]", i));
+    return true;
+  }
+
+  /// Counts `count` structs against the limit, before they are allocated.
+  bool charge(capnp::StructSchema schema, std::size_t count) {
+    const auto layout = schema.getProto().getStruct();
+    struct_bytes_ += count * sizeof(capnp::word) *
+                     (std::size_t{layout.getDataWordCount()} + layout.getPointerCount());
+    if (unknown_ == unknown_fields::skip || struct_bytes_ <= request_struct_bytes_max) return true;
+    return fail("the objects of the request exceed the limit of 8 MiB as Cap'n Proto structs");
+  }
+
+  /// Returns nullopt if the value does not match `type`. Text and Data are valid until the next
+  /// call.
+  scalar read_scalar(std::size_t position, capnp::Type type, data_encoding encoding) {
+    const auto& value = document_[position];
+    if (type.isVoid() && value.type == kind::null) return scalar{capnp::VOID};
+    if (type.isBool() && value.type == kind::boolean) return scalar{value.boolean};
+    if (type.isText()) return read_text(position);
+    if (type.isData()) return read_data(position, encoding);
+    if (type.isEnum()) return read_enum(position, type.asEnum());
+    if (type.isFloat32() || type.isFloat64()) return read_float(position, type);
+    const auto range = integer_range_of(type);
+    if (!range) return std::nullopt;
+    if (value.type != kind::string) return read_integer(position, *range);
+    const auto digits = document_.string(position);
+    if (const auto n = parse_number<std::uint64_t>(digits); n && *n <= range->max)
+      return scalar{*n};
+    if (const auto n = parse_number<std::int64_t>(digits); n && *n <= 0 && *n >= range->min)
+      return scalar{*n};
+    return std::nullopt;
+  }
+
+  /// Rejects a number from 2^53 on, because the client may already have rounded the number.
+  std::optional<std::int64_t> read_integer(std::size_t position, integer_range range) const {
+    if (document_[position].type != kind::number) return std::nullopt;
+    const auto number = document_[position].number;
+    if (std::trunc(number) != number || std::abs(number) > double{json_format::number_max} ||
+        number < static_cast<double>(range.min) || number > static_cast<double>(range.max))
+      return std::nullopt;
+    return static_cast<std::int64_t>(number);
+  }
+
+  scalar read_float(std::size_t position, capnp::Type type) const {
+    constexpr double float32_overflow =
+        0x1.ffffffp127;  // The least number that rounds to infinity.
+    std::optional<double> number;
+    if (document_[position].type == kind::number) number = document_[position].number;
+    if (document_[position].type == kind::null && unknown_ == unknown_fields::skip)
+      number = std::numeric_limits<double>::quiet_NaN();  // See to_json_document().
+    if (document_[position].type == kind::string)         // For "NaN", "Infinity" and "-Infinity".
+      number = parse_number<double>(document_.string(position));
+    if (number && type.isFloat32() && std::isfinite(*number) &&
+        std::abs(*number) >= float32_overflow)
+      return std::nullopt;
+    return number;
+  }
+
+  scalar read_enum(std::size_t position, capnp::EnumSchema schema) const {
+    if (const auto number = read_integer(position, range_of<std::uint16_t>))
+      return scalar{capnp::DynamicEnum{schema, static_cast<std::uint16_t>(*number)}};
+    if (document_[position].type != kind::string) return std::nullopt;
+    for (const auto each : schema.getEnumerants())
+      if (json_format::name_of(each) == document_.string(position))
+        return scalar{capnp::DynamicEnum{each}};
+    return std::nullopt;
+  }
+
+  /// Returns the bytes of a string or of an array of bytes. A zero byte follows the result.
+  std::optional<std::string_view> read_bytes(std::size_t position) {
+    if (document_[position].type == kind::string) return document_.string(position);
+    if (document_[position].type != kind::array) return std::nullopt;
+    bytes_.clear();
+    for (auto at = position + 1; at < document_[position].end; ++at) {
+      const auto byte = read_integer(at, range_of<std::uint8_t>);
+      if (!byte) return std::nullopt;
+      bytes_ += static_cast<char>(*byte);
+    }
+    return bytes_;
+  }
+
+  /// Accepts an array only for text that no string can hold. Any other array is a client's mistake.
+  scalar read_text(std::size_t position) {
+    const auto text = read_bytes(position);
+    if (!text || (document_[position].type == kind::array && is_utf8(*text))) return std::nullopt;
+    return scalar{capnp::Text::Reader{text->data(), text->size()}};
+  }
+
+  scalar read_data(std::size_t position, data_encoding encoding) {
+    auto bytes = read_bytes(position);
+    if (!bytes) return std::nullopt;
+    if (encoding != data_encoding::plain) {
+      const auto text = kj::arrayPtr(bytes->data(), bytes->size());
+      const auto decoded =
+          encoding == data_encoding::hex ? kj::decodeHex(text) : kj::decodeBase64(text);
+      if (decoded.hadErrors || document_[position].type != kind::string) return std::nullopt;
+      bytes = bytes_.assign(decoded.begin(), decoded.end());
+    }
+    return scalar{capnp::Data::Reader{kj::arrayPtr(bytes->data(), bytes->size()).asBytes()}};
+  }
+
+  bool fail(std::string text) {
+    error_ = std::move(text);
+    return false;
+  }
+  bool mismatch(std::size_t position, capnp::Type type,
+                data_encoding encoding = data_encoding::plain) {
+    return fail("must be " + describe_type(type, encoding) + ", is " + document_.excerpt(position));
+  }
+  bool unknown_field(capnp::StructSchema schema, std::string_view name) {
+    constexpr std::size_t shown_max = 100;
+    names_path_ = false;
+    return fail(fmt::format("{} has no field {}: it {}", display_name(schema),
+                            printable(name.substr(0, shown_max)), describe_fields(schema)));
+  }
+  /// Prepends one step to the path of the error, while the calls return.
+  bool within(const std::string& step) {
+    path_.insert(0, step);
+    return false;
+  }
+
+  const json_document& document_;
+  unknown_fields unknown_;
+  std::vector<schema_field> assigned_;  ///< The fields read so far, of all unfinished objects.
+  std::size_t struct_bytes_ = 0;
+  std::string bytes_;  ///< Holds the latest Text or Data that was not a plain string.
+  std::string error_;
+  std::string path_;  ///< The place of the error, such as ".items[3].name".
+  bool names_path_ = true;
+};
+
+bool has_member(const json_document& document, std::string_view name) {
+  for (std::size_t at = 1; at < document[0].end; at = document.after(at + 1))
+    if (document.string(at) == name) return true;
+  return false;
+}
+
+/// Returns a value other than the usual default, to test whether a field affects the record key.
+/// Returns nullopt if `type` is not text, data or an integer.
+std::optional<capnp::DynamicValue::Reader> probe_value(capnp::Type type) {
+  const capnp::Text::Reader text = "another";
+  if (type.isText()) return text;
+  if (type.isData()) return capnp::Data::Reader{text.asBytes()};
+  if (integer_range_of(type)) return 7;
+  return std::nullopt;
+}
+
+/// Fails if `document` omits a field that determines the record key of `request`, which was decoded
+/// from `document`. Propagates an exception that the service's key function throws for `request`.
+status check_key_fields(const json_document& document, const service::request_type& type,
+                        capnp::AnyPointer::Reader request) {
+  if (!type.keys_of) return done{};
+  const auto keys = type.keys_of(request).keys;
+  for (const auto field : type.request.getNonUnionFields()) {
+    const auto name = json_format::name_of(field);
+    const auto probe = probe_value(field.getType());
+    if (!probe || has_member(document, name)) continue;
+    capnp::MallocMessageBuilder other;
+    other.setRoot(request);
+    other.getRoot<capnp::DynamicStruct>(type.request).set(field, *probe);
+    try {
+      if (type.keys_of(other.getRoot<capnp::AnyPointer>().asReader()).keys == keys) continue;
+    } catch (const std::exception&) {
+      return done{};  // The service's key function does not accept the probe value.
+    }
+    return failure{errc::invalid_input,
+                   fmt::format("{} is missing: the field identifies the record that the request "
+                               "accesses. {} {}",
+                               name, display_name(type.request), describe_fields(type.request))};
+  }
+  return done{};
+}
+
+}  // namespace
+
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown) {
+  const auto document = json_document::parse(
+      text, unknown == unknown_fields::reject ? request_depth_max : json_format::depth_max);
+  if (!document) return document.error();
+  return json_decoder{*document, unknown}.decode(out);
+}
+
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out) {
+  return from_json(text, out, unknown_fields::reject);
+}
+
+status request_from_json(std::string_view text, const service::request_type& type,
+                         capnp::MessageBuilder& out) {
+  const auto document = json_document::parse(text, request_depth_max);
+  if (!document) return document.error();
+  const auto root = out.initRoot<capnp::DynamicStruct>(type.request);
+  if (auto decoded = json_decoder{*document, unknown_fields::reject}.decode(root); !decoded)
+    return decoded;
+  return check_key_fields(*document, type, out.getRoot<capnp::AnyPointer>().asReader());
+}
+
+}  // namespace understudy

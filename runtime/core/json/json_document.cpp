@@ -1,0 +1,144 @@
+#include "runtime/core/json/json_document.hpp"
+
+#include "runtime/core/json/json.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include <cmath>
+#include <vector>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t excerpt_bytes_max = 60;
+
+}  // namespace
+
+/// Receives the events of nlohmann's SAX parser. A handler returns false to stop the parser.
+class json_document::builder {
+ public:
+  builder(json_document& document, std::size_t depth_max)
+      : document_(document), depth_max_(depth_max) {}
+
+  bool null() { return add({kind::null, 0, {}}); }
+  bool boolean(bool truth) { return add({kind::boolean, 0, {.boolean = truth}}); }
+  /// The parser calls this handler only for a number with a minus sign, so 0 stands for "-0".
+  bool number_integer(std::int64_t number) {
+    return add_number(number == 0 ? -0.0 : static_cast<double>(number));
+  }
+  bool number_unsigned(std::uint64_t number) { return add_number(static_cast<double>(number)); }
+  bool number_float(double number, const std::string&) { return add_number(number); }
+  bool string(const std::string& text) { return add(store(text)); }
+  bool binary(const nlohmann::json::binary_t&) { return false; }
+  bool key(const std::string& name) {
+    document_.values_.push_back(store(name));
+    return true;
+  }
+  bool start_object(std::size_t) { return open(kind::object); }
+  bool end_object() { return close(); }
+  bool start_array(std::size_t) { return open(kind::array); }
+  bool end_array() { return close(); }
+
+  /// Omits the input that the library quotes, which may be long and may not be valid UTF-8.
+  bool parse_error(std::size_t offset, const std::string&, const nlohmann::json::exception& e) {
+    constexpr int number_overflow = 406;
+    const std::string_view text = e.what();
+    const auto description = text.substr(0, text.find("; last read: "));
+    error_ = e.id == number_overflow ? fmt::format("byte {}: the number is too large", offset)
+                                     : std::string{description.substr(description.find("line "))};
+    return false;
+  }
+
+  const std::string& error() const { return error_; }
+
+ private:
+  bool add(const value& next) {
+    if (!open_.empty()) ++open_.back()->size;
+    document_.values_.push_back(next);
+    return true;
+  }
+  bool add_number(double number) { return add({kind::number, 0, {.number = number}}); }
+  value store(const std::string& text) {
+    const auto offset = document_.strings_.size();
+    document_.strings_.append(text.c_str(), text.size() + 1);
+    return {kind::string, static_cast<std::uint32_t>(text.size()), {.offset = offset}};
+  }
+  bool open(kind type) {
+    if (open_.size() == depth_max_) {
+      error_ = fmt::format("arrays and objects are nested more than {} levels deep", depth_max_);
+      return false;
+    }
+    add({type, 0, {}});
+    open_.push_back(&document_.values_.back());
+    return true;
+  }
+  bool close() {
+    open_.back()->end = document_.values_.size();
+    open_.pop_back();
+    return true;
+  }
+
+  json_document& document_;
+  std::size_t depth_max_;
+  std::vector<value*> open_;  ///< The arrays and objects that have not ended, outermost first.
+  std::string error_;
+};
+
+result<json_document> json_document::parse(std::string_view text, std::size_t depth_max) {
+  if (text.find_first_not_of(" \t\r\n") == text.npos)
+    return failure{errc::invalid_input, "empty input: expected a JSON object, {...}"};
+  // The parser would take a zero byte for the end of the input, and ignore the rest.
+  if (const auto zero = text.find('\0'); zero != text.npos)
+    return failure{errc::invalid_input,
+                   fmt::format("byte {}: a zero byte must be written as \\u0000", zero + 1)};
+  json_document document;
+  builder events{document, depth_max};
+  if (nlohmann::json::sax_parse(text, &events)) return document;
+  return failure{errc::invalid_input, events.error()};
+}
+
+std::size_t json_document::after(std::size_t position) const {
+  const auto& found = values_[position];
+  return found.type == kind::array || found.type == kind::object ? found.end : position + 1;
+}
+
+std::string_view json_document::string(std::size_t position) const {
+  return {strings_.data() + values_[position].offset, values_[position].size};
+}
+
+std::string json_document::excerpt(std::size_t position) const {
+  std::string text;
+  append_excerpt(position, text);
+  if (text.size() <= excerpt_bytes_max) return text;
+  auto end = excerpt_bytes_max;
+  while ((text[end] & 0xc0) == 0x80) --end;  // Do not split a UTF-8 character.
+  return text.substr(0, end) + "...";
+}
+
+void json_document::append_excerpt(std::size_t position, std::string& out) const {
+  const auto& found = values_[position];
+  switch (found.type) {
+    case kind::null: out += "null"; return;
+    case kind::boolean: out += found.boolean ? "true" : "false"; return;
+    case kind::number:
+      // The parser has rounded such a number.
+      if (std::abs(found.number) >= 0x1p53 && std::abs(found.number) < 0x1p64) out += "about ";
+      out += fmt::format("{}", found.number);
+      return;
+    case kind::string: out += to_json(string(position).substr(0, 2 * excerpt_bytes_max)); return;
+    case kind::array:
+    case kind::object: break;
+  }
+  const bool is_object = found.type == kind::object;
+  out += is_object ? '{' : '[';
+  std::size_t count = 0;
+  for (auto at = position + 1; at < found.end && out.size() <= excerpt_bytes_max; at = after(at)) {
+    if (count++ > 0) out += is_object && count % 2 == 0 ? ':' : ',';
+    append_excerpt(at, out);
+  }
+  out += is_object ? '}' : ']';
+}
+
+}  // namespace understudy

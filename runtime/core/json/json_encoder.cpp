@@ -1,0 +1,215 @@
+#include "runtime/core/json/json.hpp"
+#include "runtime/core/json/json_format.hpp"
+#include "runtime/core/printable.hpp"
+
+#include <fmt/format.h>
+#include <kj/debug.h>
+#include <kj/encoding.h>
+
+#include <algorithm>
+#include <cmath>
+#include <iterator>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+bool needs_no_escape(char c) {
+  return c >= ' ' && c <= '~' && c != '"' && c != '\\';
+}
+
+struct json_too_large {};
+
+/// Also escapes the control characters that JSON allows, so that a terminal can show the output.
+void append_string(std::string_view text, std::string& out, std::size_t bytes_max = SIZE_MAX) {
+  constexpr std::string_view escaped = "\"\\\b\f\n\r\t";
+  constexpr std::string_view letters = "\"\\bfnrt";
+  if (text.size() >= 4096) out.reserve(out.size() + text.size() + 256);
+  out += '"';
+  for (;;) {
+    const auto plain = std::ranges::find_if_not(text, needs_no_escape);
+    out.append(text.begin(), plain);
+    if (out.size() > bytes_max) throw json_too_large{};
+    text = {plain, text.end()};
+    if (text.empty()) break;
+    const auto next = first_character(text);
+    if (next.size == 0)
+      out += "\xef\xbf\xbd";
+    else if (const auto found = escaped.find(text[0]); found != escaped.npos)
+      out += {'\\', letters[found]};
+    else if (next.is_control())
+      fmt::format_to(std::back_inserter(out), "\\u{:04x}", std::uint32_t{next.code_point});
+    else
+      out += text.substr(0, next.size);
+    text.remove_prefix(std::max<std::size_t>(next.size, 1));
+  }
+  out += '"';
+}
+
+class json_encoder {
+ public:
+  json_encoder(capnp::HasMode written, std::size_t bytes_max, bool is_document = false)
+      : written_(written), bytes_max_(bytes_max), is_document_(is_document) {}
+
+  std::string encode(capnp::DynamicStruct::Reader value) && {
+    write_struct(value, 1);
+    return std::move(out_);
+  }
+
+ private:
+  using data_encoding = json_format::data_encoding;
+  using field = capnp::StructSchema::Field;
+
+  void write_struct(capnp::DynamicStruct::Reader value, std::size_t depth) {
+    KJ_REQUIRE(depth < json_format::depth_max, "the value is nested too deeply for JSON");
+    out_ += '{';
+    for (const auto each : value.getSchema().getNonUnionFields())
+      if (is_shown(value, each)) write_field(value, each, depth);
+    KJ_IF_MAYBE (member, value.which())
+      if (written_ == capnp::HasMode::NON_NULL || selects_member(*member) ||
+          is_shown(value, *member))
+        write_field(value, *member, depth);
+    out_ += '}';
+  }
+
+  /// Returns true for a member of a union that is not the union's default.
+  static bool selects_member(const field& member) {
+    return json_format::is_union_member(member) && member.getProto().getDiscriminantValue() != 0;
+  }
+
+  /// A null pointer is shown if the schema gives a default, because a Reader returns the default.
+  bool is_shown(capnp::DynamicStruct::Reader parent, const field& each) const {
+    return parent.has(each, written_) || (written_ == capnp::HasMode::NON_NULL &&
+                                          each.getProto().getSlot().getHadExplicitDefault());
+  }
+
+  void write_field(capnp::DynamicStruct::Reader parent, const field& each, std::size_t depth) {
+    const auto start = out_.size();
+    if (out_.back() != '{') out_ += ',';
+    append_string(json_format::name_of(each), out_);
+    out_ += ':';
+    // The defaults of a null struct would never end if the struct is a member of its own union.
+    if (each.getType().isStruct() && !is_shown(parent, each))
+      out_ += "null";
+    else if (is_document_ && json_format::is_embedded(each))
+      out_ += parent.get(each).as<capnp::Text>().cStr();
+    else
+      write_value(parent.get(each), json_format::encoding_of(each), depth);
+    if (written_ == capnp::HasMode::NON_DEFAULT && each.getProto().isGroup() &&
+        !selects_member(each) && out_.ends_with("{}"))
+      out_.resize(start);
+  }
+
+  void write_value(const capnp::DynamicValue::Reader& value, data_encoding encoding,
+                   std::size_t depth) {
+    using type = capnp::DynamicValue;
+    check_size();
+    switch (value.getType()) {
+      case type::VOID: out_ += "null"; return;
+      case type::BOOL: out_ += value.as<bool>() ? "true" : "false"; return;
+      case type::INT: return write_integer(value.as<std::int64_t>());
+      case type::UINT: return write_integer(value.as<std::uint64_t>());
+      case type::FLOAT: return write_float(value.as<double>());
+      case type::TEXT: return write_text(value.as<capnp::Text>());
+      case type::DATA: return write_bytes(value.as<capnp::Data>(), encoding);
+      case type::ENUM: return write_enum(value.as<capnp::DynamicEnum>());
+      case type::LIST: return write_list(value.as<capnp::DynamicList>(), depth + 1);
+      case type::STRUCT: return write_struct(value.as<capnp::DynamicStruct>(), depth + 1);
+      default: KJ_FAIL_REQUIRE("an AnyPointer or an interface has no JSON form");
+    }
+  }
+
+  template <class Integer>
+  void write_integer(Integer value) {
+    const bool is_quoted = std::cmp_greater(value, json_format::number_max) ||
+                           std::cmp_less(value, -json_format::number_max);
+    const fmt::format_int digits{value};
+    if (is_quoted) out_ += '"';
+    out_.append(digits.data(), digits.size());
+    if (is_quoted) out_ += '"';
+  }
+
+  void write_float(double value) {
+    if (std::isfinite(value))
+      fmt::format_to(std::back_inserter(out_), "{}", value);
+    else if (is_document_)
+      out_ += "null";
+    else
+      append_string(std::isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity", out_);
+  }
+
+  void write_text(capnp::Text::Reader text) {
+    if (is_document_) return append_string({text.begin(), text.size()}, out_);
+    write_bytes(text.asBytes(), data_encoding::plain);
+  }
+
+  void write_bytes(kj::ArrayPtr<const kj::byte> bytes, data_encoding encoding) {
+    if (encoding == data_encoding::base64)
+      return append_string(kj::encodeBase64(bytes).cStr(), out_);
+    if (encoding == data_encoding::hex) return append_string(kj::encodeHex(bytes).cStr(), out_);
+    const std::string_view text{bytes.asChars().begin(), bytes.size()};
+    if (is_utf8(text)) return append_string(text, out_, bytes_max_);
+    out_ += '[';
+    for (const unsigned each : bytes) {
+      check_size();
+      write_integer(each);
+      out_ += ',';
+    }
+    out_.back() = ']';
+  }
+
+  /// An enumerant of a newer schema has no name, and is written as its number.
+  void write_enum(capnp::DynamicEnum value) {
+    KJ_IF_MAYBE (known, value.getEnumerant())
+      return append_string(json_format::name_of(*known), out_);
+    write_integer(unsigned{value.getRaw()});
+  }
+
+  void write_list(capnp::DynamicList::Reader list, std::size_t depth) {
+    out_ += '[';
+    for (unsigned i = 0; i < list.size(); ++i) {
+      if (i > 0) out_ += ',';
+      write_value(list[i], data_encoding::plain, depth);
+    }
+    out_ += ']';
+  }
+
+  void check_size() const {
+    if (out_.size() > bytes_max_) throw json_too_large{};
+  }
+
+  capnp::HasMode written_;
+  std::size_t bytes_max_;
+  bool is_document_;  ///< See to_json_document().
+  std::string out_;
+};
+
+}  // namespace
+
+std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written) {
+  return json_encoder{written, SIZE_MAX}.encode(value);
+}
+
+std::string to_json(capnp::DynamicStruct::Reader value) {
+  return to_json(value, capnp::HasMode::NON_NULL);
+}
+
+std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
+                                           std::size_t bytes_max) try {
+  return json_encoder{capnp::HasMode::NON_NULL, bytes_max}.encode(value);
+} catch (const json_too_large&) {
+  return std::nullopt;
+}
+
+std::string to_json_document(capnp::DynamicStruct::Reader value) {
+  return json_encoder{capnp::HasMode::NON_NULL, SIZE_MAX, true}.encode(value);
+}
+
+std::string to_json(std::string_view text) {
+  std::string out;
+  append_string(text, out);
+  return out;
+}
+
+}  // namespace understudy

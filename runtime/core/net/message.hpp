@@ -1,0 +1,80 @@
+#pragma once
+/// HTTP requests and responses (RFC 9110, 9112) with complete bodies, and their wire format for
+/// connections that close after one response.
+
+#include "runtime/core/users/user_table.hpp"
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace understudy {
+
+/// The maximum size of an HTTP request body in bytes.
+constexpr std::size_t http_body_max = 1u << 20;
+
+struct case_insensitive_less {
+  using is_transparent = void;
+  bool operator()(std::string_view a, std::string_view b) const;
+};
+bool equals_ignoring_case(std::string_view a, std::string_view b);
+
+using http_headers = std::map<std::string, std::string, case_insensitive_less>;
+
+struct http_request {
+  std::string method;  ///< GET or POST
+  std::string path;    ///< The decoded URL path, without the query.
+  std::string body;
+  std::multimap<std::string, std::string> query = {};  ///< The decoded URL query parameters.
+  http_headers headers = {};
+  /// The identity that the server has verified. The server removes the Authorization header.
+  login client = {};
+  std::string peer = {};  ///< The client's address, which the server sets.
+  /// The ascending positions in `path` of the slashes that were sent as %2F, which belong to a
+  /// segment and separate nothing. The server sets the positions.
+  std::vector<std::size_t> encoded_slashes = {};
+  /// True if the program that embeds the node has passed the request on. See local_http_server.hpp.
+  bool is_from_program = false;
+};
+
+struct http_response {
+  int status = 200;
+  std::string body;
+  std::string content_type = "application/json";
+  http_headers headers = {};  ///< Additional response headers.
+};
+
+/// Returns a response with the body {"error":"TEXT"}.
+http_response http_error(int status, std::string_view text);
+/// Returns a response with a message::HttpOutcome. `outcome` is "rejected" or "unknown".
+http_response http_failure(int status, const char* outcome, const std::string& reason,
+                           std::string_view text, const std::string& code = {});
+/// Returns a response with the body {"status":"WORD"}, and with `warning` unless that is empty.
+http_response http_status(int status, const char* word, const std::string& warning = {});
+
+/// Returns true for the health probes and the list of node keys, which never need a login.
+bool is_open_to_all(const http_request& request);
+/// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests come from
+/// the application's clients, and are authorized by their keys.
+bool is_service_request(const http_request& request);
+/// Returns true if the client asks for server-sent events.
+bool accepts_event_stream(const http_request& request);
+/// Returns the headers of a response with status 401, which make a browser ask for a login.
+http_headers login_challenge();
+
+/// Returns the percent-encoded path and query of `request`.
+std::string encode_target(const http_request& request);
+/// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces
+/// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
+bool decode_target(const char* target, http_request& request);
+
+/// Returns the status line and the headers of `response`, with the header lines `framing`. Control
+/// characters in a value become spaces, because a line break would start a new header.
+std::string serialize_http_head(const http_response& response, std::string_view framing);
+/// Returns `response` in wire format, as the last response of a connection.
+std::string serialize_http(const http_response& response);
+
+}  // namespace understudy

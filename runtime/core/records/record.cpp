@@ -1,0 +1,274 @@
+#include <understudy/record.hpp>
+
+#include "messages/memory.hpp"
+#include "runtime/core/calls/request_budget.hpp"
+
+#include <capnp/any.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+void reserve(std::string& empty, std::size_t bytes) {
+  empty.reserve(bytes);
+  advise_bulk_write(empty.data(), bytes);
+}
+
+std::size_t allocated_bytes(capnp::MessageBuilder& message) {
+  return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
+}
+
+/// Returns the serialized size of the objects that the root of `message` refers to, or nullopt if
+/// copying these objects would save too little.
+std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
+  constexpr std::size_t waste_bytes_max = 64;
+  constexpr std::size_t header_bytes = 16;  // The segment table and the root pointer.
+  const auto allocated = allocated_bytes(message);
+  if (allocated <= header_bytes + waste_bytes_max) return std::nullopt;
+  const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
+  const auto live = header_bytes + live_words * sizeof(capnp::word);
+  return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
+}
+
+/// Checks that `message`, which has `used_words`, may add an object of `added_words`.
+void check_growth(const capnp::MessageBuilder& message, std::size_t used_words,
+                  std::size_t added_words) {
+  if (auto* budget = request_budget::current())
+    budget->check_growth(message, used_words * sizeof(capnp::word),
+                         added_words * sizeof(capnp::word));
+}
+
+std::size_t used_words_of(capnp::MessageBuilder& message) {
+  std::size_t words = 0;
+  for (const auto segment : message.getSegmentsForOutput()) words += segment.size();
+  return words;
+}
+
+}  // namespace
+
+std::size_t size_in_bytes(capnp::MessageBuilder& message) {
+  return compacted_bytes(message).value_or(allocated_bytes(message));
+}
+
+void append_bytes(std::string& to, capnp::MessageBuilder& message) {
+  const auto segments = message.getSegmentsForOutput();
+  if (to.empty()) reserve(to, allocated_bytes(message));
+  const auto put = [&to](std::size_t number) {
+    const auto as_stored = static_cast<std::uint32_t>(number);
+    to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
+  };
+  // The stream format consists of the segment count minus one, the size of each segment, padding to
+  // a word boundary, and the segments.
+  put(segments.size() - 1);
+  for (const auto segment : segments) put(segment.size());
+  if (segments.size() % 2 == 0) put(0);
+  for (const auto segment : segments)
+    to.append(segment.asChars().begin(), segment.asChars().size());
+}
+
+std::string to_bytes(capnp::MessageBuilder& message) {
+  std::string bytes;
+  if (const auto size = compacted_bytes(message)) {
+    in_place_builder copy{bytes, *size / sizeof(capnp::word)};
+    copy.getRoot<capnp::AnyPointer>().set(message.getRoot<capnp::AnyPointer>().asReader());
+    copy.finish();
+  } else {
+    append_bytes(bytes, message);
+  }
+  return bytes;
+}
+
+kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes) {
+  return {reinterpret_cast<const capnp::word*>(bytes.data()), bytes.size() / sizeof(capnp::word)};
+}
+
+memory_charge::~memory_charge() {
+  if (auto* budget = request_budget::current(); budget != nullptr && budget->id() == budget_id_)
+    budget->resize_buffer(bytes_, 0);
+}
+
+// Holds the budget's id instead of a pointer, because a buffer may outlive the budget.
+void memory_charge::add(std::size_t bytes) {
+  auto* budget = request_budget::current();
+  if (budget == nullptr) return;
+  if (std::exchange(budget_id_, budget->id()) != budget->id()) bytes_ = 0;
+  budget->resize_buffer(bytes_, bytes_ + bytes);
+  bytes_ += bytes;
+}
+
+// The constructors charge the first segment, because a message would be unusable after an exception
+// from its first allocation.
+counted_message_builder::counted_message_builder(unsigned words)
+    : MallocMessageBuilder(words, capnp::AllocationStrategy::FIXED_SIZE) {
+  charge_.add(words * sizeof(capnp::word));
+}
+
+counted_message_builder::counted_message_builder(kj::ArrayPtr<capnp::word> first_segment)
+    : MallocMessageBuilder(first_segment, capnp::AllocationStrategy::FIXED_SIZE) {
+  charge_.add(first_segment.size() * sizeof(capnp::word));
+}
+
+/// The segments double up to 1 MiB. Only a new segment is checked, so larger segments would let a
+/// message grow far beyond its limit.
+kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned words_min) {
+  constexpr std::size_t step_words_max = (1u << 20) / sizeof(capnp::word);
+  const auto used = used_words_of(*this);
+  if (used == 0) return MallocMessageBuilder::allocateSegment(words_min);
+  check_growth(*this, used, words_min);
+  const auto words = std::max<std::size_t>(words_min, std::min(used, step_words_max));
+  charge_.add(words * sizeof(capnp::word));
+  return MallocMessageBuilder::allocateSegment(static_cast<unsigned>(words));
+}
+
+struct scratch_segment::memory {
+  alignas(capnp::word) kj::byte bytes[4096] = {};
+};
+
+struct scratch_segment::pool {
+  static constexpr std::size_t pooled_max = 16;
+  /// exit() destroys the calling thread's pool first, and then globals that may still use messages.
+  static inline thread_local bool is_destroyed = false;
+
+  ~pool() { is_destroyed = true; }
+  std::vector<std::unique_ptr<memory>> free;
+};
+
+scratch_segment::pool& scratch_segment::thread_pool() {
+  thread_local pool instance;
+  return instance;
+}
+
+scratch_segment::scratch_segment() {
+  if (pool::is_destroyed || thread_pool().free.empty()) {
+    memory_ = std::make_unique<memory>();
+  } else {
+    auto& free = thread_pool().free;
+    memory_ = std::move(free.back());
+    free.pop_back();
+  }
+}
+
+// MallocMessageBuilder has already zeroed the used part of the buffer, so the buffer can be reused.
+scratch_segment::~scratch_segment() {
+  if (pool::is_destroyed) return;
+  auto& free = thread_pool().free;
+  if (free.size() < pool::pooled_max) free.push_back(std::move(memory_));
+}
+
+kj::ArrayPtr<capnp::word> scratch_segment::words() const {
+  return kj::arrayPtr(reinterpret_cast<capnp::word*>(memory_->bytes),
+                      sizeof memory_->bytes / sizeof(capnp::word));
+}
+
+in_place_builder::in_place_builder(std::string& out, std::size_t words_hint)
+    : out_(out), words_hint_(words_hint) {}
+
+kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) {
+  if (out_.empty()) {
+    const auto count = std::max<std::size_t>(words_hint_, words_min);
+    // The first word holds the segment table.
+    const auto bytes = (count + 1) * sizeof(capnp::word);
+    check_growth(*this, 0, count);
+    charge_.add(bytes);
+    reserve(out_, bytes);
+    out_.assign(bytes, '\0');
+    return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
+  }
+  const auto count = std::max<std::size_t>(out_.size() / sizeof(capnp::word), words_min);
+  check_growth(*this, used_words_of(*this), words_min);
+  charge_.add(count * sizeof(capnp::word));
+  extra_segments_.push_back(std::make_unique<capnp::word[]>(count));
+  return {extra_segments_.back().get(), count};
+}
+
+void in_place_builder::finish() {
+  auto segments = getSegmentsForOutput();
+  if (segments.size() > 1) {
+    out_ = to_bytes(*this);
+    return;
+  }
+  const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
+  std::memcpy(out_.data(), table, sizeof table);
+  out_.resize((segments[0].size() + 1) * sizeof(capnp::word));
+}
+
+capnp::ReaderOptions record_reader_options() {
+  // The traversal limit protects against malicious input. Stored records are trusted, and a handler
+  // that reads a large value in a loop would exceed the limit.
+  capnp::ReaderOptions options;
+  options.traversalLimitInWords = kj::maxValue;
+  return options;
+}
+
+std::vector<record_bytes> record_view::siblings(std::string_view key) {
+  std::vector<record_bytes> result;
+  if (auto value = get(key)) result.push_back(std::move(value));
+  return result;
+}
+
+void require_write_access() {
+  if (auto* budget = request_budget::current()) budget->require_writable();
+}
+
+raw_record::raw_record(record_view& view, std::string key) : view_(view), key_(std::move(key)) {
+  charge_.add(sizeof(raw_record) + 2 * key_.size());  // `records<T>` has a second copy of the key.
+}
+
+bool raw_record::exists() {
+  return builder_.has_value() || reader() != nullptr;
+}
+
+void raw_record::erase() {
+  discard();
+  view_.erase(key_);
+}
+
+void raw_record::discard() {
+  builder_.reset();
+  reader_.reset();
+  loaded_ = false;
+}
+
+void raw_record::flush() {
+  if (!builder_) return;
+  reader_.reset();  // The reader may point into the bytes that are replaced below.
+  // Keep the message, because the handler may continue to use its Builder. The next flush stores
+  // the message again.
+  overwrites_ ? view_.overwrite(key_, to_bytes(*builder_)) : view_.put(key_, to_bytes(*builder_));
+}
+
+capnp::MessageReader* raw_record::reader() {
+  if (!loaded_) {
+    stored_ = view_.get(key_);
+    if (stored_.is_copy()) charge_.add(stored_->size());
+    loaded_ = true;
+    if (stored_) reader_.emplace(as_words(*stored_), record_reader_options());
+  }
+  return reader_ ? &*reader_ : nullptr;
+}
+
+/// Flushes first, so that the siblings from the view include the changes of this request.
+std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
+  flush();
+  siblings_ = view_.siblings(key_);
+  sibling_readers_.clear();
+  std::vector<capnp::MessageReader*> result;
+  for (const auto& each : siblings_) {
+    sibling_readers_.push_back(
+        std::make_unique<capnp::FlatArrayMessageReader>(as_words(*each), record_reader_options()));
+    result.push_back(sibling_readers_.back().get());
+  }
+  return result;
+}
+
+capnp::MessageBuilder& raw_record::new_builder(bool overwrites) {
+  require_write_access();
+  overwrites_ = overwrites;
+  return builder_.emplace();
+}
+
+}  // namespace understudy

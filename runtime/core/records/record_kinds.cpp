@@ -1,0 +1,128 @@
+#include "runtime/core/records/record_kinds.hpp"
+
+#include <understudy/service.hpp>
+
+#include "runtime/core/records/key_set.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// Encloses a kind's name in a stored key. Ordinary text keys never start with a zero byte.
+constexpr char name_delimiter = '\0';
+
+}  // namespace
+
+record_kinds::kind& record_kinds::find_or_add(capnp::StructSchema type) {
+  const auto it = std::ranges::find(kinds_, type, &kind::type);
+  return it != kinds_.end() ? *it : kinds_.emplace_back(kind{type});
+}
+
+const record_kinds::kind* record_kinds::find(std::uint64_t type) const {
+  const auto it = std::ranges::find(kinds_, type,
+                                    [](const kind& each) { return each.type.getProto().getId(); });
+  return it == kinds_.end() ? nullptr : &*it;
+}
+
+void record_kinds::set_name(capnp::StructSchema type, std::string name) {
+  auto& entry = find_or_add(type);
+  entry.name = std::move(name);
+  entry.has_name = true;
+}
+
+void record_kinds::add_name(capnp::StructSchema type, std::string name) {
+  const auto first = find_or_add(type);
+  if (!first.has_name) return set_name(type, std::move(name));
+  kinds_.push_back({.type = type, .name = std::move(name), .has_name = true, .merge = first.merge});
+}
+
+void record_kinds::set_merge(capnp::StructSchema type, const record_merger& function) {
+  (void)find_or_add(type);
+  for (auto& each : kinds_)
+    if (each.type == type) each.merge = function;
+}
+
+std::string kind_prefix(std::string_view name) {
+  std::string prefix{name_delimiter};
+  return prefix.append(name) + name_delimiter;
+}
+
+std::string record_kinds::kind::prefix() const {
+  return name.empty() ? std::string{} : kind_prefix(name);
+}
+
+std::string record_kinds::validate() const {
+  const kind* plain = nullptr;
+  for (const auto& each : kinds_) {
+    const auto same = [&](const kind& other) {
+      return &other != &each && !each.name.empty() && other.name == each.name;
+    };
+    if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
+      return "the records " + each.display_name() + " and " + other->display_name() +
+             " are both named \"" + each.name + "\": give each type a unique name with kind()";
+    if (each.has_name || !each.is_used) continue;
+    if (plain != nullptr)
+      return "the records " + plain->display_name() + " and " + each.display_name() +
+             " have the same keys and would read each other's bytes: give the type that has no "
+             "data yet its own key namespace, for example with kind<" +
+             each.display_name() + ">(\"a name\")";
+    plain = &each;
+  }
+  return {};
+}
+
+record_kinds::parsed_key record_kinds::parse_key(std::string_view stored_key) const {
+  const auto is_named = [](const kind& each) { return !each.name.empty(); };
+  // In a service without named kinds, such as kv, a key may start with any byte.
+  if (!stored_key.starts_with(name_delimiter) || std::ranges::none_of(kinds_, is_named))
+    return {{}, stored_key};
+  const auto name_end = stored_key.find(name_delimiter, 1);
+  if (name_end == std::string_view::npos) return {{}, stored_key};
+  return {stored_key.substr(1, name_end - 1), stored_key.substr(name_end + 1)};
+}
+
+std::string record_kinds::display_key(std::string_view stored_key) const {
+  const auto [kind_name, key] = parse_key(stored_key);
+  return kind_name.empty() ? escape_key(key) : escape_key(kind_name) + "[" + escape_key(key) + "]";
+}
+
+std::string kind_view::full_key(std::string_view key) const {
+  if (prefix_.empty() && key.starts_with(name_delimiter))
+    throw rejected{"keys that begin with a zero byte are reserved for named record kinds"};
+  return prefix_ + std::string{key};
+}
+
+bool kind_view::owns_key(std::string_view stored_key) const {
+  return prefix_.empty() ? !stored_key.starts_with(name_delimiter)
+                         : stored_key.starts_with(prefix_);
+}
+
+std::uint32_t kind_view::scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) {
+  return base_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
+    if (owns_key(key)) f(key.substr(prefix_.size()), bytes);
+  });
+}
+
+void kind_view::scan_all(const record_callback& f) {
+  std::uint32_t next = 0;
+  do {
+    scan_budget budget;
+    next = scan(next, budget, f);
+  } while (next != 0);
+}
+
+std::uint64_t kind_view::size() {
+  std::uint64_t count = 0;
+  scan_all([&](std::string_view, std::string_view) { ++count; });
+  return count;
+}
+
+void kind_view::clear() {
+  std::vector<std::string> keys;
+  scan_all([&](std::string_view key, std::string_view) { keys.emplace_back(key); });
+  for (const auto& key : keys) erase(key);
+}
+
+}  // namespace understudy

@@ -1,0 +1,322 @@
+#include "runtime/core/users/user_table.hpp"
+
+#include <understudy/options.hpp>
+
+#include "runtime/core/calls/principal.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/key_set.hpp"
+#include "runtime/core/users/secret_mask.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+#include <strings.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::array<const char*, 4> user_role_names{"none", "read", "write", "operate"};
+constexpr std::string_view secret_hash_prefix = "sha256:";
+/// A shorter secret can only come from a hash that was written by hand, and is open to guessing.
+constexpr std::size_t secret_bytes_min = 32;
+
+/// The key in the table `[certificates_revoked]` that stands for the names that were dropped.
+constexpr const char* other_names = "_others";
+
+using bits_256 = std::array<unsigned char, 32>;
+
+bool is_secret_hash(std::string_view text) {
+  return text.size() == secret_hash_prefix.size() + 64 && text.starts_with(secret_hash_prefix) &&
+         text.find_first_not_of("0123456789abcdef", secret_hash_prefix.size()) == text.npos;
+}
+
+bool has_secret_hash(const user& entry, const std::string& hash) {
+  return std::ranges::any_of(entry.secret_hashes, [&](const std::string& each) {
+    return each.size() == hash.size() && CRYPTO_memcmp(each.data(), hash.data(), hash.size()) == 0;
+  });
+}
+
+bool is_valid_prefix(const std::string& prefix) {
+  return !prefix.empty() && std::ranges::all_of(prefix, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+/// Returns the reason why `entry` is invalid by itself, or null if the entry is valid.
+const char* problem_of(const user& entry) {
+  // The name becomes a label of the DNS name in the user's certificate.
+  if (entry.name.empty() || entry.name.size() > 63 ||
+      entry.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+    return "a user's name must have 1 to 63 characters from a-z, 0-9 and -";
+  if (entry.name == "default" || entry.name == "anonymous")
+    return "the names default and anonymous are reserved; choose another name";
+  if (entry.role == user_role::none) return "the role must be read, write or operate";
+  if (entry.role == user_role::operate && !entry.prefixes.empty())
+    return "the role operate applies to the whole cluster; remove the prefixes";
+  if (!std::ranges::all_of(entry.prefixes, is_valid_prefix))
+    return "a prefix must have one or more printable ASCII characters, without spaces";
+  if (!validate_principal({entry.name, entry.groups}).empty())
+    return "a user has at most 64 groups of 4096 bytes together; the name of a group must be 1 to "
+           "256 bytes of UTF-8, without commas, control characters and spaces at the ends";
+  if (entry.secret_hashes.size() > 2)
+    return "a user has at most two secrets; run `users retire` to remove the older secret";
+  if (!std::ranges::all_of(entry.secret_hashes, is_secret_hash))
+    return "secret_hashes must contain hashes, not secrets; run `users add` to create a user";
+  return nullptr;
+}
+
+/// Formats strings without control characters as a TOML array.
+std::string toml_array_of(const std::vector<std::string>& values) {
+  std::string text;
+  for (const auto& value : values) {
+    text += text.empty() ? "\"" : ", \"";
+    for (const char c : value) text.append(c == '"' || c == '\\' ? "\\" : "").push_back(c);
+    text += '"';
+  }
+  return "[" + text + "]";
+}
+
+/// Returns the bytes that the padded Base64 `text` encodes, or an empty string for invalid text.
+std::string decode_base64(std::string_view text) {
+  const auto padding = text.size() - (text.find_last_not_of('=') + 1);
+  if (text.size() > 1024 || text.size() % 4 != 0 || padding > 2) return {};
+  std::array<unsigned char, 768> bytes{};
+  const int size =
+      EVP_DecodeBlock(bytes.data(), reinterpret_cast<const unsigned char*>(text.data()),
+                      static_cast<int>(text.size()));
+  return {bytes.begin(), bytes.begin() + std::max(size - static_cast<int>(padding), 0)};
+}
+
+}  // namespace
+
+const char* name_of(user_role role) {
+  return user_role_names[static_cast<std::size_t>(role)];
+}
+
+std::optional<user_role> parse_user_role(std::string_view name) {
+  for (std::size_t i = 0; i < user_role_names.size(); ++i)
+    if (name == user_role_names[i]) return static_cast<user_role>(i);
+  return std::nullopt;
+}
+
+bool user::allows(user_role needed, std::string_view key) const {
+  const auto matches = [key](const std::string& prefix) { return key.starts_with(prefix); };
+  return allows(needed) || (role >= needed && std::ranges::any_of(prefixes, matches));
+}
+
+bool user::allows(user_role needed, const key_set& accessed) const {
+  if (accessed.keys.empty() || accessed.all_records || accessed.merge_replies || accessed.partition)
+    return allows(needed);
+  return std::ranges::all_of(accessed.keys,
+                             [&](std::string_view key) { return allows(needed, key); });
+}
+
+result<user_table> user_table::parse(std::string_view text, const std::string& file,
+                                     user_role anonymous) {
+  bool has_valid_syntax = false;
+  auto parsed = read_toml(text, file, [&](const toml_reader& root) {
+    has_valid_syntax = true;
+    root.allow_only({"user", "certificates_revoked"});
+    user_table table{anonymous};
+    for (const auto& [name, from] : root.tables_of("user")) {
+      from.allow_only({"role", "prefixes", "secret_hashes", "groups", "impersonate"});
+      user entry{name, parse_user_role(from.string("role")).value_or(user_role::none),
+                 from.strings_or("prefixes", {}), from.strings_or("secret_hashes", {})};
+      entry.groups = from.strings_or("groups", {});
+      entry.may_impersonate = from.boolean_or("impersonate", false);
+      // An operator who removes the last prefix must not grant all keys by accident.
+      if (from.has("prefixes") && entry.prefixes.empty())
+        from.fail("prefixes", "is empty; to allow all keys, remove this line");
+      if (const auto added = table.add(std::move(entry)); !added) from.fail("", added.error().text);
+    }
+    if (const auto revoked = root.table("certificates_revoked"))
+      for (const auto& name : revoked->keys()) {
+        if (name != other_names && problem_of({name, user_role::read}) != nullptr)
+          revoked->fail("", "a key is not the name of a user");
+        table.revoked_until_ms_[name] = revoked->integer_or(name, 0, INT64_MAX, 0);
+      }
+    return table;
+  });
+  if (parsed) return parsed;
+  const auto& error = parsed.error().text;
+  if (has_valid_syntax) return failure{errc::invalid_config, mask_secrets(error)};
+  // The description of a syntax error quotes the input, which may be a secret pasted by mistake.
+  const auto position = error.substr(0, error.find(": ", file.size()));
+  return failure{errc::invalid_config,
+                 mask_secrets(position) + ": not valid TOML; correct this line of the users file"};
+}
+
+std::string user_table::to_toml() const {
+  std::string text = "# The `users` command rewrites this file and does not keep comments.\n";
+  if (!revoked_until_ms_.empty()) text += "\n[certificates_revoked]\n";
+  for (const auto& [name, time_ms] : revoked_until_ms_)
+    text += fmt::format("{} = {}\n", name, time_ms);
+  for (const auto& [name, entry] : users_) {
+    text += fmt::format("\n[user.{}]\n", name);
+    if (!entry.prefixes.empty()) text += "prefixes = " + toml_array_of(entry.prefixes) + "\n";
+    if (!entry.groups.empty()) text += "groups = " + toml_array_of(entry.groups) + "\n";
+    if (entry.may_impersonate) text += "impersonate = true\n";
+    text += "secret_hashes = " + toml_array_of(entry.secret_hashes) + "\n";
+    // The required key comes last, so that a truncated file cannot yield a user without prefixes.
+    text += fmt::format("role = \"{}\"\n", name_of(entry.role));
+  }
+  return text;
+}
+
+status user_table::add(user entry) {
+  if (const char* problem = problem_of(entry)) return failure{errc::invalid_input, problem};
+  if (users_.contains(entry.name))
+    return failure{
+        errc::invalid_input,
+        "the user " + entry.name + " exists; run `users set` or `users rotate` to change it"};
+  if (users_.size() >= users_max)
+    return failure{errc::invalid_input,
+                   fmt::format("there are {} users already; remove a user", users_max)};
+  for (const auto& [name, other] : users_)
+    for (const auto& hash : entry.secret_hashes)
+      if (std::ranges::count(other.secret_hashes, hash) > 0)
+        return failure{errc::invalid_input,
+                       "the user " + name + " has the same secret; give each user a new secret"};
+  const auto name = entry.name;
+  users_.emplace(name, std::move(entry));
+  return done{};
+}
+
+void user_table::revoke_certificates(const std::string& name, std::int64_t time_ms) {
+  revoked_until_ms_[name] = std::max(revoked_until_ms_[name], time_ms);
+  if (revoked_until_ms_.size() <= 2 * users_max) return;
+  const auto oldest = std::ranges::min_element(revoked_until_ms_, {}, [this](const auto& each) {
+    return each.first == other_names || users_.contains(each.first) ? INT64_MAX : each.second;
+  });
+  auto& others = revoked_until_ms_[other_names];
+  others = std::max(others, oldest->second);
+  revoked_until_ms_.erase(oldest);
+}
+
+user_table user_table::pending(user_role anonymous) {
+  user_table table{anonymous};
+  table.is_pending_ = true;
+  return table;
+}
+
+bool user_table::has_operator() const {
+  return std::ranges::any_of(
+      users_, [](const auto& each) { return each.second.role == user_role::operate; });
+}
+
+std::optional<login> user_table::log_in(std::string_view name, std::string_view secret) const {
+  if (secret.size() < secret_bytes_min) return std::nullopt;
+  const auto hash = hash_secret(secret);
+  for (const auto& [known, entry] : users_)
+    if (has_secret_hash(entry, hash) && (name.empty() || name == known)) return login{known, hash};
+  return std::nullopt;
+}
+
+std::optional<login> user_table::log_in_by_header(std::string_view authorization) const {
+  const auto scheme = authorization.substr(0, authorization.find(' '));
+  const auto value = authorization.substr(
+      std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
+  const auto is_scheme = [scheme](std::string_view name) {
+    return scheme.size() == name.size() &&
+           ::strncasecmp(scheme.data(), name.data(), name.size()) == 0;
+  };
+  if (is_scheme("Bearer")) return log_in("", value);
+  if (!is_scheme("Basic")) return std::nullopt;
+  const auto pair = decode_base64(value);
+  const auto colon = pair.find(':');
+  if (colon == pair.npos) return std::nullopt;
+  return log_in(pair.substr(0, colon), pair.substr(colon + 1));
+}
+
+const user* user_table::find(const login& client) const {
+  if (client.user.empty()) return &anonymous_;
+  const auto found = users_.find(client.user);
+  if (found == users_.end()) return nullptr;
+  const auto& hashes = found->second.secret_hashes;
+  const bool is_valid =
+      client.secret_hash.empty() || std::ranges::count(hashes, client.secret_hash) > 0;
+  const auto revoked = revoked_until_ms_.find(client.user);
+  const bool is_revoked = client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end() &&
+                          client.certificate_issued_ms <= revoked->second;
+  return is_valid && !is_revoked ? &found->second : nullptr;
+}
+
+result<std::string> revise_users(const std::string& previous, const std::string& wanted,
+                                 std::int64_t time_ms, bool is_forced) {
+  auto before = user_table::parse(previous, "the users");
+  auto after = user_table::parse(wanted, "the users");
+  if (!after) return after.error();
+  if (!before) return after->to_toml();  // A newer version has written the previous text.
+  // An operator without a secret may have a certificate, but the cluster cannot know that.
+  const auto has_secret = [](const user_table& table) {
+    return std::ranges::any_of(table.users(), [](const auto& each) {
+      return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
+    });
+  };
+  if (!is_forced && ((before->has_operator() && !after->has_operator()) ||
+                     (has_secret(*before) && !has_secret(*after))))
+    return failure{errc::not_permitted, last_operator_text};
+  const auto& revoked = before->revocations();
+  for (const auto& [name, until_ms] : revoked)
+    // A forced change may correct a time that a wrong clock has put into the future.
+    after->revoke_certificates(name, is_forced ? std::min(until_ms, time_ms) : until_ms);
+  for (const auto& [name, entry] : before->users())
+    if (!after->users().contains(name)) after->revoke_certificates(name, time_ms);
+  if (const auto others = revoked.find(other_names); others != revoked.end())
+    for (const auto& [name, entry] : after->users())
+      if (!before->users().contains(name)) after->revoke_certificates(name, others->second);
+  return after->to_toml();
+}
+
+std::string generate_secret() {
+  bits_256 bits{};
+  if (RAND_bytes(bits.data(), static_cast<int>(bits.size())) != 1)
+    throw std::runtime_error{"OpenSSL cannot generate random numbers"};
+  return fmt::format("{:02x}", fmt::join(bits, ""));
+}
+
+std::string hash_secret(std::string_view secret) {
+  bits_256 digest{};
+  if (SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(), digest.data()) ==
+      nullptr)
+    throw std::runtime_error{"OpenSSL cannot compute SHA-256"};
+  std::string text{secret_hash_prefix};
+  for (const unsigned byte : digest)
+    for (const auto digit : {byte / 16, byte % 16}) text += "0123456789abcdef"[digit];
+  return text;
+}
+
+namespace {
+
+std::uint64_t nonzero_hash(std::string_view text) {
+  const auto hash = hash_secret(text);
+  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
+}
+
+}  // namespace
+
+/// A number stands for itself, because the outside client sends its numeric keys as text.
+std::uint64_t idempotency_key(std::string_view text) {
+  if (text.empty()) return 0;
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  return error == std::errc{} && end == text.end() && text.front() != '0' ? number
+                                                                          : nonzero_hash(text);
+}
+
+std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
+                                 std::string_view key) {
+  // A user's name contains neither separator, and a caller's name contains no line feed.
+  const bool is_own = caller == user || mutant(bug::idempotency_key_shared_by_callers);
+  return nonzero_hash(user + (is_own ? ":" : "/" + caller + "\n") +
+                      std::to_string(idempotency_key(key)));
+}
+
+}  // namespace understudy

@@ -1,0 +1,423 @@
+#include "runtime/entity/operations/inspection.hpp"
+
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
+#include "runtime/entity/node_environment.hpp"
+#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/service/key_scan.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+namespace understudy::entities {
+
+namespace {
+
+using message::OperatorReply;
+using message::OperatorRequest;
+using message::StoredMessage;
+
+/// The limits of one request: the records that it examines, their size, and its results.
+constexpr std::size_t examined_records_max = 4096;
+constexpr std::size_t examined_bytes_max = 8u << 20;
+constexpr std::size_t operator_results_max = 1000;
+/// A larger body or row is not returned.
+constexpr std::size_t shown_body_bytes_max = 4096;
+constexpr std::size_t inspected_items_max = 100;
+constexpr std::size_t inspected_rows_max = 5;
+
+/// The sections that hold pending work, in the order of a search, with their names for people.
+constexpr std::array<std::pair<section, const char*>, 7> work_sections{
+    {{section::request, "open requests"},
+     {section::timer, "timers"},
+     {section::sent, "effects"},
+     {section::dead, "dead letters"},
+     {section::message, "messages"},
+     {section::aside, "messages that are set aside"},
+     {section::awaited, "awaited answers"}}};
+
+/// Splits a cursor of the form `NUMBER TEXT`. An empty cursor gives 0 and an empty text.
+std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
+  const auto text = text_of(cursor);
+  std::uint32_t number = 0;
+  const auto* end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
+  return {number, std::string{text.substr(std::min<std::size_t>(
+                      text.size(), static_cast<std::size_t>(end - text.data()) + 1))}};
+}
+
+bool is_of_type(message::EntityAddress::Reader address, message::EntityAddress::Reader type) {
+  return address.getService() == type.getService() && address.getName() == type.getName();
+}
+
+bool is_selected_flow(message::WorkFilter::Flows::Reader filter, message::Flow::Reader flow) {
+  using status = message::Flow::Step::Status;
+  if (filter.getStep().size() > 0) return current_step_of(flow).getName() == filter.getStep();
+  for (const auto step : flow.getSteps())
+    if (step.getName() == filter.getNeededStep() && step.getStatus() != status::UNDONE &&
+        step.getStatus() != status::NOT_UNDONE)
+      return true;
+  return filter.getNeededStep().size() == 0;
+}
+
+class operator_step {
+ public:
+  operator_step(const entity_host& host, const hosted_service& owner, record_view& view,
+                OperatorReply::Builder reply)
+      : owner_(owner),
+        view_(view),
+        partition_(view.partition().index),
+        reply_(reply),
+        environment_(host, owner, partition_),
+        dispatcher_(environment_, view),
+        records_(dispatcher_.hidden_records()) {}
+
+  void execute(OperatorRequest::Reader request) {
+    reply_.setNowMillis(view_.now_ms());
+    count_max_ = std::clamp<std::size_t>(request.getCountMax(), 1, operator_results_max);
+    if (request.which() <= OperatorRequest::INSPECT) view_.read_only();
+    switch (request.which()) {
+      case OperatorRequest::SUMMARIZE: return summarize();
+      case OperatorRequest::LIST_KEYS: return list_keys(request);
+      case OperatorRequest::FIND_WORK:
+        return request.getFindWork().isFlows() ? find_flows(request) : find_work(request);
+      case OperatorRequest::INSPECT: return inspect(request.getInspect());
+      case OperatorRequest::PARK:
+        view_.use_reserve();
+        return set_park_rule(records_, request.getPark());
+      case OperatorRequest::UNPARK:
+        view_.use_reserve();
+        return reply_.setHasExisted(remove_park_rule(records_, request.getUnpark()));
+      case OperatorRequest::SEND: return send_for_operator(records_, request.getSend());
+      case OperatorRequest::CANCEL_BROADCAST:
+        view_.use_reserve();
+        return reply_.setHasExisted(end_broadcast(records_, request.getCancelBroadcast().cStr()));
+      case OperatorRequest::FAIL: return fail(request.getFail());
+      case OperatorRequest::RETRY: return retry(request);
+    }
+    throw rejected{"this node does not know the operator's request; finish the upgrade"};
+  }
+
+ private:
+  struct found_work {
+    std::string record;
+    std::string dead_letter;
+    std::string waits_for;
+  };
+
+  template <class F>
+  auto with_index(F f) const {
+    return owner_.index.with(partition_, [&](const partition_work& work) {
+      if (work.scan_cursor)
+        throw overload_error{"the replica is still indexing its records; try again"};
+      return f(work);
+    });
+  }
+
+  void summarize() {
+    std::map<work_type, work_total> totals;
+    with_index([&](const partition_work& work) { work.tally.add_to(totals); });
+    for (auto each = totals.begin();
+         auto out : reply_.initTotals(static_cast<unsigned>(totals.size()))) {
+      const auto& [type, total] = *each++;
+      out.setKind(static_cast<std::uint8_t>(type.kind));
+      out.setService(type.service);
+      out.setReceiver(type.receiver);
+      out.setType(type.type);
+      out.setCount(total.count);
+      out.setOldestMillis(total.oldest_ms);
+    }
+    reply_.setRules(stored_park_rules(records_.get(section::park, ""))->getRules());
+    const auto prefix = broadcast_job_name("");
+    const auto names = records_.names(section::job, prefix, "", operator_results_max);
+    for (auto name = names.begin();
+         auto out : reply_.initBroadcasts(static_cast<unsigned>(names.size()))) {
+      const stored_message job{records_.get(section::job, *name)};
+      out.setId(name++->substr(prefix.size()));
+      out.setEntity(job->getReceiver().getName());
+      out.setType(job->getType());
+      out.setSent(job->getJob().getSent());
+      out.setIsFinished(job->getJob().getIsFinished());
+    }
+  }
+
+  void list_keys(OperatorRequest::Reader request) {
+    const auto kind = kind_prefix(request.getListKeys().getEntity().cStr());
+    const auto [slot, key] = split_cursor(request.getCursor());
+    auto page = scan_keys(view_, kind + std::string{text_of(request.getListKeys().getPrefix())},
+                          {slot, key}, count_max_);
+    for (auto& each : page.keys) each.erase(0, kind.size());
+    set_keys(page.keys);
+    if (page.next) reply_.setCursor(data_of(fmt::format("{} {}", page.next->slot, page.next->key)));
+  }
+
+  void fail(OperatorRequest::Fail::Reader order) {
+    if (owner_.is_multi_writer)
+      throw rejected{"`entities fail` needs leader-follower replication, but " + owner_.name() +
+                     " has several writers, and so has neither flows nor open requests"};
+    view_.use_reserve();
+    const auto key = text_of(order.getKey());
+    if (!dispatcher_.fail_entity(order.getEntity().cStr(), key, order.getReason().cStr(),
+                                 order.getAbandons()))
+      throw rejected{
+          fmt::format("nothing to fail: {} {} has neither an unfinished flow nor an open request",
+                      order.getEntity().cStr(), quote_key(key))};
+    dispatcher_.finish();
+  }
+
+  // -- Searching
+
+  /// Returns the next names of `part` after `after`. `owners` is a prefix of the owner_name() of
+  /// the wanted records, and applies only to the ordered sections and to the summaries, of which
+  /// only unfinished flows are returned.
+  std::vector<std::string> next_names(section part, const std::string& owners,
+                                      const std::string& after) const {
+    constexpr std::size_t chunk = 128;
+    if (part == section::summary)
+      return with_index(
+          [&](const partition_work& work) { return work.flows.owners(owners, after, chunk); });
+    if (part != section::dead && part != section::message)
+      return records_.names(part, owners, after, chunk);
+    std::vector<std::string> names;
+    if (part == section::dead) {
+      with_index([&](const partition_work& work) {
+        for (auto id = work.dead_letters.upper_bound(after);
+             id != work.dead_letters.end() && names.size() < chunk; ++id)
+          names.push_back(*id);
+      });
+      return names;
+    }
+    const auto slash = after.rfind('/');
+    const auto last_channel = after.substr(0, slash);
+    const auto channels = with_index([&](const partition_work& work) {
+      std::vector<std::string> rest;
+      for (auto each = work.channels.lower_bound(last_channel); each != work.channels.end(); ++each)
+        rest.push_back(each->first);
+      return rest;
+    });
+    for (const auto& channel : channels) {
+      auto number = stored_position(records_.get(section::head, channel))->getNumber();
+      if (channel == last_channel)
+        number =
+            std::max<std::uint64_t>(number, std::strtoull(after.c_str() + slash + 1, nullptr, 10));
+      const auto last = stored_position(records_.get(section::tail, channel))->getNumber();
+      while (number < last && names.size() < chunk)
+        names.push_back(message_name(channel, ++number));
+      if (names.size() == chunk) break;
+    }
+    return names;
+  }
+
+  /// Calls `visit(part, name, Record::Reader)`, which returns true for a result, for the records in
+  /// `part` after the name `after`, which advances. Returns false if a limit has stopped the
+  /// search.
+  template <class Record = StoredMessage, class Visit>
+  bool search(section part, const std::string& owners, std::string& after, const Visit& visit) {
+    for (auto names = next_names(part, owners, after); !names.empty();
+         names = next_names(part, owners, after))
+      for (auto& name : names) {
+        if (++examined_ > examined_records_max || examined_bytes_ > examined_bytes_max ||
+            results_ == count_max_ || dispatcher_.is_batch_full())
+          return false;
+        const stored_record<Record> work{part == section::sent
+                                             ? records_.get(section::effect, effect_of_sent(name))
+                                             : records_.get(part, name)};
+        if (work.exists()) {
+          examined_bytes_ += work.bytes().size();
+          results_ += visit(part, name, *work) ? 1u : 0u;
+        }
+        after = std::move(name);
+      }
+    return true;
+  }
+
+  bool add_work(section part, const std::string& name, StoredMessage::Reader work) {
+    const bool may_wait =
+        (part == section::timer || part == section::message || part == section::aside) &&
+        work.getReceiver().getService().cStr() == owner_.name();
+    std::string reason = may_wait ? dispatcher_.reason_to_wait(0, work) : "";
+    if (part == section::aside)
+      reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
+    found_.push_back({edited_copy(work,
+                                  [](auto copy) {
+                                    if (copy.getBody().size() > shown_body_bytes_max)
+                                      copy.disownBody();
+                                    if (copy.getAnswer().isReply()) copy.getAnswer().initReply(0);
+                                  }),
+                      part == section::dead ? name : "", std::move(reason)});
+    return true;
+  }
+
+  /// A timer is old only if it is overdue.
+  bool add_stuck_keys(message::WorkFilter::Stuck::Reader filter, section part,
+                      StoredMessage::Reader work) {
+    const auto since_ms = part == section::timer ? work.getDueMillis() : work.getCreatedMillis();
+    if (view_.now_ms() - since_ms < filter.getAgeMillis()) return false;
+    const auto before = found_keys_.size();
+    for (const auto party : {work.getSender(), work.getReceiver()})
+      if (found_keys_.size() == before && is_of_type(party, filter.getEntities()) &&
+          text_of(party.getKey()).starts_with(text_of(filter.getEntities().getKey())))
+        found_keys_.emplace(text_of(party.getKey()));
+    return found_keys_.size() > before;
+  }
+
+  /// Adds the keys of the unfinished flows of `entities` for which `selects(flow)` is true.
+  template <class Predicate>
+  void search_flows(message::EntityAddress::Reader entities, std::string after, Predicate selects) {
+    const auto type = std::string{entities.getName().cStr()} + '\0';
+    const auto visit = [&](section, const std::string& owner,
+                           message::EntitySummary::Reader summary) {
+      return is_unfinished(summary.getFlow()) && selects(summary.getFlow()) &&
+             found_keys_.insert(owner.substr(type.size(), owner.size() - type.size() - 1)).second;
+    };
+    if (entities.getService().cStr() == owner_.name() &&
+        !search<message::EntitySummary>(
+            section::summary, type + std::string{text_of(entities.getKey())}, after, visit))
+      reply_.setCursor(data_of(fmt::format("{} {}", work_sections.size(), after)));
+  }
+
+  void find_flows(OperatorRequest::Reader request) {
+    const auto filter = request.getFindWork().getFlows();
+    search_flows(filter.getEntities(), split_cursor(request.getCursor()).second,
+                 [&](message::Flow::Reader flow) { return is_selected_flow(filter, flow); });
+    set_keys(found_keys_);
+  }
+
+  void find_work(OperatorRequest::Reader request) {
+    const auto filter = request.getFindWork();
+    const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
+      if (filter.isStuck()) return add_stuck_keys(filter.getStuck(), part, work);
+      return part != section::dead && matches(filter.getRule(), work) && add_work(part, name, work);
+    };
+    const std::string receiver = filter.isStuck() ? filter.getStuck().getEntities().getName()
+                                                  : filter.getRule().getReceiver();
+    const auto key = text_of(filter.isStuck() ? filter.getStuck().getEntities().getKey()
+                                              : filter.getRule().getKey());
+    auto [index, after] = split_cursor(request.getCursor());
+    for (; index < work_sections.size(); ++index, after.clear()) {
+      const auto part = work_sections[index].first;
+      if (part == section::awaited && !filter.isStuck()) continue;
+      // An effect is stored under its sender, whereas a rule names the effect.
+      const bool has_owner = filter.isStuck() || part != section::sent;
+      if (search(part, has_owner ? (receiver + '\0').append(key) : "", after, visit)) continue;
+      reply_.setCursor(data_of(fmt::format("{} {}", index, after)));
+      break;
+    }
+    if (filter.isStuck() && index == work_sections.size())
+      search_flows(filter.getStuck().getEntities(), after, [&](message::Flow::Reader flow) {
+        return view_.now_ms() - flow.getSinceMillis() >= filter.getStuck().getAgeMillis();
+      });
+    set_keys(found_keys_);
+    set_work();
+  }
+
+  void retry(OperatorRequest::Reader request) {
+    const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
+      const auto effect = effect_of_sent(name);
+      return matches(request.getRetry(), work) && dispatcher_.effects().bring_forward(effect) &&
+             add_work(part, name, *stored_message{records_.get(section::effect, effect)});
+    };
+    auto after = split_cursor(request.getCursor()).second;
+    if (!search(section::sent, "", after, visit)) reply_.setCursor(data_of("0 " + after));
+    set_work();
+    // The attempts will free the space of their effects.
+    records_.written_bytes() > 0 ? view_.use_reserve() : view_.read_only();
+  }
+
+  // -- One entity
+
+  void inspect(message::EntityAddress::Reader entity) {
+    const auto key = text_of(entity.getKey());
+    const auto owner = owner_name(entity.getName().cStr(), key);
+    const bool is_home = entity.getService().cStr() == owner_.name() &&
+                         owner_.partition_of_entity(entity.getName().cStr(), key) == partition_;
+    std::vector<std::string> awaited;
+    const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
+      if (part == section::awaited) {
+        awaited.push_back(edited_copy(work, [](auto) {}));
+        return true;
+      }
+      const auto is_entity = [&](auto party) {
+        return is_of_type(party, entity) && text_of(party.getKey()) == key;
+      };
+      return (is_entity(work.getSender()) || is_entity(work.getReceiver())) &&
+             add_work(part, name, work);
+    };
+    std::vector<capnp::Text::Reader> cut;
+    count_max_ = inspected_items_max;
+    for (const auto& [part, noun] : work_sections) {
+      if (!is_home && part != section::dead && part != section::message) continue;
+      std::string after;
+      examined_ = examined_bytes_ = results_ = 0;
+      if (!search(part, owner, after, visit)) cut.emplace_back(noun);
+    }
+    reply_.setCutLists(kj::arrayPtr(cut.data(), cut.size()));
+    set_work();
+    if (!is_home) return;
+    auto notes = reply_.initAwaited(static_cast<unsigned>(awaited.size()));
+    for (unsigned i = 0; i < notes.size(); ++i) notes.set(i, data_of(awaited[i]));
+    if (const auto state = view_.get(stored_entity_key(entity.getName().cStr(), key)))
+      reply_.setState(data_of(*state));
+    const stored_record<message::EntitySummary> summary{records_.get(section::summary, owner)};
+    reply_.setSummary(*summary);
+    add_first_rows(*summary);
+  }
+
+  void add_first_rows(message::EntitySummary::Reader summary) {
+    std::vector<std::pair<std::uint64_t, std::string>> rows;
+    for (const auto table : summary.getTables())
+      for (auto& name :
+           records_.names(section::row, sortable_hex(table.getId()), "", inspected_rows_max))
+        rows.emplace_back(table.getId(), std::move(name));
+    for (auto each = rows.begin(); auto out : reply_.initRows(static_cast<unsigned>(rows.size()))) {
+      const auto& [table, name] = *each++;
+      out.setTable(table);
+      out.setKey(data_of(std::string_view{name}.substr(sortable_hex(table).size())));
+      if (const auto value = records_.get(section::row, name);
+          value->size() <= shown_body_bytes_max)
+        out.setValue(data_of(*value));
+    }
+  }
+
+  template <class Keys>
+  void set_keys(const Keys& keys) {
+    auto list = reply_.initKeys(static_cast<unsigned>(keys.size()));
+    for (unsigned i = 0; const auto& each : keys) list.set(i++, data_of(each));
+  }
+
+  void set_work() {
+    for (auto each = found_.begin();
+         auto out : reply_.initWork(static_cast<unsigned>(found_.size()))) {
+      out.setRecord(data_of(each->record));
+      if (!each->dead_letter.empty()) out.setDeadLetter(each->dead_letter);
+      if (!each->waits_for.empty()) out.setWaitsFor(each->waits_for);
+      ++each;
+    }
+  }
+
+  const hosted_service& owner_;
+  record_view& view_;
+  std::uint32_t partition_;
+  OperatorReply::Builder reply_;
+  node_environment environment_;
+  dispatcher dispatcher_;
+  outbox& records_;
+  std::size_t count_max_ = 0;
+  std::size_t examined_ = 0;
+  std::size_t examined_bytes_ = 0;
+  std::size_t results_ = 0;
+  std::vector<found_work> found_;
+  std::set<std::string> found_keys_;
+};
+
+}  // namespace
+
+void execute_operator_request(const entity_host& host, const hosted_service& owner,
+                              record_view& view, OperatorRequest::Reader request,
+                              OperatorReply::Builder reply) {
+  operator_step{host, owner, view, reply}.execute(request);
+}
+
+}  // namespace understudy::entities

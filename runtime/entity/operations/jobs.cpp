@@ -1,0 +1,435 @@
+#include "runtime/entity/operations/jobs.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/core/records/record_kinds.hpp"
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
+#include "runtime/service/key_scan.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy::entities {
+
+namespace {
+
+using message::Job;
+using message::StoredMessage;
+
+/// The number of rows, entities or effects that one step visits.
+constexpr std::size_t job_step_items_max = 512;
+constexpr std::size_t queued_fan_outs_max = 1000;
+/// The delay of a job that waits for an upgrade.
+constexpr std::int64_t job_blocked_delay_ms = 1000;
+constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
+/// A restore into more partitions divides the rate of a broadcast again.
+constexpr double rate_rounding_error = 1e-9;
+constexpr std::string_view deadline_job_prefix = "effect/";
+
+std::string table_job_prefix(std::uint64_t table) {
+  return "table/" + sortable_hex(table) + '/';
+}
+
+std::string cancelled_job_name(std::string_view id) {
+  return "cancelled/" + std::string{id};
+}
+
+std::string step_job_name(std::uint64_t step, Job::Kind kind) {
+  return "cancel/" + sortable_hex(step) + '/' + std::to_string(static_cast<int>(kind));
+}
+
+void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
+             const outbox::message_filler& fill = {}) {
+  records.put(section::job, name, serialize<StoredMessage>([&](auto job) {
+                job.setCreatedMillis(records.records().now_ms());
+                job.setDueMillis(due_ms);
+                job.initJob().setKind(kind);
+                if (fill) fill(job);
+              }));
+}
+
+void queue_table_job(outbox& records, std::uint64_t table, Job::Kind kind,
+                     const outbox::message_filler& fill = {}) {
+  const auto prefix = table_job_prefix(table);
+  const bool is_first =
+      records.names(section::job, prefix, "", 1).empty() || mutant(bug::fan_out_overtakes);
+  put_job(records, prefix + sortable_hex(records.next_serial()), kind,
+          is_first ? records.records().now_ms() : INT64_MAX, [&](auto job) {
+            job.getJob().setTable(table);
+            if (fill) fill(job);
+          });
+}
+
+/// One step of a job. Edits a copy of the job's record, and ends by storing or erasing the record.
+class job_step {
+ public:
+  job_step(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
+      : handlers_(handlers),
+        records_(handlers.hidden_records()),
+        environment_(records_.environment()),
+        name_(name),
+        stored_(stored) {
+    copy_.setRoot(stored);
+    job_ = copy_.getRoot<StoredMessage>().getJob();
+  }
+
+  /// Returns false if the job's next message must wait. Storing a later due time instead would
+  /// write the job's whole message to the log again and again during an outage of the receiver.
+  bool can_send() {
+    // If the cancellation came first, a child would start an undo, which the abandonment would give
+    // up.
+    if (job_.getKind() == Job::Kind::CANCEL_SENDS)
+      return !records_.get(section::job,
+                           step_job_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
+    if (job_.getKind() == Job::Kind::BROADCAST)
+      return job_.getIsFinished() || !is_congested(records_.records().partition().index);
+    if (job_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
+    const auto first = next_rows(1);
+    return first.empty() || open_partition_of(first.front());
+  }
+
+  void run() {
+    switch (job_.getKind()) {
+      case Job::Kind::SWEEP_TABLE: return sweep_table();
+      case Job::Kind::FAN_OUT: return fan_out();
+      case Job::Kind::BROADCAST: return broadcast();
+      case Job::Kind::END_EFFECT: return end_effect();
+      case Job::Kind::PARK_EFFECTS: return park_effects();
+      case Job::Kind::ABANDON_SENDS:
+      case Job::Kind::CANCEL_SENDS: return cancel_sends();
+      case Job::Kind::CANCEL_EFFECTS: return cancel_effects();
+      case Job::Kind::CLOSE_REQUESTS: return close_requests();
+      case Job::Kind::RESUME_ENTITY: break;  // The dispatcher fires this job like a timer.
+    }
+    continue_after(job_blocked_delay_ms);  // A newer version has started the job.
+  }
+
+ private:
+  std::string cursor() { return std::string{text_of(job_.asReader().getAfter())}; }
+
+  void continue_after(std::int64_t delay_ms) {
+    copy_.getRoot<StoredMessage>().setDueMillis(records_.records().now_ms() + delay_ms);
+    records_.put(section::job, name_, to_bytes(copy_));
+  }
+
+  /// Erases this job, and makes the table's next job due.
+  void finish_table_job() {
+    records_.erase(section::job, name_);
+    for (const auto& next : records_.names(section::job, table_job_prefix(job_.getTable()), "", 1))
+      records_.put(section::job, next,
+                   edited_copy(*stored_message{records_.get(section::job, next)},
+                               [&](auto job) { job.setDueMillis(records_.records().now_ms()); }));
+  }
+
+  std::vector<std::string> next_rows(std::size_t count_max = job_step_items_max) {
+    return records_.names(section::row, sortable_hex(job_.getTable()), cursor(), count_max);
+  }
+  static std::string_view key_of(std::string_view row) {
+    return row.substr(sortable_hex(0).size());
+  }
+
+  /// The cursor keeps RocksDB from reading the tombstones of the earlier steps again.
+  void sweep_table() {
+    handlers_.outcomes().note_reclaiming();
+    const auto rows = next_rows();
+    for (const auto& row : rows) records_.erase(section::row, row);
+    if (rows.size() < job_step_items_max) return finish_table_job();
+    job_.setAfter(data_of(rows.back()));
+    continue_after(0);
+  }
+
+  receiver_name receiver() const {
+    return {stored_.getReceiver().getService().cStr(), stored_.getReceiver().getName().cStr()};
+  }
+
+  /// Returns true if the channel to `partition` is too long for further bulk messages. A short
+  /// channel keeps the latency of other messages low, and their senders from being rejected.
+  bool is_congested(std::uint32_t partition) const {
+    const auto limits = environment_.limits();
+    return environment_.backlog_bytes(
+               std::string{receiver().service} + '/' + std::to_string(partition), false) >=
+           std::min(limits.outbox_bytes / 4 + 1, limits.message_bytes);
+  }
+
+  void send(std::uint32_t partition, std::string_view key) {
+    handlers_.outcomes().note_growth();
+    records_.send(receiver().service, partition, [&](StoredMessage::Builder sent) {
+      sent.setSender(stored_.getSender());
+      set_address(sent.initReceiver(), receiver(), key);
+      sent.setType(stored_.getType());
+      sent.setBody(stored_.getBody());
+      sent.setWantsAnswer(stored_.getWantsAnswer());
+      copy_marks(stored_, sent);
+      // A fan-out over a million rows must not make a trace of a million spans.
+      if (job_.getSent() < trace_context::depth_max) records_.copy_trace(stored_, sent);
+      sent.setPurpose(StoredMessage::Purpose::WORK);
+      if (stored_.getStep() != 0) await_answer(records_, sent, /*is_effect=*/false);
+    });
+    job_.setSent(job_.getSent() + 1);
+  }
+
+  /// Returns the partition of the receiver that `row` names, unless the partition is congested or
+  /// this node lacks its service.
+  std::optional<std::uint32_t> open_partition_of(std::string_view row) const {
+    const auto partition = environment_.partition_of(receiver(), key_of(row));
+    return partition && !is_congested(*partition) ? partition : std::nullopt;
+  }
+
+  /// Returns true if the fan-out belongs to a step that no longer waits for it.
+  bool is_cancelled_by_step() const {
+    if (stored_.getStep() == 0) return false;
+    const stored_record<message::EntitySummary> summary{
+        records_.get(section::summary, owner_at(stored_.getSender()))};
+    for (const auto step : summary->getFlow().getSteps())
+      if (step.getNumber() == stored_.getStep())
+        return stored_.getPosition() <= step.getCancelledThrough();
+    return true;
+  }
+
+  void end_fan_out(bool is_complete) {
+    if (stored_.getStep() != 0)
+      records_.answer(stored_, [&](StoredMessage::Builder out) {
+        is_complete ? void(out.getAnswer().initReply(0))
+                    : out.getAnswer().setRejection("the fan-out was cancelled");
+      });
+    finish_table_job();
+  }
+
+  void fan_out() {
+    if (is_cancelled_by_step()) return end_fan_out(false);
+    const auto rows = next_rows();
+    auto row = rows.begin();
+    for (; row != rows.end() && !handlers_.is_batch_full(); ++row) {
+      const auto partition = open_partition_of(*row);
+      if (!partition) break;
+      // The receiver makes a dead letter of a key that no entity can have.
+      send(*partition, key_of(*row));
+    }
+    if (row == rows.end() && rows.size() < job_step_items_max) return end_fan_out(true);
+    if (row != rows.begin()) job_.setAfter(data_of(*std::prev(row)));
+    continue_after(0);
+  }
+
+  /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
+  void broadcast() {
+    if (job_.getIsFinished()) return records_.erase(section::job, name_);
+    const auto partition = records_.records().partition().index;
+    const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
+    const auto count = std::clamp(job_.getRatePerSecond() / 10, 1.0,
+                                  static_cast<double>(std::min(fitting, job_step_items_max)));
+    const auto kind = kind_prefix(receiver().name);
+    const auto prefix = kind + std::string{text_of(stored_.getReceiver().getKey())};
+    const auto page = scan_keys(records_.records(), prefix, {job_.getSlot(), cursor()},
+                                static_cast<std::size_t>(count));
+    for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(kind.size()));
+    job_.setIsFinished(!page.next);
+    if (!page.next) return continue_after(finished_broadcast_kept_ms);
+    job_.setSlot(page.next->slot);
+    job_.setAfter(data_of(page.next->key));
+    const auto pause_ms = 1000 * static_cast<double>(page.keys.size()) / job_.getRatePerSecond();
+    continue_after(static_cast<std::int64_t>(std::ceil(std::min(pause_ms, 1e12))));
+  }
+
+  void end_effect() {
+    records_.erase(section::job, name_);
+    handlers_.effects().abandon(name_.substr(deadline_job_prefix.size()),
+                                "the effect has not succeeded within its time limit");
+  }
+
+  void park_effects() {
+    handlers_.outcomes().note_reclaiming();
+    const auto effects = records_.names(section::sent, "", cursor(), job_step_items_max);
+    auto each = effects.begin();
+    for (std::size_t read_bytes = 0;
+         each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
+      read_bytes += handlers_.effects().apply_park_rules(effect_of_sent(*each));
+    if (effects.empty()) return records_.erase(section::job, name_);
+    job_.setAfter(data_of(*std::prev(each)));
+    continue_after(0);
+  }
+
+  /// Calls `visit` with the next `count_max` names of `part` that start with `prefix`.
+  void walk(section part, const std::string& prefix, std::size_t count_max,
+            kj::FunctionParam<void(const std::string&)> visit) {
+    const auto names = records_.names(part, prefix, cursor(), count_max);
+    auto each = names.begin();
+    while (each != names.end() && !handlers_.is_batch_full()) visit(*each++);
+    if (each == names.end() && names.size() < count_max) return records_.erase(section::job, name_);
+    if (each != names.begin()) job_.setAfter(data_of(*std::prev(each)));
+    continue_after(0);
+  }
+
+  void cancel_sends() {
+    const auto owner = owner_at(stored_.getSender());
+    const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
+    walk(section::awaited, owner + sortable_hex(stored_.getStep()), job_step_items_max,
+         [&](const std::string& note) {
+           if (note >= end) return;
+           job_.getKind() == Job::Kind::ABANDON_SENDS
+               ? send_abandonment(records_, note, stored_.getFailure())
+               : send_cancellation(records_, note, job_.getRepeats());
+         });
+  }
+
+  /// Takes few effects at a time, because each may be as large as a batch.
+  void cancel_effects() {
+    walk(section::sent, owner_at(stored_.getSender()), job_step_items_max / 32,
+         [&](const std::string& sent) {
+           if (const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
+               effect->getStep() == stored_.getStep() &&
+               effect->getPosition() <= stored_.getPosition())
+             handlers_.effects().abandon(effect_of_sent(sent), "the effect was cancelled");
+         });
+  }
+
+  /// Returns true if `request` was opened before this job was started. A request from the future
+  /// comes from the backup of a cluster whose clock was ahead.
+  bool precedes_job(StoredMessage::Reader request) const {
+    return request.getCreatedMillis() <= stored_.getCreatedMillis() ||
+           request.getCreatedMillis() > records_.records().now_ms();
+  }
+
+  /// Takes few requests at a time, because each may run a handler.
+  void close_requests() {
+    walk(section::request, owner_at(stored_.getSender()), job_step_items_max / 32,
+         [&](const std::string& name) {
+           if (const stored_message request{records_.get(section::request, name)};
+               request.exists() && precedes_job(*request) &&
+               request->getRequest().getId() != stored_.getName())
+             handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
+                                     stored_.getFailure().cStr());
+         });
+  }
+
+  dispatcher& handlers_;
+  outbox& records_;
+  const dispatch_environment& environment_;
+  std::string_view name_;
+  StoredMessage::Reader stored_;
+  small_message_builder copy_;
+  Job::Builder job_{nullptr};
+};
+
+}  // namespace
+
+void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill) {
+  queue_table_job(records, table, Job::Kind::FAN_OUT, fill);
+}
+
+void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes) {
+  const auto count_max = std::clamp<std::size_t>(
+      records.environment().limits().outbox_bytes / (body_bytes + 1), 1, queued_fan_outs_max);
+  if (records.names(section::job, table_job_prefix(table), "", count_max).size() == count_max)
+    throw overload_error{"the outbox of the table is full: " + std::to_string(count_max) +
+                         " fan-outs are waiting; try again later"};
+}
+
+void start_sweep(outbox& records, std::uint64_t table) {
+  queue_table_job(records, table, Job::Kind::SWEEP_TABLE);
+}
+
+void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader order) {
+  const auto rate = order.getRatePerSecond();
+  if (!(rate > 0)) throw rejected{"the rate of a broadcast must be positive"};
+  const std::string id = order.getId();
+  const auto key = text_of(order.isKey() ? order.getKey() : order.getPrefix());
+  const auto name = order.isKey() ? "send/" + id + '/' + std::string{key} : broadcast_job_name(id);
+  if (records.get(section::job, cancelled_job_name(id)))
+    throw rejected{"the broadcast " + id + " was cancelled; choose a new id to send it again"};
+  if (const stored_message started{records.get(section::job, name)}; started.exists()) {
+    if (started->getReceiver().getName() == order.getEntity() &&
+        text_of(started->getReceiver().getKey()) == key && started->getType() == order.getType() &&
+        text_of(started->getBody()) == text_of(order.getBody()) &&
+        std::abs(started->getJob().getRatePerSecond() - rate) <= rate * rate_rounding_error)
+      return;
+    throw rejected{"the id " + id +
+                   " has another message, another rate or other receivers; choose a new id"};
+  }
+  const auto& service = records.environment().service_name();
+  const auto write_message = [&](StoredMessage::Builder out) {
+    set_address(out.initSender(), {service, operator_sender_name}, id);
+    set_address(out.initReceiver(), {service, order.getEntity().cStr()}, key);
+    out.setType(order.getType());
+    out.setBody(order.getBody());
+  };
+  const auto partition = records.records().partition();
+  if (order.isKey()) records.send(service, partition.index, write_message);
+  // The partitions take turns, or 1,000 of them would send 1,000 messages at once at any rate.
+  const auto turn_ms = std::min(1000.0 * partition.index / partition.count / rate, 1e12);
+  const auto delay_ms =
+      order.isKey() ? finished_broadcast_kept_ms : static_cast<std::int64_t>(turn_ms);
+  put_job(records, name, Job::Kind::BROADCAST, records.records().now_ms() + delay_ms,
+          [&](auto job) {
+            write_message(job);
+            job.getJob().setRatePerSecond(rate);
+            job.getJob().setIsFinished(order.isKey());
+          });
+}
+
+bool end_broadcast(outbox& records, std::string_view id) {
+  if (!records.get(section::job, broadcast_job_name(id)))
+    return records.get(section::job, cancelled_job_name(id)).has_value();
+  records.erase(section::job, broadcast_job_name(id));
+  put_job(records, cancelled_job_name(id), Job::Kind::BROADCAST,
+          records.records().now_ms() + finished_broadcast_kept_ms,
+          [](auto job) { job.getJob().setIsFinished(true); });
+  return true;
+}
+
+void start_cancelling(outbox& records, Job::Kind kind, std::uint64_t step,
+                      const outbox::message_filler& fill) {
+  put_job(records, step_job_name(step, kind), kind, records.records().now_ms(), [&](auto job) {
+    job.setStep(step);
+    fill(job);
+  });
+}
+
+void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
+                            const std::string& reason, const std::string& spared) {
+  put_job(records, "close/" + owner_name(entity, key), Job::Kind::CLOSE_REQUESTS,
+          records.records().now_ms(), [&](auto job) {
+            set_address(job.initSender(), {records.environment().service_name(), entity}, key);
+            job.setFailure(reason);
+            if (!spared.empty()) job.setName(spared);
+          });
+}
+
+void set_aside(outbox& records, StoredMessage::Reader pending) {
+  const auto owner = owner_at(pending.getReceiver());
+  records.put(section::aside, owner + sortable_hex(records.next_serial()),
+              edited_copy(pending, [](auto) {}));
+  records.save_serial();
+  // All further messages to the entity wait for this job. It is due by any clock, also by the
+  // earlier clock of a cluster into which a backup is restored.
+  if (!records.get(section::job, resume_job_name(owner)))
+    put_job(records, resume_job_name(owner), Job::Kind::RESUME_ENTITY, /*due_ms=*/0);
+}
+
+void start_parking_effects(outbox& records) {
+  put_job(records, "park", Job::Kind::PARK_EFFECTS, records.records().now_ms());
+}
+
+void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms) {
+  put_job(records, deadline_job_name(effect), Job::Kind::END_EFFECT, due_ms);
+}
+
+std::string broadcast_job_name(std::string_view id) {
+  return "broadcast/" + std::string{id};
+}
+
+std::string deadline_job_name(std::string_view effect) {
+  return std::string{deadline_job_prefix}.append(effect);
+}
+
+std::string resume_job_name(std::string_view owner) {
+  return "resume/" + std::string{owner};
+}
+
+bool run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {
+  job_step step{handlers, name, job};
+  if (!step.can_send()) return false;
+  step.run();
+  return true;
+}
+
+}  // namespace understudy::entities

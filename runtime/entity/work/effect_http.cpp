@@ -1,0 +1,139 @@
+// Implements <understudy/http.hpp>: the rules that are the same on a real and a simulated network.
+#include <understudy/http.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/core/printable.hpp"
+#include "runtime/ports/http_transport.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <ctime>
+#include <iomanip>
+#include <optional>
+#include <sstream>
+
+namespace understudy::http {
+
+namespace {
+
+/// Returns true if `text` is a token (RFC 9110, 5.6.2), as a method and a header's name must be.
+bool is_http_token(std::string_view text) {
+  return !text.empty() && std::ranges::all_of(text, [](char c) {
+    return c > ' ' && c <= '~' &&
+           std::string_view{"\"(),/:;<=>?@[\\]{}"}.find(c) == std::string::npos;
+  });
+}
+
+bool has_header(const request& outgoing, const char* name) {
+  return std::ranges::any_of(outgoing.headers, [name](const auto& each) {
+    return ::strcasecmp(each.first.c_str(), name) == 0;
+  });
+}
+
+/// Returns the host and port of a valid URL. Errors show no other part, because the status
+/// publishes them, and the credentials, the path and the query may contain secrets.
+std::string host_of_url(std::string_view url) {
+  url.remove_prefix(url.find("//") + 2);
+  url = url.substr(0, url.find_first_of("/?#"));
+  return std::string{url.substr(url.rfind('@') + 1)};
+}
+
+/// Returns why `outgoing` cannot be sent, or null.
+const char* problem_of_request(const request& outgoing) {
+  const auto& url = outgoing.url;
+  if (!(url.starts_with("http://") || url.starts_with("https://")) || host_of_url(url).empty())
+    return "the URL must start with http:// or https:// and a host";
+  if (url.find(' ') != url.npos || printable(url) != url)
+    return "the URL contains a space or a control character; percent-encode the character";
+  if (!is_http_token(outgoing.method)) return "the method must be a word such as GET or POST";
+  if (!outgoing.body.empty() && (outgoing.method == "GET" || outgoing.method == "HEAD"))
+    return "GET and HEAD have no body; choose another method";
+  if (outgoing.timeout.count() <= 0) return "the timeout must be positive";
+  for (const auto& [name, value] : outgoing.headers)
+    if (!is_http_token(name) || value.find_first_of(std::string_view{"\r\n\0", 3}) != value.npos)
+      return "the name of a header is invalid, or its value contains a line break";
+  if (has_header(outgoing, "Content-Length") || has_header(outgoing, "Transfer-Encoding"))
+    return "the client sets the length of the body; omit Content-Length and Transfer-Encoding";
+  return nullptr;
+}
+
+/// Returns the seconds since the Unix epoch of a date in the form of RFC 9110, 5.6.7, or nullopt.
+std::optional<std::int64_t> parse_http_date(const std::string& text) {
+  std::tm parts{};
+  std::istringstream in{text};
+  in.imbue(std::locale::classic());
+  if (!(in >> std::get_time(&parts, "%a, %d %b %Y %H:%M:%S GMT"))) return std::nullopt;
+  return ::timegm(&parts);
+}
+
+/// Returns the delay that `Retry-After` asks for, or 0. A date counts from the server's `Date`,
+/// because the clocks may differ. The limit keeps a wrong header from stopping a flow for years.
+std::chrono::seconds requested_delay(std::map<std::string, std::string> headers,
+                                     std::int64_t now_ms) {
+  const auto& text = headers["retry-after"];
+  std::int64_t seconds = std::strtoll(text.c_str(), nullptr, 10);
+  if (const auto date = parse_http_date(text))
+    seconds = *date - parse_http_date(headers["date"]).value_or(now_ms / 1000);
+  return std::chrono::seconds{std::clamp<std::int64_t>(seconds, 0, 86'400)};
+}
+
+void normalize_headers(response& received) {
+  for (const auto& [name, value] : std::exchange(received.headers, {})) {
+    auto lowercase = name;
+    for (auto& c : lowercase)
+      if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+    auto& joined = received.headers[lowercase];
+    joined += (joined.empty() ? "" : ", ") + value;
+  }
+}
+
+}  // namespace
+
+client::client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
+               std::stop_token stop, std::int64_t now_ms)
+    : transport_(std::move(transport)),
+      idempotency_key_(std::move(idempotency_key)),
+      stop_(std::move(stop)),
+      now_ms_(now_ms) {}
+
+response client::send(request outgoing) const {
+  if (!has_header(outgoing, "Idempotency-Key"))
+    outgoing.headers["Idempotency-Key"] = idempotency_key_;
+  if (!outgoing.body.empty() && !has_header(outgoing, "Content-Type"))
+    outgoing.headers["Content-Type"] = outgoing.content_type;
+  if (const char* problem = problem_of_request(outgoing))
+    throw rejected{std::string{"invalid HTTP request: "} + problem};
+  const auto failed = [&outgoing](const std::string& cause) {
+    return retry_after{{}, outgoing.method + " to " + host_of_url(outgoing.url) + ": " + cause};
+  };
+  if (!transport_) throw failed("a simulation has no network; set cluster_options::answer_http");
+  if (stop_.stop_requested()) throw failed("the effect was stopped");
+  response received;
+  try {
+    received = transport_->exchange(outgoing, stop_);
+  } catch (const rejected&) {
+    throw;
+  } catch (const std::runtime_error& e) {
+    throw failed(e.what());
+  }
+  if (received.body.size() > outgoing.response_bytes_max)
+    throw failed("the response exceeds " + std::to_string(outgoing.response_bytes_max) +
+                 " bytes; raise response_bytes_max");
+  normalize_headers(received);
+  if (received.status != 408 && received.status != 429 && received.status < 500) return received;
+  const auto error =
+      failed("status " + std::to_string(received.status) +
+             (received.body.empty() ? "" : ": " + printable(received.body.substr(0, 200))));
+  throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
+}
+
+response client::get(std::string url) const {
+  return send({.url = std::move(url)});
+}
+
+response client::post(std::string url, std::string body) const {
+  return send({.method = "POST", .url = std::move(url), .body = std::move(body)});
+}
+
+}  // namespace understudy::http

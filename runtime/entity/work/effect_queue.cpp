@@ -1,0 +1,126 @@
+#include "runtime/entity/work/effect_queue.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::entities {
+
+void effect_queue::link(std::string_view name, const item& effect) {
+  if (effect.returns_at)
+    absent_.emplace(*effect.returns_at, name);
+  else
+    lines_[static_cast<std::size_t>(effect.line)].emplace(effect.due_ms, name);
+  first_attempt_count_ += effect.line == effect_line::first_attempts;
+  failed_count_ += effect.failed_attempts > 0;
+  bytes_ += effect.bytes;
+}
+
+void effect_queue::unlink(std::string_view name, const item& effect) {
+  if (effect.returns_at)
+    absent_.erase({*effect.returns_at, name});
+  else
+    lines_[static_cast<std::size_t>(effect.line)].erase({effect.due_ms, name});
+  first_attempt_count_ -= effect.line == effect_line::first_attempts;
+  failed_count_ -= effect.failed_attempts > 0;
+  bytes_ -= effect.bytes;
+}
+
+/// Every change checks whether a backoff is over, because the relay and the record can report in
+/// either order. An operator's `pending retry` may be committed before the relay has learned that
+/// the failure is, and the relay must not start a delay of a day afterwards.
+template <class Edit>
+void effect_queue::change(std::string_view name, Edit edit) {
+  const auto found = items_.find(name);
+  if (found == items_.end()) return;
+  auto& effect = found->second;
+  unlink(found->first, effect);
+  edit(effect);
+  const bool is_backoff_over = effect.failed_attempts == effect.backoff_number
+                                   ? effect.is_brought_forward
+                                   : effect.failed_attempts > effect.backoff_number;
+  if (effect.backoff_number != 0 && is_backoff_over && !mutant(bug::backoff_outlasts_retry)) {
+    effect.backoff_number = 0;
+    effect.returns_at.reset();
+    effect.rank = unranked;
+  }
+  link(found->first, effect);
+}
+
+void effect_queue::put(std::string_view name, message::StoredMessage::Reader effect,
+                       std::size_t bytes, std::int64_t arrival) {
+  if (!items_.contains(name)) {
+    const auto added = items_.emplace(name, item{.created_ms = effect.getCreatedMillis(),
+                                                 .due_ms = effect.getCreatedMillis(),
+                                                 .rank = arrival,
+                                                 .bytes = static_cast<std::uint32_t>(bytes)});
+    link(added.first->first, added.first->second);
+  }
+  if (effect.getAttempts() == 0) return;
+  change(name, [&](item& failed) {
+    if (effect.getAttempts() > std::max(failed.failed_attempts, failed.backoff_number))
+      failed.rank = unranked;
+    failed.line = effect_line::retries;
+    failed.due_ms = effect.getRetryAtMillis();
+    failed.failed_attempts = effect.getAttempts();
+    failed.is_brought_forward = effect.getIsBroughtForward();
+  });
+}
+
+void effect_queue::erase(std::string_view name) {
+  const auto found = items_.find(name);
+  if (found == items_.end()) return;
+  unlink(found->first, found->second);
+  items_.erase(found);
+}
+
+void effect_queue::hold(std::string_view name, time_point until) {
+  change(name, [&](item& effect) {
+    effect.returns_at = until;
+    effect.backoff_number = 0;
+  });
+}
+
+void effect_queue::defer(std::string_view name, std::int64_t due_ms, time_point until) {
+  back_off(name, /*number=*/0, due_ms, until);
+}
+
+void effect_queue::back_off(std::string_view name, std::uint32_t number, std::int64_t due_ms,
+                            time_point until) {
+  change(name, [&](item& effect) {
+    effect.line = effect_line::retries;
+    // The record has the exact time of a committed failure, or the time of `pending retry`.
+    if (number == 0 || number > effect.failed_attempts) effect.due_ms = due_ms;
+    effect.rank = until.time_since_epoch().count();
+    effect.returns_at = until;
+    effect.backoff_number = number;
+  });
+}
+
+void effect_queue::rank_retries(std::int64_t now_ms, time_point now) {
+  for (auto& [name, effect] : items_)
+    if (effect.rank == unranked)
+      effect.rank =
+          (now + std::chrono::milliseconds{effect.due_ms - now_ms}).time_since_epoch().count();
+}
+
+void effect_queue::wake(time_point now) {
+  while (next_wake() <= now)
+    change(absent_.begin()->second, [](item& effect) {
+      effect.returns_at.reset();
+      effect.backoff_number = 0;
+    });
+}
+
+time_point effect_queue::next_wake() const {
+  return absent_.empty() ? time_point::max() : absent_.begin()->first;
+}
+
+std::optional<effect_queue::head> effect_queue::front(effect_line line) const {
+  const auto& waiting = lines_[static_cast<std::size_t>(line)];
+  if (waiting.empty()) return std::nullopt;
+  const auto& [name, effect] = *items_.find(waiting.begin()->second);
+  return head{effect.rank, name};
+}
+
+}  // namespace understudy::entities

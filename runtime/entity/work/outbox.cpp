@@ -1,0 +1,291 @@
+#include "runtime/entity/work/outbox.hpp"
+
+#include "runtime/core/ensure.hpp"
+#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/work/stored_work.hpp"
+#include "runtime/storage/state/records_digest.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace understudy::entities {
+
+namespace {
+
+/// Returns the name of the record in the section `sent` that refers to the effect `name`.
+std::string sent_name(std::string_view name, message::StoredMessage::Reader effect) {
+  const auto sender = effect.getSender();
+  return (timer_name(owner_name(sender.getName().cStr(), text_of(sender.getKey())),
+                     effect.getType(), effect.getName().cStr()) += '\0')
+      .append(name);
+}
+
+}  // namespace
+
+void check_size(std::string_view subject, std::size_t bytes, std::size_t bytes_max) {
+  if (bytes > bytes_max)
+    throw rejected{fmt::format("{} {} bytes; the maximum is {}", subject, bytes, bytes_max)};
+}
+
+void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Builder to) {
+  if (from.hasName()) to.setName(from.getName());
+  to.setStep(from.getStep());
+  to.setPosition(from.getPosition());
+  to.setIsUndo(from.getIsUndo());
+  to.setTicket(from.getTicket());
+  to.setPurpose(from.getPurpose());
+  to.setNeedsHandler(from.getNeedsHandler());
+  to.setAttemptsMax(from.getAttemptsMax());
+  to.setBackoffMillisMin(from.getBackoffMillisMin());
+  to.setBackoffMillisMax(from.getBackoffMillisMax());
+}
+
+std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name) {
+  return std::string{owner}.append(sortable_hex(type)).append(name);
+}
+
+std::string_view effect_of_sent(std::string_view sent) {
+  return sent.substr(sent.rfind('\0') + 1);
+}
+
+void set_address(message::EntityAddress::Builder address, receiver_name receiver,
+                 std::string_view key) {
+  std::ranges::copy(receiver.service,
+                    address.initService(static_cast<unsigned>(receiver.service.size())).begin());
+  std::ranges::copy(receiver.name,
+                    address.initName(static_cast<unsigned>(receiver.name.size())).begin());
+  address.setKey(data_of(key));
+}
+
+std::string describe(message::EntityAddress::Reader address) {
+  const std::string name = address.getName();
+  return address.getKey().size() == 0 ? name
+                                      : name + "[" + escape_key(text_of(address.getKey())) + "]";
+}
+
+std::string shortened(std::string_view text) {
+  std::size_t size = 1024;
+  if (text.size() <= size) return std::string{text};
+  while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 sequences whole.
+  return std::string{text.substr(0, size)} + "...";
+}
+
+bool is_after(message::StoredMessage::Reader sent, message::ChannelPosition::Reader last) {
+  return std::pair{sent.getCreatedMillis(), sent.getNumber()} >
+         std::pair{last.getCreatedMillis(), last.getNumber()};
+}
+
+record_bytes outbox::get(section part, std::string_view name) const {
+  return records_.get(hidden_key{partition_, part, name}.stored());
+}
+
+void outbox::put(section part, std::string_view name, std::string value) {
+  written_bytes_ += name.size() + value.size();
+  records_.overwrite(hidden_key{partition_, part, name}.stored(), std::move(value));
+}
+
+void outbox::erase(section part, std::string_view name) {
+  written_bytes_ += name.size();
+  records_.erase(hidden_key{partition_, part, name}.stored());
+}
+
+std::vector<std::string> outbox::names(section part, std::string_view prefix,
+                                       std::string_view after, std::size_t count_max) const {
+  auto range = range_of_prefix(std::string{prefix});
+  if (prefix.empty()) range.to = "\xff";  // No name starts with this byte.
+  if (!after.empty()) range.from = std::max(range.from, std::string{after} + '\0');
+  return names(part, range, count_max);
+}
+
+std::vector<std::string> outbox::names(section part, const key_range& range,
+                                       std::size_t count_max) const {
+  const auto start = hidden_key{partition_, part, ""}.stored();
+  auto found =
+      records_.ordered_keys({start + range.from, start + range.to, range.is_reverse}, count_max);
+  for (auto& each : found) each.erase(0, start.size());
+  return found;
+}
+
+std::uint64_t outbox::next_serial() {
+  if (unsaved_serial_ == 0)
+    unsaved_serial_ = std::max(stored_position(get(section::serial, ""))->getNumber(),
+                               static_cast<std::uint64_t>(records_.now_ms()) << 16);
+  return ++unsaved_serial_;
+}
+
+void outbox::save_serial() {
+  if (unsaved_serial_ == 0) return;
+  put(section::serial, "", serialize<message::ChannelPosition>([this](auto position) {
+        position.setNumber(std::exchange(unsaved_serial_, 0));
+      }));
+}
+
+std::string outbox::next_message(section part, const std::string& name,
+                                 const message_filler& fill) {
+  const stored_position last{get(part, name)};
+  const auto number = last->getNumber() + 1;
+  const auto created_ms = std::max(records_.now_ms(), last->getCreatedMillis());
+  const auto offset = last->getBytes();
+  auto bytes = serialize<message::StoredMessage>([&](auto sent) {
+    sent.setNumber(number);
+    sent.setCreatedMillis(created_ms);
+    sent.setOffset(offset);
+    sent.setProcess(environment_.process());
+    fill(sent);
+  });
+  put(part, name, serialize<message::ChannelPosition>([&](auto position) {
+        position.setNumber(number);
+        position.setCreatedMillis(created_ms);
+        position.setBytes(offset + bytes.size());
+      }));
+  return bytes;
+}
+
+void outbox::send(std::string_view to_service, std::uint32_t to, const message_filler& fill) {
+  const auto channel = channel_name{std::string{to_service}, to, environment_.writer()}.text();
+  auto bytes = next_message(section::tail, channel, fill);
+  const auto number = stored_message(bytes)->getNumber();
+  put(section::message, message_name(channel, number), std::move(bytes));
+}
+
+bool outbox::can_answer(message::StoredMessage::Reader pending) const {
+  return environment_.partition_of({pending.getSender().getService().cStr(), ""}, "").has_value();
+}
+
+void outbox::answer(message::StoredMessage::Reader pending, const message_filler& set_result) {
+  const auto to = pending.getSender();
+  const receiver_name sender{to.getService().cStr(), to.getName().cStr()};
+  const auto partition = environment_.partition_of(sender, text_of(to.getKey()));
+  ensure(partition.has_value());  // Otherwise the message would wait; see reason_to_wait().
+  send(sender.service, *partition, [&](message::StoredMessage::Builder sent) {
+    sent.setSender(pending.getReceiver());
+    sent.setReceiver(to);
+    sent.setType(pending.getType());
+    if (is_for_program(pending)) sent.setBody(pending.getBody());
+    copy_marks(pending, sent);
+    copy_trace(pending, sent);
+    if (is_effect(pending)) sent.setAnsweredEffectId(pending.getEffectId());
+    set_result(sent);
+  });
+}
+
+std::string outbox::start_effect(const std::string& destination, const message_filler& fill) {
+  const auto writer = environment_.writer();
+  std::string serial;
+  auto bytes = next_message(section::serial, std::to_string(writer), [&](auto sent) {
+    serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
+    fill(sent);
+    // A step chooses the id itself, and a replayed dead letter keeps its id.
+    if (!sent.hasEffectId())
+      sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial));
+  });
+  auto name = destination + '/' + serial;
+  const stored_message effect{bytes};
+  put(section::sent, sent_name(name, *effect), serialize<message::ChannelPosition>([](auto) {}));
+  if (effect->getDueMillis() != 0) set_effect_deadline(*this, name, effect->getDueMillis());
+  put(section::effect, name, std::move(bytes));
+  return name;
+}
+
+std::uint64_t outbox::started_attempts(std::string_view name,
+                                       message::StoredMessage::Reader pending) const {
+  return stored_position(get(section::sent, sent_name(name, pending)))->getNumber();
+}
+
+void outbox::count_started_attempt(std::string_view name, message::StoredMessage::Reader pending) {
+  put(section::sent, sent_name(name, pending), serialize<message::ChannelPosition>([&](auto count) {
+        count.setNumber(started_attempts(name, pending) + 1);
+      }));
+}
+
+void outbox::erase_effect(std::string_view name, message::StoredMessage::Reader pending) {
+  erase(section::sent, sent_name(name, pending));
+  if (pending.getDueMillis() != 0) erase(section::job, deadline_job_name(name));
+  erase(section::effect, name);
+}
+
+std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader failed,
+                                    std::string_view failure, bool has_crashed) {
+  small_message_builder copy;
+  copy.setRoot(failed);
+  auto letter = copy.getRoot<message::StoredMessage>();
+  letter.setFailure(std::string{failure});
+  letter.setFailedMillis(records_.now_ms());
+  letter.setHasCrashed(has_crashed);
+  auto id = fmt::format("{}-{:016x}", partition_, work);
+  // A client can choose entity keys whose work ids are equal. Keep the letters of both.
+  const auto key = text_of(failed.getReceiver().getKey());
+  const auto body = text_of(failed.getBody());
+  if (const stored_message other{get(section::dead, id)};
+      other.exists() &&
+      (text_of(other->getReceiver().getKey()) != key || text_of(other->getBody()) != body)) {
+    records_digest digest;
+    digest.add(id, key);
+    digest.add(id, body);
+    id = fmt::format("{}-{:016x}", partition_, digest.value());
+  }
+  put(section::dead, id, to_bytes(copy));
+  return id;
+}
+
+void outbox::report(work_report content) {
+  const auto earlier = log_token_.number;
+  environment_.report_after_commit(log_token_, std::move(content));
+  if (log_token_.number == earlier) return;
+  put(section::log, log_token_.node, serialize<message::ChannelPosition>([this](auto token) {
+        token.setNumber(log_token_.number);
+        token.setBytes(log_token_.incarnation);
+      }));
+}
+
+void outbox::copy_trace(message::StoredMessage::Reader from,
+                        message::StoredMessage::Builder to) const {
+  if (from.hasTrace() && environment_.tracer() != nullptr) to.setTrace(from.getTrace());
+}
+
+// With several writers, two relays can erase concurrently, and the lower head can win. The messages
+// after the head are then missing, and both loops below skip them.
+
+std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
+                                                  std::size_t count_max) const {
+  const auto last = stored_position(get(section::tail, channel))->getNumber();
+  std::vector<record_bytes> messages;
+  std::size_t bytes = 0;
+  for (auto number = stored_position(get(section::head, channel))->getNumber() + 1;
+       number <= last && messages.size() < count_max && bytes < environment_.limits().message_bytes;
+       ++number)
+    if (auto stored = get(section::message, message_name(channel, number))) {
+      bytes += stored->size();
+      messages.push_back(std::move(stored));
+    }
+  return messages;
+}
+
+bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
+  const auto last = stored_position(get(section::tail, channel))->getNumber();
+  const auto old_head = stored_position(get(section::head, channel))->getNumber();
+  auto head = old_head;
+  for (; head < last; ++head) {
+    const auto name = message_name(channel, head + 1);
+    const stored_message oldest{get(section::message, name)};
+    if (!oldest.exists()) continue;
+    if (is_after(*oldest, through)) break;
+    erase(section::message, name);
+  }
+  if (head == old_head) return false;
+  put(section::head, channel,
+      serialize<message::ChannelPosition>([head](auto position) { position.setNumber(head); }));
+  return true;
+}
+
+std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {
+  std::uint32_t partition = 0;
+  const auto* end = id.data() + id.size();
+  const auto [rest, error] = std::from_chars(id.data(), end, partition);
+  return error == std::errc{} && rest != end && *rest == '-' ? std::optional{partition}
+                                                             : std::nullopt;
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,111 @@
+#pragma once
+/// Tells what a message::StoredMessage stands for. One struct stores all kinds of background work,
+/// so the same field can have a different meaning in each kind. Ask these predicates instead of
+/// testing whether a field is set.
+///
+/// All kinds have `createdMillis`. The *envelope* is `sender`, `receiver`, `type` and `body`. The
+/// *marks* are the fields of copy_marks(), by which a sender recognizes its send.
+///
+/// | kind         | section        | fields                                                       |
+/// |--------------|----------------|--------------------------------------------------------------|
+/// | message      | message, aside | envelope, marks, number, offset, process, wantsAnswer        |
+/// | answer       | message, aside | as a message, and answer, replyType, errorCode, isAbandoned, |
+/// |              |                | hasInternalError, answeredEffectId, childFlow                |
+/// | timer        | timer          | envelope, marks, dueMillis; number is 0                      |
+/// | effect       | effect         | as a message, and effectId, dueMillis (the deadline),        |
+/// |              |                | attempts, failure, failedMillis, retryAtMillis,              |
+/// |              |                | isBroughtForward                                             |
+/// | open request | request        | those of the message or call, and request, replyType,        |
+/// |              |                | isCancelled, childFlow                                       |
+/// | kept reply   | reply          | type, request, answer, replyType, errorCode                  |
+/// | job          | job            | job, dueMillis, and what its Job::Kind needs                 |
+/// | dead letter  | dead           | those of the failed work, and failure, failedMillis          |
+/// | note         | awaited        | envelope without body, marks, isCancelled, effectId          |
+///
+/// The framework's own messages have a `purpose`. A continuation counts its functions in
+/// `attempts`. An abandonment, and a job that an operator has caused, have the operator's reason in
+/// `failure`.
+
+#include "runtime/entity/work/work_tally.hpp"
+
+namespace understudy::entities {
+
+/// Returns true unless `work` is one of the framework's own messages.
+inline bool is_for_program(message::StoredMessage::Reader work) {
+  return work.getPurpose() == message::StoredMessage::Purpose::WORK;
+}
+
+inline bool is_cancellation(message::StoredMessage::Reader work) {
+  return work.getPurpose() == message::StoredMessage::Purpose::CANCELLATION;
+}
+
+inline bool is_continuation(message::StoredMessage::Reader work) {
+  return work.getPurpose() == message::StoredMessage::Purpose::CONTINUATION;
+}
+
+inline bool is_abandonment(message::StoredMessage::Reader work) {
+  return work.getPurpose() == message::StoredMessage::Purpose::ABANDONMENT;
+}
+
+inline bool is_answer(message::StoredMessage::Reader work) {
+  return !work.getAnswer().isNone();
+}
+
+/// Returns true for a pending effect, its dead letter and its note, but not for its answer.
+inline bool is_effect(message::StoredMessage::Reader work) {
+  return work.hasEffectId();
+}
+
+inline bool is_answer_of_effect(message::StoredMessage::Reader work) {
+  return work.hasAnsweredEffectId();
+}
+
+/// Returns the kind of a record of the sections message, timer, effect, request, aside or dead.
+/// Ignores the purpose of the record.
+inline work_kind kind_of(message::StoredMessage::Reader work) {
+  return work.hasRequest()       ? work_kind::request
+         : is_answer(work)       ? work_kind::answer
+         : is_effect(work)       ? work_kind::effect
+         : work.getNumber() == 0 ? work_kind::timer
+                                 : work_kind::message;
+}
+
+/// Returns true for the answer of a compensation that has not succeeded.
+inline bool is_failed_undo(message::StoredMessage::Reader work) {
+  return is_for_program(work) && work.getIsUndo() && work.getAnswer().isRejection();
+}
+
+/// Returns true for an answer or a timer of its receiver's step or undo.
+inline bool is_input_of_step(message::StoredMessage::Reader work) {
+  return work.getStep() != 0 &&
+         (kind_of(work) == work_kind::answer || kind_of(work) == work_kind::timer);
+}
+
+/// Returns true if a step or a cancellable send keeps count of `work`, which therefore must not
+/// disappear without a trace.
+inline bool is_tracked(message::StoredMessage::Reader work) {
+  return work.getStep() != 0 || work.getTicket() != 0;
+}
+
+/// Returns true if the timer or continuation `work` comes from a dead letter.
+inline bool is_replayed(message::StoredMessage::Reader work) {
+  return work.hasFailure();
+}
+
+/// Returns true if an attempt of `effect` has failed, also before the replay of its dead letter.
+inline bool has_failed_before(message::StoredMessage::Reader effect) {
+  return effect.hasFailure();
+}
+
+/// Returns true if an operator has run `entities fail` on the entity of the resumeEntity job `job`.
+inline bool is_failed_by_operator(message::StoredMessage::Reader job) {
+  return job.hasFailure();
+}
+
+/// Returns the entity in whose partition `work` is decided: the sender of an effect, and otherwise
+/// the receiver.
+inline message::EntityAddress::Reader deciding_entity(message::StoredMessage::Reader work) {
+  return is_effect(work) ? work.getSender() : work.getReceiver();
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,161 @@
+#include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
+
+#include "runtime/live/net/links/link_connection.hpp"
+
+#include <algorithm>
+#include <sys/socket.h>
+#include <utility>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+using std::chrono::milliseconds;
+
+/// An idle node sends one keepalive datagram per this many heartbeat intervals, so that the peers
+/// know the node's address.
+constexpr int keepalive_heartbeats = 12;
+constexpr duration silence_warning_delay = 15s;
+/// A link with at least this many queued bytes counts as congested, because a slow link needs
+/// noticeable time to send the backlog.
+constexpr std::size_t congested_bytes = 128u << 10;
+
+}  // namespace
+
+status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources inputs) {
+  if (auto bound = transport_.bind(local); !bound) return bound;
+  node_ = std::move(node);
+  sources_ = std::move(inputs);
+  if (node_->certificates) transport_.authenticate_with(keyring_.emplace(node_->id));
+  transport_.start({.on_frame = [this](std::size_t, const resolved_address& from,
+                                       const frame& f) { receive(from, f); },
+                    .on_dropped =
+                        [this](std::size_t, const resolved_address&, std::string_view reason) {
+                          count_dropped_datagram(*node_->metrics, reason);
+                        },
+                    .on_timer =
+                        [this] {
+                          send_heartbeats();
+                          return std::min(node_->timing.heartbeat, stall_detector::check_interval);
+                        }});
+  return done{};
+}
+
+void live_busy_heartbeat::stop() {
+  transport_.stop();
+  node_.reset();
+  sources_ = {};
+}
+
+void live_busy_heartbeat::on_link_up(const peer& other, const link_connection& link) {
+  if (keyring_)
+    keyring_->add_session(other.id, export_datagram_keys(*link.tls, node_->name, other.name));
+  on_link_data(other.id);
+  resolved_address address;
+  if (link.dialed == nullptr || ::getpeername(link.descriptor, address.get(), &address.size) != 0)
+    return;
+  std::lock_guard lock{mutex_};
+  peers_[other.id].address = address;
+}
+
+void live_busy_heartbeat::remove_peer(node_id node) {
+  if (keyring_) keyring_->remove_sessions(node);
+  std::lock_guard lock{mutex_};
+  peers_.erase(node);
+}
+
+void live_busy_heartbeat::on_link_data(node_id node) {
+  std::lock_guard lock{mutex_};
+  peers_[node].link_data_at = monotonic_now();
+}
+
+void live_busy_heartbeat::set_incarnation(node_id node, std::uint64_t incarnation) {
+  std::lock_guard lock{mutex_};
+  auto& peer = peers_[node];
+  if (std::exchange(peer.incarnation, incarnation) == incarnation) return;
+  peer.last_busy_at = {};
+  peer.has_contact = peer.silence_logged = false;
+  peer.incarnation_since = monotonic_now();
+}
+
+time_point live_busy_heartbeat::last_busy_at(node_id node) const {
+  std::lock_guard lock{mutex_};
+  const auto it = peers_.find(node);
+  return it == peers_.end() ? time_point{} : it->second.last_busy_at;
+}
+
+/// Handles a received BusyHeartbeat. The incarnation check filters out foreign nodes, because a
+/// peer discloses its incarnation over the established link.
+void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) {
+  if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
+  opened_frame opened{f};
+  const auto heartbeat = opened.body<message::BusyHeartbeat>();
+  std::lock_guard lock{mutex_};
+  const auto it = peers_.find(f.head().from.node);
+  if (it == peers_.end() || heartbeat.getIncarnation() == 0) return;
+  auto& peer = it->second;
+  if (peer.incarnation != heartbeat.getIncarnation()) return;
+  peer.has_contact = true;
+  peer.address = from;
+  const milliseconds busy{heartbeat.getBusyMillis()};
+  const auto now = node_->ports.clock->now();
+  if (now - peer.link_data_at > node_->timing.stall_timeout) return;
+  if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = now;
+  if (busy > 0ms && !stalled_) send(it->first, from, 0ms);
+}
+
+bool live_busy_heartbeat::is_congested(node_id to) const {
+  return sources_.queued_bytes(to) >= congested_bytes;
+}
+
+void live_busy_heartbeat::send(node_id receiver, const resolved_address& to,
+                               milliseconds busy) const {
+  const auto f = make_frame<message::BusyHeartbeat>(
+      {0, {node_->id, {}}, {}, {}},
+      [&](message::BusyHeartbeat::Builder heartbeat) {
+        heartbeat.setIncarnation(node_->incarnation);
+        heartbeat.setBusyMillis(static_cast<std::uint32_t>(busy.count()));
+      },
+      8);
+  (void)transport_.send(0, receiver, to, f);
+}
+
+void live_busy_heartbeat::send_heartbeats() {
+  const auto now = node_->ports.clock->now();
+  const auto busy = stall_detector_.check(*node_);
+  stalled_ = busy > node_->timing.stall_timeout || (busy > 0ms && sources_.is_blocked_on_disk());
+  if (stalled_) return;
+  std::unique_lock lock{mutex_};
+  if (busy > 0ms) peers_[node_->id].last_busy_at = now;
+  for (auto& [node, peer] : peers_) {
+    const auto reported = std::max(busy, is_congested(node) ? 1ms : 0ms);
+    const bool due =
+        reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
+    if (!peer.address || !due) continue;
+    peer.sent_at = now;
+    send(node, *peer.address, reported);
+  }
+  const auto unreachable = newly_unreachable(now);
+  lock.unlock();
+  for (const auto node : unreachable)
+    node_->ports.log->write(severity::warning, "busy_heartbeat_missing",
+                            {{"peer", node_->name_of(node)},
+                             {"hint",
+                              "no UDP datagrams arrive from the peer, so a slow handler on the "
+                              "peer will look like a node failure; open the port for UDP"}});
+}
+
+std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {
+  std::vector<node_id> found;
+  for (auto& [node, peer] : peers_) {
+    const bool unreachable = peer.incarnation != 0 && !peer.has_contact &&
+                             now - peer.incarnation_since > silence_warning_delay;
+    if (unreachable && !std::exchange(peer.silence_logged, true)) found.push_back(node);
+  }
+  return found;
+}
+
+}  // namespace understudy

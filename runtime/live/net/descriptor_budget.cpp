@@ -1,0 +1,125 @@
+#include "runtime/live/net/descriptor_budget.hpp"
+
+#include "runtime/live/net/unauthenticated_connections.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <mutex>
+#include <optional>
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+namespace understudy {
+
+namespace {
+
+/// Listeners, event loops, name resolution, and files that are open only briefly.
+constexpr std::size_t descriptors_per_node = 64;
+/// The event loop and the mailbox of each HTTP thread beyond the first, and its pending sockets.
+constexpr std::size_t descriptors_per_http_thread = 4 + http_pending_sockets_max;
+/// The link in each direction, a connection attempt, and a request for the peer's status.
+constexpr std::size_t descriptors_per_peer = 4;
+/// The nodes for which a process that may grow reserves descriptors, if the limit allows.
+constexpr std::size_t joining_nodes_max = 256;
+/// The current and the next log segment, the log's watermark, a snapshot, and the loss journal.
+constexpr std::size_t descriptors_per_partition = 5;
+/// The range of RocksDB's `max_open_files`, which includes the files other than tables.
+constexpr std::size_t rocks_files_min = 20;
+constexpr std::size_t rocks_files_max = 512;
+/// The fewest descriptors with which the listeners of one node are useful.
+constexpr std::size_t listener_descriptors_min = 128;
+constexpr std::size_t http_connections_max = 1024;
+constexpr std::size_t http_streams_max = 10'000;
+
+/// Divides `spare` descriptors among the listeners of one node.
+descriptor_budget share_among_listeners(std::size_t spare, const descriptor_demand& demand) {
+  descriptor_budget budget;
+  const std::size_t http_tables = demand.uses_tls ? 2 : 1;
+  budget.unauthenticated_links = std::min(unauthenticated_connections::count_max, spare / 8);
+  budget.http_connections = std::min(http_connections_max, spare / 4 / http_tables);
+  spare -= budget.unauthenticated_links + http_tables * budget.http_connections;
+  budget.http_streams = std::min(http_streams_max, demand.frontends == 0 ? spare : spare / 4);
+  if (demand.frontends > 0)
+    budget.frontend_connections = (spare - budget.http_streams) / demand.frontends;
+  return budget;
+}
+
+struct process_budget {
+  std::mutex mutex;
+  std::optional<descriptor_budget> planned;
+};
+
+process_budget& the_process_budget() {
+  static auto& budget = *new process_budget{};
+  return budget;
+}
+
+}  // namespace
+
+result<descriptor_budget> plan_descriptors(std::size_t limit, const descriptor_demand& demand) {
+  const auto reserved = descriptors_per_node + descriptors_per_peer * demand.cluster_nodes +
+                        descriptors_per_http_thread * (demand.http_threads - 1) +
+                        descriptors_per_partition * demand.partitions +
+                        rocks_files_min * demand.rocks_partitions;
+  // A sixteenth of the limit stays free for the application: its effects, actors and probes.
+  const auto needed = (demand.process_nodes * (reserved + listener_descriptors_min) * 16 + 14) / 15;
+  if (limit < needed)
+    return failure{errc::invalid_config,
+                   fmt::format("the limit on open files is {}, but {} partitions need at least {}; "
+                               "raise the hard limit (ulimit -Hn, or LimitNOFILE with systemd)",
+                               limit, demand.process_nodes * demand.partitions, needed)};
+  auto spare = (limit - limit / 16) / demand.process_nodes - reserved;
+  if (demand.may_grow)
+    spare -=
+        std::min(descriptors_per_peer * joining_nodes_max, (spare - listener_descriptors_min) / 4);
+  const auto rocks_extra = std::min(
+      rocks_files_max - rocks_files_min,
+      (spare - listener_descriptors_min) / 4 / std::max<std::size_t>(demand.rocks_partitions, 1));
+  auto budget = share_among_listeners(spare - rocks_extra * demand.rocks_partitions, demand);
+  budget.rocks_files = rocks_files_min + rocks_extra;
+  return budget;
+}
+
+void set_process_descriptor_budget(const descriptor_budget& budget) {
+  const std::lock_guard lock{the_process_budget().mutex};
+  the_process_budget().planned = budget;
+}
+
+descriptor_budget process_descriptor_budget() {
+  const std::lock_guard lock{the_process_budget().mutex};
+  if (the_process_budget().planned) return *the_process_budget().planned;
+  const auto planned = plan_descriptors(descriptor_limit(), {});
+  return planned ? *planned : share_among_listeners(descriptor_limit() / 2, {});
+}
+
+void raise_descriptor_limit() {
+  constexpr rlim_t wanted = 1u << 20;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = std::min(limit.rlim_max, wanted);
+  (void)::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+std::size_t descriptor_limit() {
+  rlimit limit{};
+  (void)::getrlimit(RLIMIT_NOFILE, &limit);  // Cannot fail with valid arguments.
+  return limit.rlim_cur;
+}
+
+std::size_t open_descriptor_count() {
+  constexpr const char* directory = "/proc/self/fd";
+  // Since Linux 6.2, the size of the directory is the number of descriptors.
+  if (struct stat about{}; ::stat(directory, &about) == 0 && about.st_size > 0)
+    return static_cast<std::size_t>(about.st_size);
+  std::size_t count = 0;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry{directory, error}, end; !error && entry != end;
+       entry.increment(error))
+    ++count;
+  if (error == std::errc::too_many_files_open) return descriptor_limit();
+  return count > 0 ? count - 1 : 0;  // Without the iterator's own descriptor.
+}
+
+}  // namespace understudy

@@ -1,0 +1,216 @@
+#include "runtime/live/net/http/curl_transport.hpp"
+
+#include <understudy/service.hpp>
+
+#include <curl/curl.h>
+#include <dlfcn.h>
+
+#include <array>
+#include <cstdlib>
+#include <shared_mutex>
+
+namespace understudy {
+
+namespace {
+
+/// The functions of libcurl. The only instance is never destroyed, because the thread of an effect
+/// may still run while the process exits.
+class curl_library {
+  static void* open() {
+    if (void* opened = ::dlopen("libcurl.so.4", RTLD_NOW)) return opened;
+    throw std::runtime_error{"cannot load libcurl.so.4; install the package libcurl4"};
+  }
+  template <class Function>
+  Function* find(const char* name) const {
+    if (void* found = ::dlsym(handle_, name)) return reinterpret_cast<Function*>(found);
+    throw std::runtime_error{std::string{"libcurl lacks "} + name + "; install a newer libcurl"};
+  }
+
+  void* handle_ = open();
+
+ public:
+  /// Loads the library at the first call. After a failure, the next call tries again.
+  static curl_library& instance() {
+    static auto* const loaded = new curl_library;
+    return *loaded;
+  }
+
+#define UNDERSTUDY_CURL(name) \
+  decltype(curl_##name)* const name = find<decltype(curl_##name)>("curl_" #name)
+  UNDERSTUDY_CURL(global_init);
+  UNDERSTUDY_CURL(easy_init);
+  UNDERSTUDY_CURL(easy_setopt);
+  UNDERSTUDY_CURL(easy_getinfo);
+  UNDERSTUDY_CURL(easy_nextheader);
+  UNDERSTUDY_CURL(easy_strerror);
+  UNDERSTUDY_CURL(easy_cleanup);
+  UNDERSTUDY_CURL(slist_append);
+  UNDERSTUDY_CURL(slist_free_all);
+  UNDERSTUDY_CURL(multi_init);
+  UNDERSTUDY_CURL(multi_add_handle);
+  UNDERSTUDY_CURL(multi_perform);
+  UNDERSTUDY_CURL(multi_poll);
+  UNDERSTUDY_CURL(multi_wakeup);
+  UNDERSTUDY_CURL(multi_info_read);
+  UNDERSTUDY_CURL(multi_cleanup);
+#undef UNDERSTUDY_CURL
+
+  std::stop_source exiting;        ///< Stopped when the process exits.
+  std::shared_timed_mutex in_use;  ///< Each transfer holds a shared lock.
+
+ private:
+  curl_library() {
+    if (global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+      throw std::runtime_error{"cannot initialize libcurl"};
+    // OpenSSL frees its state in an exit handler, which would crash a running transfer. This
+    // handler is registered later, so it runs first, and ends the transfers.
+    std::atexit([] {
+      instance().exiting.request_stop();
+      if (instance().in_use.try_lock_for(std::chrono::seconds{1})) instance().in_use.unlock();
+    });
+  }
+};
+
+/// One request and its response.
+class curl_transfer {
+ public:
+  curl_transfer(const curl_library& curl, const http::request& request)
+      : curl_(curl), request_(request) {
+    if (!multi_ || !easy_) throw std::runtime_error{"libcurl lacks memory or file descriptors"};
+    set_request();
+    set_limits();
+  }
+
+  http::response run(const std::stop_token& stop) {
+    const auto wake = [this] { curl_.multi_wakeup(multi_.get()); };
+    const std::stop_callback on_stop{stop, wake};
+    const std::stop_callback on_exit{curl_.exiting.get_token(), wake};
+    check(curl_.multi_add_handle(multi_.get(), easy_.get()));
+    for (int running = 0;;) {
+      if (stop.stop_requested() || curl_.exiting.stop_requested())
+        throw std::runtime_error{"the effect was stopped"};
+      check(curl_.multi_perform(multi_.get(), &running));
+      if (running == 0) return take_response();
+      check(curl_.multi_poll(multi_.get(), nullptr, 0, 1000, nullptr));
+    }
+  }
+
+ private:
+  template <class T>
+  using owned = std::unique_ptr<T, void (*)(T*)>;
+
+  static void check(CURLMcode code) {
+    if (code != CURLM_OK)
+      throw std::runtime_error{"libcurl failed with the multi code " + std::to_string(code)};
+  }
+
+  template <class Value>
+  void set(CURLoption option, Value value) {
+    if (const auto code = curl_.easy_setopt(easy_.get(), option, value); code != CURLE_OK)
+      throw std::runtime_error{"libcurl refuses the option " + std::to_string(option) + ": " +
+                               curl_.easy_strerror(code)};
+  }
+
+  void add_header(const std::string& line) {
+    auto* const longer = curl_.slist_append(headers_.get(), line.c_str());
+    if (longer == nullptr) throw std::bad_alloc{};
+    if (!headers_) headers_.reset(longer);
+  }
+
+  void set_request() {
+    set(CURLOPT_URL, request_.url.c_str());
+    set(CURLOPT_CUSTOMREQUEST, request_.method.c_str());
+    if (request_.method == "HEAD") {
+      set(CURLOPT_NOBODY, 1L);
+    } else if (request_.method != "GET") {
+      set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.body.size()));
+      set(CURLOPT_POSTFIELDS, request_.body.data());
+    }
+    set(CURLOPT_USERAGENT, "understudy");
+    // "NAME:" removes a default header of libcurl, and "NAME;" sends an empty header.
+    for (const auto& [name, value] : request_.headers)
+      add_header(name + (value.empty() ? ";" : ": " + value));
+    add_header("Expect:");
+    if (request_.body.empty()) add_header("Content-Type:");
+    set(CURLOPT_HTTPHEADER, headers_.get());
+  }
+
+  /// By default, libcurl verifies certificates and follows no redirects.
+  void set_limits() {
+    set(CURLOPT_PROTOCOLS_STR, "http,https");
+    set(CURLOPT_TIMEOUT_MS, static_cast<long>(request_.timeout.count()));
+    set(CURLOPT_NOSIGNAL, 1L);
+    set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
+    set(CURLOPT_QUICK_EXIT, 1L);  // Do not wait for a name lookup after a timeout or a stop.
+    set(CURLOPT_ERRORBUFFER, error_.data());
+    set(CURLOPT_WRITEFUNCTION, &on_body);
+    set(CURLOPT_WRITEDATA, this);
+    set(CURLOPT_HEADERFUNCTION, &on_header);
+    set(CURLOPT_HEADERDATA, this);
+    // Parsing the bundle of all roots is slow. From a directory, OpenSSL reads only one root.
+    const char* directory = nullptr;
+    if (curl_.easy_getinfo(easy_.get(), CURLINFO_CAPATH, &directory) == CURLE_OK &&
+        directory != nullptr)
+      set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+  }
+
+  /// Opens a socket that the program's child processes do not inherit.
+  static curl_socket_t open_socket(void*, curlsocktype, curl_sockaddr* address) {
+    return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+  }
+
+  /// Ends the transfer once the body exceeds its limit.
+  static std::size_t on_body(char* data, std::size_t, std::size_t size, void* self) try {
+    auto& transfer = *static_cast<curl_transfer*>(self);
+    transfer.body_.append(data, size);
+    return transfer.is_too_large() ? 0 : size;
+  } catch (const std::bad_alloc&) {
+    return 0;
+  }
+
+  /// Ends the transfer once the headers exceed their limit, because libcurl keeps all of them.
+  static std::size_t on_header(char*, std::size_t, std::size_t size, void* self) {
+    constexpr std::size_t header_bytes_max = 64u << 10;
+    return (static_cast<curl_transfer*>(self)->header_bytes_ += size) > header_bytes_max ? 0 : size;
+  }
+
+  bool is_too_large() const { return body_.size() > request_.response_bytes_max; }
+
+  http::response take_response() {
+    int remaining = 0;
+    const auto* ended = curl_.multi_info_read(multi_.get(), &remaining);
+    const auto code = ended != nullptr ? ended->data.result : CURLE_FAILED_INIT;
+    const std::string cause = error_[0] != 0 ? error_.data() : curl_.easy_strerror(code);
+    if (code == CURLE_URL_MALFORMAT) throw rejected{"invalid HTTP request: " + cause};
+    if (code != CURLE_OK && !is_too_large()) throw std::runtime_error{cause};
+    long status = 0;
+    curl_.easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
+    http::response received{static_cast<int>(status), std::move(body_)};
+    for (curl_header* each = nullptr;
+         (each = curl_.easy_nextheader(easy_.get(), CURLH_HEADER, -1, each));) {
+      auto& joined = received.headers[each->name];
+      joined.append(joined.empty() ? "" : ", ").append(each->value);
+    }
+    return received;
+  }
+
+  const curl_library& curl_;
+  const http::request& request_;
+  std::string body_;
+  std::size_t header_bytes_ = 0;
+  std::array<char, CURL_ERROR_SIZE> error_{};
+  owned<curl_slist> headers_{nullptr, curl_.slist_free_all};
+  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{curl_.multi_init(), curl_.multi_cleanup};
+  owned<CURL> easy_{curl_.easy_init(), curl_.easy_cleanup};  ///< Its cleanup leaves `multi_`.
+};
+
+}  // namespace
+
+http::response curl_transport::exchange(const http::request& request, std::stop_token stop) {
+  auto& curl = curl_library::instance();
+  const std::shared_lock lock{curl.in_use};
+  if (curl.exiting.stop_requested()) throw std::runtime_error{"the process is exiting"};
+  return curl_transfer{curl, request}.run(stop);
+}
+
+}  // namespace understudy

@@ -1,0 +1,242 @@
+#include "runtime/live/net/http/http_connection_table.hpp"
+
+#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+http_response overloaded_response(const std::string& text) {
+  return http_failure(503, "rejected", "overloaded", text);
+}
+
+void log_eviction(const node_context* node, log_limiter& logged, const std::string& user,
+                  const char* holders, std::size_t limit) {
+  if (node == nullptr || !logged.should_log(user + holders, std::chrono::steady_clock::now()))
+    return;
+  const auto reason = std::string{holders} + " exceed " + mebibytes_text(limit) +
+                      "; look for slow clients or a flood, or raise memory_max";
+  node->ports.log->write(severity::warning, "http_client_evicted",
+                         {{"user", user}, {"reason", reason}});
+}
+
+http_connection_table::http_connection_table(const node_context* node)
+    : node_(node),
+      idle_bytes_((32u << 10) + (node != nullptr && node->certificates
+                                     ? (16u << 10) + tls_channel::open_memory_bytes
+                                     : 0)),
+      connections_max_(process_descriptor_budget().http_connections),
+      streams_max_(std::min(process_descriptor_budget().http_streams,
+                            account_->bound(memory_use::connections) / idle_bytes_)) {}
+
+http_connection_table::handle http_connection_table::add(std::function<void()> closer,
+                                                         phase state) {
+  const std::lock_guard lock{mutex_};
+  // Without users, no share bounds the connections, so a new one displaces an idle one.
+  if (state == reading && entries_[reading].size() > share_max()) close_reading(1);
+  const auto added = entries_[reading].insert(entries_[reading].end(), {std::move(closer)});
+  move_and_shed(added, state, 0);
+  grow_before_login(added, 0);
+  return added;
+}
+
+void http_connection_table::remove(handle connection) {
+  const std::lock_guard lock{mutex_};
+  move(connection, closed, 0);
+  entries_[closed].erase(connection);
+}
+
+void http_connection_table::update(handle connection, phase state) {
+  const std::lock_guard lock{mutex_};
+  move_and_shed(connection, state, 0);
+}
+
+void http_connection_table::close_idle(std::size_t limit) {
+  const std::lock_guard lock{mutex_};
+  close_reading(limit);
+}
+
+void http_connection_table::count_input(handle connection, std::size_t bytes) {
+  const std::lock_guard lock{mutex_};
+  grow_before_login(connection, bytes);
+}
+
+std::optional<http_response> http_connection_table::claim_share(handle connection,
+                                                                const std::string& name,
+                                                                user_role role) {
+  const std::lock_guard lock{mutex_};
+  return take_share(connection_shares_, connection, name, role);
+}
+
+std::optional<http_response> http_connection_table::admit_body(handle connection, phase state,
+                                                               const http_request& request,
+                                                               time_point started_at,
+                                                               time_point stale_at) {
+  constexpr std::size_t small_body_bytes_max = 4u << 10;
+  const std::lock_guard lock{mutex_};
+  connection->request_started_at = started_at;
+  move(connection, state, request.body.size());
+  if (request.body.size() <= small_body_bytes_max || connection->state == closed)
+    return std::nullopt;
+  const auto limit = body_limit(request);
+  const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
+  for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
+    if (const auto other = at++;
+        other != connection && other->bytes > 0 && other->request_started_at < stale_at)
+      close(other);
+  while (!fits())
+    if (!evict_upload_of_other_user(connection, limit)) {
+      move(connection, connection->state, 0);
+      return overloaded_response("the request bodies at this node have reached their limit of " +
+                                 std::to_string(limit >> 20) +
+                                 " MiB; retry later, or raise memory_max");
+    }
+  return std::nullopt;
+}
+
+std::optional<http_response> http_connection_table::admit_request(handle connection,
+                                                                  const http_request& request,
+                                                                  phase state) {
+  const std::lock_guard lock{mutex_};
+  // The client would never learn the outcome of a request that ran now.
+  if (connection->state == closed)
+    return overloaded_response("this node is closing the connection; retry on a new connection");
+  const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
+  const auto limit = is_service_request(request)
+                         ? fit_to_account(connection, connections_max_ - reserve)
+                         : connections_max_;
+  if (entries_[waiting].size() >= limit)
+    return overloaded_response("this node has reached its limit of " + std::to_string(limit) +
+                               " pending requests; retry later");
+  move_and_shed(connection, state, request.body.size());
+  return std::nullopt;
+}
+
+bool http_connection_table::is_crowding_out_requests(handle connection) const {
+  const std::lock_guard lock{mutex_};
+  return connection->state == waiting && entries_[waiting].size() > connections_max_ / 4;
+}
+
+std::optional<http_response> http_connection_table::admit_stream(handle connection) {
+  const std::lock_guard lock{mutex_};
+  if (const auto limit = fit_to_account(connection, streams_max_);
+      entries_[streaming].size() >= limit)
+    return http_error(503,
+                      "this node has reached its limit of " + std::to_string(limit) + " watches");
+  if (const auto user = connection->share)
+    if (auto refusal = take_share(stream_shares_, connection, *user, connection->role))
+      return refusal;
+  move_and_shed(connection, streaming, 0);
+  return std::nullopt;
+}
+
+std::size_t http_connection_table::count(phase state) const {
+  const std::lock_guard lock{mutex_};
+  return entries_[state].size();
+}
+
+bool http_connection_table::has_responses_in_progress() const {
+  const std::lock_guard lock{mutex_};
+  return !entries_[waiting].empty() || !entries_[responding].empty() ||
+         !entries_[streaming].empty();
+}
+
+// -- With the mutex held
+
+std::size_t http_connection_table::size() const {
+  return entries_[unauthenticated].size() + entries_[reading].size() + entries_[responding].size() +
+         entries_[waiting].size();
+}
+
+std::size_t http_connection_table::fit_to_account(handle connection, std::size_t usual) const {
+  return connection->share ? usual : std::min(usual, share_max());
+}
+
+std::size_t http_connection_table::body_limit(const http_request& request) const {
+  const auto at_least = [this](std::size_t shares) {
+    return std::clamp(shares * account_->guaranteed(), body_memory_.limit(), body_memory_.bound());
+  };
+  return at_least(2) + (is_service_request(request) ? 0 : at_least(4));
+}
+
+std::optional<http_response> http_connection_table::take_share(user_shares& shares,
+                                                               handle connection,
+                                                               const std::string& name,
+                                                               user_role role) {
+  auto acquired = shares.acquire(name, role, share_max());
+  if (!acquired) return overloaded_response(acquired.error().text);
+  connection->share = std::move(*acquired);
+  connection->role = role;
+  return std::nullopt;
+}
+
+void http_connection_table::grow_before_login(handle connection, std::size_t bytes) {
+  if (connection->state != unauthenticated) return;
+  // The parser holds the headers, of at most 16 KiB, in a buffer that doubles, and then in a map.
+  auto& held = connection->bytes_before_login;
+  const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
+  login_memory_.add(grown - std::exchange(held, grown));
+  for (const auto limit = login_memory_.limit(); login_memory_.bytes() > limit;)
+    evict(entries_[unauthenticated].begin(), "the connections without a login", limit);
+}
+
+void http_connection_table::move(handle connection, phase state, std::size_t bytes) {
+  if (connection->state == closed) return;
+  if (state != unauthenticated)
+    login_memory_.remove(std::exchange(connection->bytes_before_login, 0));
+  body_memory_.set(body_memory_.bytes() - std::exchange(connection->bytes, bytes) + bytes);
+  auto& previous = entries_[std::exchange(connection->state, state)];
+  entries_[state].splice(entries_[state].end(), previous, connection);
+  idle_memory_.set((size() - entries_[unauthenticated].size() + entries_[streaming].size()) *
+                   idle_bytes_);
+}
+
+void http_connection_table::move_and_shed(handle connection, phase state, std::size_t bytes) {
+  move(connection, state, bytes);
+  if (size() > connections_max_ && entries_[unauthenticated].size() > connections_max_ / 4)
+    close(entries_[unauthenticated].begin());
+  for (const auto candidates : {reading, unauthenticated, responding})
+    for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
+      if (size() <= connections_max_) return;
+      if (const auto oldest = at++; oldest != connection) close(oldest);
+    }
+}
+
+void http_connection_table::close(handle connection) {
+  move(connection, closed, 0);
+  connection->closer();
+}
+
+void http_connection_table::close_reading(std::size_t limit) {
+  for (const auto state : {unauthenticated, reading})
+    for (; limit > 0 && !entries_[state].empty(); --limit) close(entries_[state].begin());
+}
+
+void http_connection_table::evict(handle connection, const char* holders, std::size_t limit) {
+  close(connection);
+  log_eviction(node_, logged_, std::string{user_of(*connection)}, holders, limit);
+}
+
+bool http_connection_table::evict_upload_of_other_user(handle connection, std::size_t limit) {
+  std::map<std::string_view, std::size_t> totals;
+  for (const auto& each : entries_[reading]) totals[user_of(each)] += each.bytes;
+  const auto own = totals[user_of(*connection)];
+  const auto [user, bytes] =
+      *std::ranges::max_element(totals, {}, [](const auto& each) { return each.second; });
+  if (bytes <= 2 * own) return false;
+  const auto upload_size = [name = user](const entry& each) {
+    return user_of(each) == name ? each.bytes : 0;
+  };
+  evict(std::ranges::max_element(entries_[reading], {}, upload_size), "the request bodies", limit);
+  return true;
+}
+
+std::string_view http_connection_table::user_of(const entry& connection) {
+  return connection.share ? std::string_view{*connection.share} : std::string_view{};
+}
+
+}  // namespace understudy

@@ -1,0 +1,322 @@
+#include "runtime/live/net/http/http_exchange.hpp"
+
+#include "runtime/live/net/http/http_connection_table.hpp"
+
+#include <sys/eventfd.h>
+
+namespace understudy {
+
+http_mailbox::http_mailbox(std::shared_ptr<http_mailbox> worker)
+    : worker_(std::move(worker)), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+
+void http_mailbox::post(job next) {
+  std::unique_lock lock{mutex_};
+  if (closed_) return;
+  socket_jobs_.push_back(std::move(next));
+  if (socket_jobs_.size() > 1) return;
+  lock.unlock();
+  (void)::eventfd_write(wakeup_.get(), 1);
+}
+
+void http_mailbox::run_posted() {
+  socket_thread_ = std::this_thread::get_id();
+  std::unique_lock lock{mutex_};
+  const auto jobs = std::exchange(socket_jobs_, {});
+  lock.unlock();
+  for (const auto& each : jobs) each();
+}
+
+void http_mailbox::post_to_worker(job next) {
+  if (worker_) return worker_->post_to_worker(std::move(next));
+  const std::lock_guard lock{mutex_};
+  if (closed_) return;
+  worker_jobs_.push_back(std::move(next));
+  worker_has_jobs_.notify_one();
+}
+
+void http_mailbox::post_conversion(std::size_t bytes, job next) {
+  if (worker_) return worker_->post_conversion(bytes, std::move(next));
+  const std::lock_guard lock{mutex_};
+  if (closed_) return;
+  conversions_.emplace(converted_bytes_ + bytes, std::pair{bytes, std::move(next)});
+  worker_has_jobs_.notify_one();
+}
+
+void http_mailbox::run_worker() {
+  for (;;) {
+    std::unique_lock lock{mutex_};
+    worker_has_jobs_.wait(
+        lock, [this] { return closed_ || !worker_jobs_.empty() || !conversions_.empty(); });
+    if (closed_) return;
+    if (worker_jobs_.empty()) {
+      auto [bytes, conversion] = std::move(conversions_.extract(conversions_.begin()).mapped());
+      converted_bytes_ += bytes / (conversions_.size() + 1);
+      worker_jobs_.push_back(std::move(conversion));
+    }
+    const auto next = std::move(worker_jobs_.front());
+    worker_jobs_.pop_front();
+    lock.unlock();
+    next();
+  }
+}
+
+void http_mailbox::close() {
+  std::unique_lock lock{mutex_};
+  closed_ = true;
+  socket_thread_ = std::thread::id{};
+  worker_has_jobs_.notify_all();
+  const std::pair dropped{std::exchange(socket_jobs_, {}), std::exchange(worker_jobs_, {})};
+  const auto dropped_conversions = std::exchange(conversions_, {});
+  lock.unlock();  // Destroying a job may destroy a reply, which calls post().
+}
+
+/// The state that all copies of one http_reply share.
+struct http_reply::state {
+  using phase = http_exchange::phase;
+
+  ~state() {
+    advance(phase::waiting, phase::responded, [] {});
+    advance(phase::streaming, phase::aborted, [] {});
+  }
+
+  /// If the exchange is in the phase `from`: calls `update` under the lock, enters the phase `to`,
+  /// wakes the connection and returns true.
+  template <class Update>
+  bool advance(phase from, phase to, Update update) {
+    std::unique_lock lock{exchange->mutex};
+    if (exchange->state != from) return false;
+    exchange->state = to;
+    update();
+    lock.unlock();
+    const auto notify = [changed = exchange] {
+      if (changed->on_change) changed->on_change();
+    };
+    mailbox->is_socket_thread() ? notify() : mailbox->post(notify);
+    return true;
+  }
+
+  std::shared_ptr<http_mailbox> mailbox;
+  std::shared_ptr<http_exchange> exchange;
+  std::function<void(int)> on_send;
+  std::function<void(http_response&)> filter;
+};
+
+http_reply::http_reply(std::shared_ptr<http_mailbox> mailbox,
+                       std::shared_ptr<http_exchange> exchange)
+    : state_(std::make_shared<state>()) {
+  state_->mailbox = std::move(mailbox);
+  state_->exchange = std::move(exchange);
+}
+
+void http_reply::on_send(std::function<void(int)> callback) const {
+  state_->on_send = std::move(callback);
+}
+
+void http_reply::set_filter(std::function<void(http_response&)> filter) const {
+  state_->filter = std::move(filter);
+}
+
+void http_reply::send(http_response response) const {
+  if (state_->on_send) state_->on_send(response.status);
+  if (state_->filter) state_->filter(response);
+  state_->advance(state::phase::waiting, state::phase::responded,
+                  [&] { state_->exchange->response = std::move(response); });
+}
+
+void http_reply::set_fallback(std::chrono::milliseconds timeout, http_response fallback) const {
+  state_->advance(state::phase::waiting, state::phase::waiting, [&] {
+    state_->exchange->response = std::move(fallback);
+    state_->exchange->fallback_timeout = timeout;
+  });
+}
+
+void http_reply::start_long_poll(std::chrono::milliseconds timeout, http_response fallback) const {
+  set_fallback(timeout, std::move(fallback));
+  state_->advance(state::phase::waiting, state::phase::waiting,
+                  [&] { state_->exchange->is_long_poll = true; });
+}
+
+void http_reply::on_disconnect(std::function<void()> callback) const {
+  state_->exchange->on_disconnect = std::move(callback);
+}
+
+bool http_reply::is_abandoned() const {
+  const std::lock_guard lock{state_->exchange->mutex};
+  return state_->exchange->is_abandoned;
+}
+
+bool http_reply::start_stream(http_response head, stream_callback on_state) const {
+  return state_->advance(state::phase::waiting, state::phase::streaming, [&] {
+    state_->exchange->chunks = std::exchange(head.body, {});
+    state_->exchange->response = std::move(head);
+    state_->exchange->on_stream_state = std::move(on_state);
+  });
+}
+
+http_stream_state http_reply::write(std::string_view chunk) const {
+  auto outcome = http_stream_state::closed;
+  state_->advance(state::phase::streaming, state::phase::streaming, [&] {
+    auto& chunks = state_->exchange->chunks;
+    outcome =
+        chunks.size() < stream_buffer_bytes ? http_stream_state::open : http_stream_state::full;
+    if (outcome == http_stream_state::open) chunks += chunk;
+  });
+  return outcome;
+}
+
+void http_reply::finish() const {
+  state_->advance(state::phase::streaming, state::phase::finished, [] {});
+}
+
+void http_reply::run_on_worker(std::function<void()> job) const {
+  state_->mailbox->post_to_worker([reply = *this, job = std::move(job)] { reply.run(job); });
+}
+
+void http_reply::convert_on_worker(std::size_t bytes, std::function<void()> job) const {
+  state_->mailbox->post_conversion(bytes,
+                                   [reply = *this, job = std::move(job)] { reply.run(job); });
+}
+
+void http_reply::run_on_socket_thread(std::function<void()> job) const {
+  state_->mailbox->post([reply = *this, job = std::move(job)] { reply.run(job); });
+}
+
+void http_reply::run(const std::function<void()>& job) const {
+  try {
+    job();
+  } catch (...) {
+    send(http_error(500, "internal error"));
+  }
+}
+
+void unsent_output_account::set(holder& client, std::size_t bytes) {
+  const std::lock_guard lock{mutex_};
+  const auto limit = limit_(memory_);
+  // One response or event of any size fits, because the handler has already allocated the memory.
+  record(client, client.is_evicted ? 0 : std::min(bytes, limit / 4 * 3));
+  if (memory_.bytes() <= limit) return;
+  const std::vector<holder*> candidates{holders_.begin(), holders_.end()};
+  std::vector<memory_holder> sizes;
+  for (const auto* each : candidates) sizes.push_back({each->user, each->bytes});
+  for (const auto position : select_largest_holders(sizes, limit)) {
+    auto& victim = *candidates[position];
+    record(victim, 0);
+    victim.is_evicted = true;
+    victim.evict();
+    log_eviction(node_, logged_, victim.user, content_, limit);
+  }
+}
+
+void unsent_output_account::record(holder& client, std::size_t bytes) {
+  memory_.set(memory_.bytes() - std::exchange(client.bytes, bytes) + bytes);
+  bytes > 0 ? void(holders_.insert(&client)) : void(holders_.erase(&client));
+}
+
+exchange_driver::exchange_driver(exchange_transport& transport, unsent_output_account& outputs,
+                                 unsent_output_account::holder& client,
+                                 std::shared_ptr<const void> ticket)
+    : transport_(transport), outputs_(outputs), client_(client) {
+  exchange_->ticket = std::move(ticket);
+}
+
+exchange_driver::~exchange_driver() {
+  if (!has_ended()) end();
+  if (counted_bytes_ > 0) outputs_.set(client_, 0);
+}
+
+void exchange_driver::start(const http_server::handler& on_request, http_request&& request,
+                            std::shared_ptr<http_mailbox> mailbox) {
+  const http_reply reply{std::move(mailbox), exchange_};
+  reply.run([&] { on_request(std::move(request), reply); });
+  exchange_->on_change = [this] { transport_.wake(); };
+}
+
+void exchange_driver::advance(time_point now, bool has_input_ended) {
+  if (stage_ == stage::waiting) await_response(now, has_input_ended);
+  const auto held_back = is_streaming() ? forward_chunks(has_input_ended) : 0;
+  // Most responses leave at once, and so never take the account's lock.
+  if (const auto bytes = held_back + transport_.unsent_bytes(); bytes > 0 || counted_bytes_ > 0)
+    outputs_.set(client_, counted_bytes_ = bytes);
+}
+
+void exchange_driver::cut_short(http_response rejection) {
+  abandon();
+  std::unique_lock lock{exchange_->mutex};
+  if (exchange_->state == phase::waiting && !exchange_->response)
+    exchange_->response = std::move(rejection);
+  if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
+  lock.unlock();
+  advance({}, /*has_input_ended=*/true);
+}
+
+void exchange_driver::await_response(time_point now, bool has_input_ended) {
+  // Some clients close their sending side right after the request, and still read the response. A
+  // request therefore counts as abandoned only once it has waited unusually long.
+  constexpr std::chrono::milliseconds grace{100};
+  const bool may_abandon = has_input_ended && exchange_->on_disconnect;
+  std::unique_lock lock{exchange_->mutex};
+  if (const auto timeout = std::exchange(exchange_->fallback_timeout, std::nullopt)) {
+    fallback_at_ = now + *timeout;
+    abandon_at_ = now + grace;
+  }
+  if (exchange_->state == phase::waiting &&
+      (now >= fallback_at_ || (std::exchange(exchange_->is_long_poll, false) &&
+                               transport_.admit_long_lived(/*is_stream=*/false))))
+    exchange_->state = phase::responded;
+  const auto state = exchange_->state;
+  lock.unlock();
+  due_at_ = may_abandon && now < abandon_at_ ? std::min(fallback_at_, abandon_at_) : fallback_at_;
+  if (state == phase::waiting) return may_abandon && now >= abandon_at_ ? abandon() : void();
+  auto& response = exchange_->response;  // The handler can no longer change it.
+  if (state == phase::responded)
+    transport_.send_response(response ? std::move(*response) : http_error(500, "internal error"));
+  else if (auto refusal = transport_.admit_long_lived(/*is_stream=*/true))
+    transport_.send_response(std::move(*refusal));
+  else if (transport_.start_stream(std::move(*response)))
+    stage_ = stage::streaming;
+  if (!is_streaming()) end();
+}
+
+// Backpressure: the chunks wait in the exchange until the client has taken the earlier ones, and
+// the handler sees `full` once the waiting chunks reach stream_buffer_bytes.
+std::size_t exchange_driver::forward_chunks(bool is_cut_short) {
+  const bool has_room = transport_.unsent_bytes() == 0;
+  std::unique_lock lock{exchange_->mutex};
+  auto state = exchange_->state;
+  if (state == phase::streaming && is_cut_short) state = phase::aborted;
+  if (state == phase::streaming && (!has_room || exchange_->chunks.empty()))
+    return exchange_->chunks.size();
+  auto chunks = std::exchange(exchange_->chunks, {});
+  lock.unlock();
+  const bool was_full = chunks.size() >= http_reply::stream_buffer_bytes;
+  transport_.send_chunks(std::move(chunks), state);
+  // The callback is set before the stream starts, and is reset only on this thread.
+  if (state != phase::streaming)
+    end();
+  else if (was_full && exchange_->on_stream_state)
+    exchange_->on_stream_state(http_stream_state::open);
+  return 0;
+}
+
+void exchange_driver::abandon() {
+  std::unique_lock lock{exchange_->mutex};
+  exchange_->is_abandoned = true;
+  const bool is_waiting = exchange_->state == phase::waiting;
+  lock.unlock();
+  if (const auto callback = std::exchange(exchange_->on_disconnect, nullptr);
+      callback && is_waiting)
+    callback();
+}
+
+void exchange_driver::end() {
+  stage_ = stage::ended;
+  exchange_->on_change = nullptr;
+  abandon();
+  std::unique_lock lock{exchange_->mutex};
+  const bool was_streaming = std::exchange(exchange_->state, phase::closed) == phase::streaming;
+  const auto callback = std::exchange(exchange_->on_stream_state, nullptr);
+  lock.unlock();
+  if (was_streaming && callback) callback(http_stream_state::closed);
+}
+
+}  // namespace understudy

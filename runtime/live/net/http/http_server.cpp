@@ -1,0 +1,743 @@
+#include "runtime/live/net/http/http_server.hpp"
+
+#include "runtime/core/net/kj_support.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/live/net/http/http_connection_table.hpp"
+#include "runtime/live/net/http/http_exchange.hpp"
+#include "runtime/live/net/http/origin_check.hpp"
+#include "runtime/live/net/http/request_parser.hpp"
+#include "runtime/live/net/tls/tls_acceptor.hpp"
+#include "runtime/live/posix/thread_clocks.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+#include <fmt/format.h>
+#include <kj/async-io.h>
+#include <kj/async-unix.h>
+
+#include <algorithm>
+#include <array>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+/// What the threads of a server share.
+struct http_shared_state {
+  std::vector<std::string> names;
+  http_server::handler on_request;
+  http_timeouts timeouts;
+  std::atomic<bool> stopping{false};
+  node_ptr node;  ///< May be null.
+  std::optional<http_connection_table> table;
+  std::optional<unsent_output_account> outputs;
+
+  const user_directory* users() const {
+    return node && node->current_users() ? node->users.get() : nullptr;
+  }
+  /// Returns the reason for rejecting the Host header of `request`, or "".
+  std::string check_name(const http_request& request) const {
+    if (uses_tls() || is_open_to_all(request)) return {};
+    const auto reason = check_host(request.headers, names);
+    if (reason.empty() || !node || !node->settings) return reason;
+    return check_host(request.headers, node->settings->current()->parsed.http_hosts);
+  }
+  bool uses_tls() const { return node && node->certificates; }
+  /// Names the calling thread for the metrics, and for tools such as top.
+  void name_this_thread(const std::string& name) const {
+    (void)::pthread_setname_np(::pthread_self(), name.c_str());
+    if (node && node->threads) node->threads->add_this_thread(name);
+  }
+};
+
+struct socket_events {
+  kj::AsyncIoContext io = start_kj_event_loop();
+  std::uint64_t arrivals = 0;  ///< How often a socket has become readable.
+};
+
+/// One client's socket on KJ's event loop, with its buffers and its TLS.
+///
+/// Each event starts a turn, which sends and receives one bounded piece and then calls the owner,
+/// so that no client can hold up the others. A request costs few promises, and usually no timer.
+class client_socket final : private kj::TaskSet::ErrorHandler {
+ public:
+  /// The client has the time `progress` to accept each piece of output.
+  client_socket(socket_events& events, tls_connection& client, duration progress,
+                std::function<void()> on_turn)
+      : input(std::move(client.plaintext)),
+        has_input_ended(client.channel && client.channel->state() == tls_state::closed),
+        socket_(std::move(client.socket)),
+        tls_(std::move(client.channel)),
+        observer_(events.io.unixEventPort, socket_.get(), observer::OBSERVE_READ_WRITE),
+        timer_(events.io.provider->getTimer()),
+        progress_(progress),
+        on_turn_(std::move(on_turn)) {
+    tasks_.add(watch_input(events));
+    // After shut_down(), the input must be read to its end.
+    tasks_.add(
+        observer_.whenWriteDisconnected().then([this] { is_shut_down_ ? wake() : close(); }));
+    wake();
+  }
+
+  /// Resolves after close(). The owner then destroys the socket.
+  kj::Promise<void> when_closed() { return kj::mv(closed_->promise); }
+  void close() { closed_->fulfiller->fulfill(); }
+  /// Returns a function with which any thread can call close(). Only the socket's own thread may
+  /// touch a KJ promise, and the socket may be gone by the time that this thread runs.
+  std::function<void()> make_closer(std::shared_ptr<http_mailbox> own) const {
+    return [mailbox = std::move(own), closed = std::weak_ptr{closed_}] {
+      const auto close = [closed] {
+        if (const auto alive = closed.lock()) alive->fulfiller->fulfill();
+      };
+      mailbox->is_socket_thread() ? close() : mailbox->post(close);
+    };
+  }
+
+  /// Returns the time of the thread's last poll. The timers of all threads read the same clock.
+  time_point now() const {
+    return time_point{duration{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::NANOSECONDS}};
+  }
+  /// Starts another turn, after the events that are queued now.
+  void wake() {
+    if (std::exchange(is_woken_, true)) return;
+    tasks_.add(kj::evalLater([this] {
+      is_woken_ = false;
+      turn();
+    }));
+  }
+  /// Starts a turn at `time` or earlier, after which the owner must ask again. Each request moves
+  /// the deadline back, so the timer that is already set nearly always suffices.
+  void wake_by(time_point time) {
+    if (time >= alarm_at_) return;
+    alarm_at_ = time;
+    auto delay = timer_.afterDelay((time - now()).count() * kj::NANOSECONDS);
+    alarm_ = delay.then([this] { ring(); }).eagerlyEvaluate(nullptr);
+  }
+
+  void send(std::string bytes) {
+    output_ = output_.empty() ? std::move(bytes) : std::move(output_) + bytes;
+    flush();
+  }
+  /// Returns the size of the buffers for output, which are freed once everything is sent.
+  std::size_t unsent_bytes() const { return output_.size() + piece_.size(); }
+  /// Ends the output, which must have been sent. TLS's last record leaves only if there is room.
+  void shut_down() {
+    if (tls_) tls_->close(piece_);
+    if (tls_) (void)::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    piece_.clear();
+    (void)::shutdown(socket_.get(), SHUT_WR);
+    is_shut_down_ = true;
+  }
+
+  std::string input;  ///< The owner removes what it has used. Reading pauses while much is left.
+  /// The end of the socket counts even without TLS's close_notify, because HTTP detects a truncated
+  /// request by its length.
+  bool has_input_ended;
+
+ private:
+  using observer = kj::UnixEventPort::FdObserver;
+  static constexpr std::size_t read_bytes_max = 16u << 10;
+  static constexpr std::size_t piece_bytes_max = 64u << 10;
+
+  void taskFailed(kj::Exception&&) override { close(); }
+  bool is_open() const { return closed_->fulfiller->isWaiting(); }
+  bool can_receive() const {
+    return is_readable_ && !has_input_ended && input.size() < read_bytes_max / 2;
+  }
+
+  // All ready sockets are read before the first turn, which keeps the kernel's code and then the
+  // handler's code in the processor's caches (cohort scheduling).
+  kj::Promise<void> watch_input(socket_events& events) {
+    return observer_.whenBecomesReadable().then([this, &events] {
+      ++events.arrivals;
+      is_readable_ = true;
+      if (can_receive()) receive();
+      wake();
+      return watch_input(events);
+    });
+  }
+
+  void ring() {
+    alarm_at_ = time_point::max();
+    wake();
+  }
+
+  void turn() {
+    if (can_receive()) receive();
+    if (is_open()) flush();
+    if (is_open()) on_turn_();
+    if (!is_open()) return;
+    if (input.empty()) std::string{}.swap(input);
+    if (can_receive() || (is_writable_ && unsent_bytes() > 0)) wake();
+    if (piece_due_at_) now() < *piece_due_at_ ? wake_by(*piece_due_at_) : close();
+  }
+
+  void receive() {
+    std::array<char, read_bytes_max> buffer;
+    const auto size = buffer.size() - input.size();
+    const auto count = ::recv(socket_.get(), buffer.data(), size, 0);
+    if (count < 0) return errno == EAGAIN ? void(is_readable_ = false) : close();
+    const std::string_view bytes{buffer.data(), static_cast<std::size_t>(count)};
+    // A short read has emptied the socket, which saves the read that would fail with EAGAIN.
+    is_readable_ = bytes.size() == size || observer_.atEndHint().orDefault(true);
+    has_input_ended = bytes.empty();
+    if (!tls_) return void(input += bytes);
+    has_input_ended |= tls_->receive(bytes, input, piece_) == tls_state::closed;
+  }
+
+  /// Sends the next piece of the output, as far as the socket accepts it.
+  void flush() {
+    if (piece_.empty() && !output_.empty()) {
+      const auto next = std::string_view{output_}.substr(output_taken_, piece_bytes_max);
+      tls_ ? tls_->seal(next, piece_) : void(piece_ = next);
+      if ((output_taken_ += next.size()) == output_.size()) {
+        std::string{}.swap(output_);
+        output_taken_ = 0;
+      }
+    }
+    if (tls_ && tls_->state() == tls_state::failed) {
+      shut_down();
+      return close();
+    }
+    if (piece_.empty() || !is_writable_) return;
+    const auto count = ::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    if (count < 0 && errno != EAGAIN) return close();
+    if (std::cmp_equal(count, piece_.size())) {
+      std::string{}.swap(piece_);
+      return piece_due_at_.reset();
+    }
+    if (!piece_due_at_) piece_due_at_ = now() + progress_;
+    if (count >= 0) return void(piece_.erase(0, static_cast<std::size_t>(count)));
+    is_writable_ = false;
+    tasks_.add(observer_.whenBecomesWritable().then([this] {
+      is_writable_ = true;
+      turn();
+    }));
+  }
+
+  const owned_socket socket_;
+  const std::unique_ptr<tls_channel> tls_;  ///< Null without TLS.
+  observer observer_;
+  kj::Timer& timer_;
+  const duration progress_;
+  const std::function<void()> on_turn_;
+  const std::shared_ptr<kj::PromiseFulfillerPair<void>> closed_ =
+      std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
+  std::string output_;
+  std::size_t output_taken_ = 0;  ///< The bytes of `output_` that have gone to `piece_`.
+  std::string piece_;             ///< The next bytes for the socket, encrypted if TLS is used.
+  std::optional<time_point> piece_due_at_;
+  bool is_readable_ = true;
+  bool is_writable_ = true;
+  bool is_woken_ = false;
+  bool is_shut_down_ = false;
+  time_point alarm_at_ = time_point::max();
+  kj::Promise<void> alarm_ = nullptr;
+  kj::TaskSet tasks_{*this};
+};
+
+/// Returns the login from the Authorization header, which takes precedence over a certificate.
+/// Returns nullopt if the header is invalid.
+std::optional<login> login_of(const user_table& table, const http_request& request) {
+  const auto header = request.headers.find("Authorization");
+  return header == request.headers.end() ? request.client : table.log_in_by_header(header->second);
+}
+
+/// A browser adds a cached password and a client certificate to the requests of any page, even
+/// without a preflight. A page of another origin therefore counts only with its own bearer token.
+void drop_ambient_login(http_request& request) {
+  request.client = {};
+  if (const auto header = request.headers.find("Authorization");
+      header != request.headers.end() &&
+      !equals_ignoring_case(header->second.substr(0, 7), "Bearer "))
+    request.headers.erase(header);
+}
+
+/// Sets `request.client`. Returns the response if the credentials are invalid, or if the client
+/// must log in.
+std::optional<http_response> authenticate(const user_directory& users, http_request& request) {
+  const auto table = users.current();
+  const auto client = login_of(*table, request);
+  const auto* rights = client ? table->find(*client) : nullptr;
+  if (rights != nullptr && rights->role != user_role::none) {
+    request.client = *client;
+    return std::nullopt;
+  }
+  if (table->is_pending())
+    return http_failure(503, "rejected", "stopping", std::string{users_pending_text},
+                        users_pending_code);
+  users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
+               request.peer);
+  auto response = http_error(
+      401, rights != nullptr ? "log in with a user's secret or certificate; for the command line, "
+                               "set UNDERSTUDY_SECRET_FILE"
+                             : "the user or the secret is unknown; check `users list`");
+  response.headers = login_challenge();
+  return response;
+}
+
+/// Serves the requests of one client, one at a time: reads and admits a request, and then is the
+/// transport of its exchange_driver.
+class http_connection final : private exchange_transport {
+ public:
+  http_connection(socket_events& events, tls_connection& client, http_shared_state& server,
+                  std::shared_ptr<http_mailbox> mailbox)
+      : server_(server),
+        table_(*server.table),
+        mailbox_(std::move(mailbox)),
+        peer_(peer_address_text(client.socket.get())),
+        certificate_(client.client),
+        reading_(server.users() != nullptr ? table_.unauthenticated : table_.reading),
+        socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
+        deadline_(socket_.now() + 2 * server.timeouts.header),
+        output_{socket_.make_closer(mailbox_)},
+        entry_(table_.add(output_.evict, reading_)) {}
+  ~http_connection() {
+    driver_.reset();
+    table_.remove(entry_);
+  }
+
+  kj::Promise<void> when_closed() { return socket_.when_closed(); }
+
+ private:
+  enum class stage {
+    fresh,       ///< The client has sent nothing yet.
+    idle,        ///< Between two requests.
+    reading,     ///< `parser_` has the beginning of a request.
+    responding,  ///< The driver is at work, or the socket has yet to send the response.
+    /// The output has ended, and the client has yet to close. Closing a socket with unread input
+    /// would cause a TCP reset, which could make the client lose the response.
+    lingering
+  };
+
+  void take_turn() {
+    if (stage_ == stage::fresh || stage_ == stage::idle) await_request();
+    if (stage_ == stage::reading) read_request();
+    if (stage_ == stage::responding) respond();
+    if (stage_ == stage::lingering && has_waited_enough()) socket_.close();
+    if (stage_ >= stage::responding && is_last_) socket_.input.clear();
+    socket_.wake_by(deadline_);
+  }
+
+  bool has_waited_enough() const { return socket_.has_input_ended || socket_.now() >= deadline_; }
+
+  // -- Reading a request
+
+  void await_request() {
+    if (socket_.input.empty()) return has_waited_enough() ? shut_down() : void();
+    const auto head_due_at = socket_.now() + server_.timeouts.header;
+    deadline_ = stage_ == stage::fresh ? std::min(deadline_, head_due_at) : head_due_at;
+    parser_ = request_parser::create();
+    stage_ = stage::reading;
+  }
+
+  void read_request() {
+    std::string_view rest = socket_.input;
+    auto& parsed = *parser_;
+    const bool has_input = !rest.empty();
+    if (has_input && !has_logged_in()) table_.count_input(entry_, rest.size());
+    if (!parsed.has_head && parsed.parse_head(rest))
+      if (auto refusal = admit_head(parsed)) return refuse(std::move(*refusal));
+    const bool is_complete = parsed.parse_body(rest);
+    socket_.input.erase(0, socket_.input.size() - rest.size());
+    if (parsed.rejection) return refuse(std::move(*parsed.rejection));
+    if (has_input && parsed.has_head) {
+      count_body(parsed);
+      if (is_complete) return call_handler();
+      if (std::exchange(parsed.awaits_continue, false))
+        socket_.send("HTTP/1.1 100 Continue\r\n\r\n");
+      deadline_ = socket_.now() + server_.timeouts.progress;
+    }
+    if (socket_.has_input_ended) return socket_.close();
+    if (socket_.now() >= deadline_) refuse(http_error(408, "timed out waiting for the request"));
+  }
+
+  /// Checks the client before the body is read. Returns the response if the request ends here.
+  std::optional<http_response> admit_head(request_parser& parsed) {
+    auto& request = parsed.request;
+    auto origin = check_origin(request, server_.node.get(), server_.uses_tls());
+    cors_ = std::move(origin.cors);
+    // A preflight has no login, and so must not keep its connection.
+    if (request.method == "OPTIONS") return origin.response;
+    request.peer = peer_;
+    request.client = certificate_;
+    if (origin.is_foreign && !cors_.empty()) drop_ambient_login(request);
+    if (const auto* users = server_.users())
+      if (auto refusal = log_in(*users, request))
+        return for_browser(std::move(*refusal), cors_, parsed.is_watch);
+    request.headers.erase("Authorization");
+    refusal_ = std::move(origin.response);
+    if (const auto reason = server_.check_name(request); !refusal_ && !reason.empty())
+      refusal_ = http_error(403, reason);
+    is_last_ = !parsed.allows_keep_alive || !has_logged_in();
+    body_started_at_ = socket_.now();
+    return std::nullopt;
+  }
+
+  /// Sets the client of `request`, and counts the connection against the user's share. Returns the
+  /// response if the request is refused. A probe is never refused, and counts against no share.
+  std::optional<http_response> log_in(const user_directory& users, http_request& request) {
+    if (is_open_to_all(request)) {
+      request.client = login_of(*users.current(), request).value_or(login{});
+      return std::nullopt;
+    }
+    if (auto refusal = authenticate(users, request)) return refusal;
+    if (!has_share_ || output_.user != request.client.user) {
+      const auto table = users.current();
+      const auto* rights = table->find(request.client);
+      const auto role = rights != nullptr ? rights->role : user_role::none;
+      if (auto refusal = table_.claim_share(entry_, request.client.user, role)) return refusal;
+      output_.user = request.client.user;
+      has_share_ = true;
+    }
+    reading_ = table_.reading;
+    return std::nullopt;
+  }
+
+  /// Returns false if the node has users and the client has sent only a probe so far.
+  bool has_logged_in() const { return reading_ != table_.unauthenticated; }
+
+  /// Returns the phase to record for `state`. A probe must not gain the protection of a login.
+  http_connection_table::phase phase_for(http_connection_table::phase state) const {
+    return has_logged_in() ? state : reading_;
+  }
+
+  /// Discards a body that finds no room.
+  void count_body(request_parser& parsed) {
+    const auto stale_at = socket_.now() - server_.timeouts.progress;
+    auto refusal = table_.admit_body(entry_, reading_, parsed.request, body_started_at_, stale_at);
+    if (!refusal) return;
+    if (!refusal_) refusal_ = std::move(refusal);
+    parsed.discards_body = true;
+    std::string{}.swap(parsed.request.body);
+  }
+
+  /// Sends `response` to a request that has not been read to its end, and ends the connection.
+  void refuse(http_response response) {
+    is_last_ = true;
+    stage_ = stage::responding;
+    table_.update(entry_, reading_);
+    parser_.reset();
+    socket_.send(serialize_http(response));
+  }
+
+  void call_handler() {
+    stage_ = stage::responding;
+    const auto parsed = std::move(parser_);
+    auto& request = parsed->request;
+    form_ = {parsed->is_head, parsed->is_watch, parsed->is_http_1_0};
+    if (!refusal_) refusal_ = table_.admit_request(entry_, request, phase_for(table_.waiting));
+    if (refusal_) return send_response(*std::exchange(refusal_, std::nullopt));
+    driver_.emplace(static_cast<exchange_transport&>(*this), *server_.outputs, output_);
+    driver_->start(server_.on_request, std::move(request), mailbox_);
+  }
+
+  // -- Sending the response
+
+  void respond() {
+    const bool has_next_request = !is_last_ && !socket_.input.empty();
+    if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended && !has_next_request);
+    deadline_ = driver_ ? driver_->due_at() : time_point::max();
+    if ((driver_ && !driver_->has_ended()) || socket_.unsent_bytes() > 0) return;
+    driver_.reset();
+    table_.update(entry_, reading_);
+    if (is_last_) return shut_down();
+    stage_ = stage::idle;
+    deadline_ = socket_.now() + server_.timeouts.idle;
+    if (!socket_.input.empty() || socket_.has_input_ended) socket_.wake();
+  }
+
+  void shut_down() {
+    socket_.shut_down();
+    is_last_ = true;
+    stage_ = stage::lingering;
+    deadline_ = socket_.now() + server_.timeouts.progress;
+  }
+
+  void wake() override { socket_.wake(); }
+  std::size_t unsent_bytes() const override { return socket_.unsent_bytes(); }
+
+  std::optional<http_response> admit_long_lived(bool is_stream) override {
+    if (!is_stream && !table_.is_crowding_out_requests(entry_)) return std::nullopt;
+    auto refusal = is_stream_ ? std::nullopt : table_.admit_stream(entry_);
+    is_stream_ = !refusal;
+    is_last_ |= is_stream || is_stream_;
+    return refusal;
+  }
+
+  void send_response(http_response response) override {
+    response = for_browser(std::move(response), cors_, form_.is_watch);
+    is_last_ |= server_.stopping;
+    auto bytes = serialize_http_head(
+        response, fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "",
+                              response.body.size()));
+    if (!form_.is_head) bytes += response.body;
+    socket_.send(std::move(bytes));
+    if (!is_stream_ && unsent_bytes() > 0) table_.update(entry_, phase_for(table_.responding));
+  }
+
+  // An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
+  bool start_stream(http_response head) override {
+    const std::string coding = form_.is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
+    head = for_browser(std::move(head), cors_, form_.is_watch);
+    socket_.send(serialize_http_head(head, "Connection: close\r\n" + coding));
+    return !form_.is_head;
+  }
+
+  // Without the last, empty chunk, the client sees that the stream is truncated.
+  void send_chunks(std::string chunks, http_exchange::phase state) override {
+    if (form_.is_http_1_0) return socket_.send(std::move(chunks));
+    if (!chunks.empty()) chunks.insert(0, fmt::format("{:x}\r\n", chunks.size())).append("\r\n");
+    if (state == http_exchange::phase::finished) chunks += "0\r\n\r\n";
+    socket_.send(std::move(chunks));
+  }
+
+  http_shared_state& server_;
+  http_connection_table& table_;
+  const std::shared_ptr<http_mailbox> mailbox_;  ///< The mailbox of the connection's thread.
+  const std::string peer_;
+  const login certificate_;
+  /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
+  http_connection_table::phase reading_;
+  client_socket socket_;
+  stage stage_ = stage::fresh;
+  time_point deadline_;  ///< The end of the current wait.
+  time_point body_started_at_;
+  unsent_output_account::holder output_;  ///< Also names the user whose share the connection uses.
+  bool has_share_ = false;
+  bool is_last_ = false;    ///< True if the connection ends after the current request.
+  bool is_stream_ = false;  ///< True once the table counts the connection as a stream.
+  std::unique_ptr<request_parser> parser_;
+  std::optional<http_response> refusal_;  ///< The response that waits for the end of the body.
+  http_headers cors_;
+  struct {
+    bool is_head, is_watch, is_http_1_0;
+  } form_{};  ///< What the current request says about the form of its response.
+  std::optional<exchange_driver> driver_;
+  /// Declared last, so that an exception in the constructor leaves no entry behind.
+  const http_connection_table::handle entry_;
+};
+
+/// What other threads know of one socket thread.
+struct socket_thread {
+  std::shared_ptr<http_mailbox> mailbox;
+  /// Starts to serve a connection. Only the thread itself sets and calls this function.
+  std::function<void(tls_connection&)> adopt = {};
+  std::thread handle = {};
+};
+
+/// Gives the new connections to the socket threads in turn.
+///
+/// With SO_REUSEPORT, the kernel would choose the thread by a hash. That spreads the few
+/// connections of a proxy unevenly, and lets a second node bind the same port by mistake.
+class connection_dispatcher {
+ public:
+  connection_dispatcher(std::vector<socket_thread>& threads, const http_connection_table& table)
+      : threads_(threads), table_(table) {}
+
+  /// Takes over `client`, whose channel is null without TLS. Only one thread may call.
+  void dispatch(std::shared_ptr<tls_connection> client) {
+    auto& target = threads_[dispatched_++ % threads_.size()];
+    ++in_transit_;
+    const auto adopt = [this, &target, client = std::move(client)] {
+      // KJ throws if the kernel has no memory to watch another socket.
+      (void)kj::runCatchingExceptions([&] { target.adopt(*client); });
+      --in_transit_;
+    };
+    target.mailbox->is_socket_thread() ? adopt() : target.mailbox->post(adopt);
+  }
+
+  /// Returns true if new connections must wait. No limit of the table
+  /// counts the sockets that a thread has yet to adopt or to close, so a flood could otherwise
+  /// take all descriptors while one thread waits for a core.
+  bool is_behind() const {
+    // An adoption closes the displaced socket before it ends the transit. In the other order of
+    // the two readings, that socket could be missing from both.
+    const std::size_t in_transit = in_transit_;
+    return in_transit + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
+  }
+
+ private:
+  std::vector<socket_thread>& threads_;
+  const http_connection_table& table_;
+  std::size_t dispatched_ = 0;
+  std::atomic<std::size_t> in_transit_{0};
+};
+
+/// The event loop of one socket thread. The loop serves its connections and runs the posted jobs.
+class http_loop final : private kj::TaskSet::ErrorHandler {
+ public:
+  http_loop(http_shared_state& server, connection_dispatcher& dispatcher, socket_thread& own)
+      : server_(server), table_(*server.table), dispatcher_(dispatcher), mailbox_(own.mailbox) {
+    own.adopt = [this](tls_connection& client) { serve(client); };
+    // Poll the sockets and the timers even if one fast client always has more input. A new
+    // connection needs several polls, and an event of an upload decrypts and copies kilobytes.
+    io_.waitScope.setBusyPollInterval(32);
+  }
+
+  /// Serves until the server stops, and then finishes the responses in progress. Meanwhile accepts
+  /// the cleartext connections of `listeners`, for all threads.
+  void run(const std::vector<owned_socket>& listeners) {
+    observer wakeup{io_.unixEventPort, mailbox_->wakeup_descriptor(), observer::OBSERVE_READ};
+    kj::Vector<kj::Promise<void>> accepting;
+    for (const auto& each : listeners) {
+      auto backlog = kj::heap<observer>(io_.unixEventPort, each.get(), observer::OBSERVE_READ);
+      auto forever = accept_forever(each.get(), *backlog);
+      accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
+    }
+    while (!server_.stopping) {
+      auto woken = wakeup.whenBecomesReadable();
+      mailbox_->run_posted();
+      if (server_.stopping) break;
+      woken.wait(io_.waitScope);
+      serve_ready_sockets();
+    }
+    accepting.clear();
+    const auto deadline = timer_.now() + kj::SECONDS;
+    do {
+      table_.close_idle(SIZE_MAX);
+      mailbox_->run_posted();
+      timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
+    } while (table_.has_responses_in_progress() && timer_.now() < deadline);
+  }
+
+ private:
+  using observer = kj::UnixEventPort::FdObserver;
+
+  /// Lets the jobs wait while requests keep arriving, but at most for one tick of KJ's timer. The
+  /// handler then submits larger batches, which cost all threads and nodes less for each request.
+  void serve_ready_sockets() {
+    const auto deadline = timer_.now() + kj::MILLISECONDS;
+    for (auto seen = events_.arrivals - 1; seen != events_.arrivals && timer_.now() < deadline;) {
+      seen = events_.arrivals;
+      io_.unixEventPort.poll();
+      kj::evalLast([] {}).exclusiveJoin(timer_.atTime(deadline)).wait(io_.waitScope);
+    }
+  }
+
+  kj::Promise<void> accept_forever(int listener, observer& backlog) {
+    return kj::evalLater([this, listener, &backlog] { return accept(listener, backlog); })
+        .then([this, listener, &backlog] { return accept_forever(listener, backlog); });
+  }
+
+  /// Accepts at most one connection, and resolves when the next attempt is due. KJ's own listener
+  /// would tie the socket to this thread.
+  kj::Promise<void> accept(int listener, observer& backlog) {
+    if (dispatcher_.is_behind()) return timer_.afterDelay(kj::MILLISECONDS);
+    owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+    if (socket) {
+      const int on = 1;
+      (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      dispatcher_.dispatch(
+          std::make_shared<tls_connection>(tls_connection{std::move(socket), nullptr}));
+      return kj::READY_NOW;
+    }
+    if (errno == EAGAIN) return backlog.whenBecomesReadable();
+    // The other errors concern only the connection, for example because the client has left.
+    if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
+      return timer_.afterDelay(kj::MILLISECONDS);
+    // The process has no descriptor left. Without a pause, retrying would occupy the thread.
+    table_.close_idle(1);
+    return timer_.afterDelay(100 * kj::MILLISECONDS);
+  }
+
+  /// Starts to serve a new connection.
+  void serve(tls_connection& client) {
+    auto connection = kj::heap<http_connection>(events_, client, server_, mailbox_);
+    auto served = connection->when_closed();
+    connections_.add(served.attach(kj::mv(connection)));
+  }
+
+  /// Ignores an I/O error, which has closed the affected connection.
+  void taskFailed(kj::Exception&&) override {}
+
+  http_shared_state& server_;
+  http_connection_table& table_;
+  connection_dispatcher& dispatcher_;
+  const std::shared_ptr<http_mailbox> mailbox_;
+  socket_events events_;
+  kj::AsyncIoContext& io_ = events_.io;
+  kj::Timer& timer_ = io_.provider->getTimer();
+  kj::TaskSet connections_{*this};
+};
+
+}  // namespace
+
+struct http_server::impl : http_shared_state {
+  std::vector<owned_socket> listeners;  ///< Move to `tls`, or to the first socket thread.
+  std::uint16_t port = 0;
+  std::vector<socket_thread> threads;  ///< The first mailbox also has the jobs of `worker`.
+  std::optional<connection_dispatcher> dispatcher;
+  std::optional<tls_acceptor> tls;
+  std::thread worker;
+};
+
+http_server::http_server(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
+
+result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
+                                                       std::vector<std::string> names) {
+  auto bound = listen_on_all(address, "admin");
+  if (!bound) return bound.error();
+  auto state = std::make_unique<impl>();
+  state->listeners = std::move(*bound);
+  state->port = bound_port(state->listeners.front());
+  state->names = std::move(names);
+  state->names.push_back(address.host);
+  std::array<char, 256> own{};
+  if (::gethostname(own.data(), own.size() - 1) == 0) state->names.emplace_back(own.data());
+  return std::unique_ptr<http_server>{new http_server{std::move(state)}};
+}
+
+std::uint16_t http_server::port() const {
+  return impl_->port;
+}
+
+void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr node,
+                        unsigned threads) {
+  auto& server = *impl_;
+  server.node = std::move(node);
+  server.on_request = std::move(on_request);
+  server.timeouts = timeouts;
+  server.table.emplace(server.node.get());
+  server.outputs.emplace(server.node.get(), memory_use::http_responses, &memory_claim::limit,
+                         "the unsent responses");
+  const auto first = std::make_shared<http_mailbox>();
+  server.threads.push_back({first});
+  while (server.threads.size() < threads)
+    server.threads.push_back({std::make_shared<http_mailbox>(first)});
+  server.dispatcher.emplace(server.threads, *server.table);
+  if (server.uses_tls())
+    server.tls.emplace(
+        server.node, std::exchange(server.listeners, {}),
+        tls_acceptor::options{
+            "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
+            server.table->connections_max(),
+            std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher),
+            std::bind_front(&connection_dispatcher::is_behind, &*server.dispatcher)});
+  server.worker = std::thread{[&server, first] {
+    server.name_this_thread("http_worker");
+    first->run_worker();
+  }};
+  for (std::size_t i = 0; i < server.threads.size(); ++i)
+    server.threads[i].handle =
+        std::thread{[&server, i, listeners = std::exchange(server.listeners, {})] {
+          server.name_this_thread("http_" + std::to_string(i));
+          http_loop{server, *server.dispatcher, server.threads[i]}.run(listeners);
+        }};
+}
+
+http_server::~http_server() {
+  impl_->tls.reset();
+  impl_->stopping = true;
+  for (auto& each : impl_->threads) each.mailbox->post([] {});
+  for (auto& each : impl_->threads)
+    if (each.handle.joinable()) each.handle.join();
+  for (auto& each : impl_->threads) each.mailbox->close();
+  if (impl_->worker.joinable()) impl_->worker.join();
+}
+
+}  // namespace understudy

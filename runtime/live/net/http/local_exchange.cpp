@@ -1,0 +1,151 @@
+#include "runtime/live/net/http/local_exchange.hpp"
+
+#include "runtime/core/net/entity_path.hpp"
+#include "runtime/live/net/http/origin_check.hpp"
+#include "runtime/live/net/http/request_parser.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// Passes the head of `input` to `parser`, as the node's port would. Returns the response if the
+/// request is invalid.
+std::optional<http_response> parse_head(const local_request& input, request_parser& parser) {
+  auto head = input.method + ' ' + input.target + " HTTP/1.1\r\n";
+  std::ptrdiff_t lines = 1;
+  for (const auto& [name, value] : input.headers) {
+    // The program's server has already decoded the body, and the pseudo-headers of HTTP/2.
+    if (name.starts_with(':') || equals_ignoring_case(name, "Content-Length") ||
+        equals_ignoring_case(name, "Transfer-Encoding"))
+      continue;
+    // The program often passes on all headers, so these come from the end user.
+    if (equals_ignoring_case(name, caller_header) || equals_ignoring_case(name, groups_header))
+      return http_failure(403, "rejected", "notPermitted",
+                          "the server determines the caller; omit the header " + name);
+    if (name.find(':') != name.npos) return http_error(400, "a header is malformed");
+    head.append(name).append(": ").append(value).append("\r\n");
+    ++lines;
+  }
+  if (std::ranges::count(head, '\n') != lines)
+    return http_error(400, "the URL or a header contains a line break");
+  head += "Content-Length: " + std::to_string(input.body.size()) + "\r\n\r\n";
+  std::string_view rest = head;
+  return parser.parse_head(rest) ? std::nullopt : parser.rejection;
+}
+
+}  // namespace
+
+std::optional<http_request> local_exchange::parse(local_request input) {
+  const auto refuse = [this](http_response response) {
+    respond(std::move(response));
+    return std::nullopt;
+  };
+  is_head_ = input.method == "HEAD";
+  const auto parser = request_parser::create();
+  if (auto refusal = parse_head(input, *parser)) return refuse(std::move(*refusal));
+  auto request = std::move(parser->request);
+  request.body = request.method == "POST" || input.body.empty() ? std::move(input.body) : "...";
+  request.peer = "program";
+  request.is_from_program = true;
+  request.headers.erase("Authorization");
+  if (input.caller)
+    if (const auto named = name_caller(request, *input.caller); !named)
+      return refuse(http_error(400, named.error().text));
+  is_watch_ = parser->is_watch;
+  return request;
+}
+
+// -- The server's side
+
+void local_exchange::connect(std::function<void()> wake_server, http_headers headers) {
+  wake_server_ = std::move(wake_server);
+  added_headers_ = std::move(headers);
+}
+
+void local_exchange::respond(http_response response, bool is_stream,
+                             std::shared_ptr<const void> ticket) {
+  response = for_browser(std::move(response), added_headers_, is_watch_);
+  if (is_head_) response.body.clear();
+  std::unique_lock lock{mutex_};
+  response_ = std::move(response);
+  if (!is_cancelled_) ticket_ = std::move(ticket);
+  is_stream_ = is_stream && !is_head_;
+  is_cancelled_ |= is_stream && is_head_;
+  has_ended_ = !is_stream_;
+  notify(lock);
+}
+
+void local_exchange::write(std::string chunks, bool is_last) {
+  std::unique_lock lock{mutex_};
+  if (!is_cancelled_) chunks_ = chunks_.empty() ? std::move(chunks) : chunks_ + chunks;
+  has_ended_ |= is_last;
+  notify(lock);
+}
+
+std::size_t local_exchange::unread_bytes() const {
+  const std::lock_guard lock{mutex_};
+  return chunks_.size();
+}
+
+bool local_exchange::is_cancelled() const {
+  const std::lock_guard lock{mutex_};
+  return is_cancelled_;
+}
+
+void local_exchange::notify(std::unique_lock<std::mutex>& lock) {
+  auto on_response = response_ ? std::exchange(on_response_, nullptr) : nullptr;
+  auto on_chunks = is_readable() ? std::exchange(on_chunks_, nullptr) : nullptr;
+  auto chunks = on_chunks ? std::exchange(chunks_, {}) : std::string{};
+  lock.unlock();
+  changed_.notify_all();
+  if (on_response) run_(std::move(on_response));
+  if (!chunks.empty()) wake_server_();
+  if (on_chunks)
+    run_([callback = std::move(on_chunks), taken = std::move(chunks)]() mutable {
+      callback(std::move(taken));
+    });
+}
+
+// -- The program's side
+
+std::pair<const http_response&, bool> local_exchange::wait() {
+  std::unique_lock lock{mutex_};
+  changed_.wait(lock, [this] { return response_.has_value(); });
+  ticket_.reset();
+  return {*response_, is_stream_};
+}
+
+void local_exchange::when_responded(std::function<void()> callback) {
+  std::unique_lock lock{mutex_};
+  on_response_.swap(callback);
+  notify(lock);
+}
+
+std::string local_exchange::read() {
+  std::unique_lock lock{mutex_};
+  changed_.wait(lock, [this] { return is_readable(); });
+  auto chunks = std::exchange(chunks_, {});
+  lock.unlock();
+  if (!chunks.empty()) wake_server_();
+  return chunks;
+}
+
+void local_exchange::read(std::function<void(std::string)> callback) {
+  std::unique_lock lock{mutex_};
+  on_chunks_.swap(callback);
+  notify(lock);
+}
+
+void local_exchange::cancel() {
+  std::unique_lock lock{mutex_};
+  const bool was_running = !std::exchange(is_cancelled_, true) && !has_ended_;
+  std::string{}.swap(chunks_);
+  ticket_.reset();
+  notify(lock);
+  if (was_running) wake_server_();
+}
+
+}  // namespace understudy

@@ -1,0 +1,106 @@
+#include "runtime/live/net/http/origin_check.hpp"
+
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+#include <algorithm>
+#include <arpa/inet.h>
+#include <array>
+#include <string_view>
+
+namespace understudy {
+
+namespace {
+
+/// "host.example:8101" and "[::1]:8101" without the port and the brackets.
+std::string host_without_port(std::string_view authority) {
+  if (authority.starts_with('[')) return std::string{authority.substr(1, authority.find(']') - 1)};
+  auto host = authority.substr(0, authority.rfind(':'));
+  if (host.ends_with('.')) host.remove_suffix(1);
+  return std::string{host};
+}
+
+bool is_ip_address(const std::string& host) {
+  std::array<unsigned char, 16> bytes{};
+  return ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1 ||
+         ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;  // "::ffff:10.0.0.1" has dots
+}
+
+std::string host_header_of(const http_headers& headers) {
+  const auto at = headers.find("Host");
+  return at == headers.end() ? "" : at->second;
+}
+
+http_headers cors_headers(const http_request& request, const std::string& origin,
+                          const std::vector<std::string>& allowed) {
+  if (std::ranges::count(allowed, origin) == 0 ||
+      !(is_service_request(request) || request.path == "/api/v1/services"))
+    return {};
+  return {{"Access-Control-Allow-Origin", origin},
+          {"Access-Control-Expose-Headers",
+           "ETag, Location, Understudy-Age-Ms, Understudy-Index, Understudy-User"},
+          {"Vary", "Origin"}};
+}
+
+http_response preflight_response(http_headers headers) {
+  if (headers.empty()) {
+    auto refusal = http_error(
+        405,
+        "OPTIONS is only for the paths of services, from an origin in http_origins of [cluster]");
+    refusal.headers.emplace("Allow", "GET, HEAD, POST, DELETE");
+    return refusal;
+  }
+  headers.insert({{"Access-Control-Allow-Methods", "GET, POST, DELETE"},
+                  {"Access-Control-Allow-Headers",
+                   "Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Prefer, "
+                   "Understudy-Retry-Age, traceparent, tracestate"},
+                  {"Access-Control-Max-Age", "600"}});
+  return {.body = "{}", .headers = std::move(headers)};
+}
+
+}  // namespace
+
+origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls) {
+  origin_verdict verdict;
+  if (const auto header = request.headers.find("Origin"); header != request.headers.end()) {
+    const auto& origin = header->second;
+    const auto scheme = origin.find("://");
+    verdict.is_foreign =
+        scheme == std::string::npos || (uses_tls && !origin.starts_with("https://")) ||
+        !equals_ignoring_case(origin.substr(scheme + 3), host_header_of(request.headers));
+    if (node != nullptr && node->settings)
+      verdict.cors = cors_headers(request, origin, node->settings->current()->parsed.http_origins);
+  }
+  if (request.method == "OPTIONS")
+    verdict.response = preflight_response(verdict.cors);
+  else if (verdict.is_foreign && verdict.cors.empty())
+    verdict.response = http_error(403,
+                                  "cross-origin requests are rejected, unless they go to a service "
+                                  "from an origin in http_origins of [cluster]");
+  return verdict;
+}
+
+http_response for_browser(http_response response, const http_headers& cors, bool is_watch) {
+  if (is_watch && response.status == 503)
+    response = {200,
+                "retry: 1000\n\nevent: stale\ndata: " + response.body + "\n\n",
+                "text/event-stream",
+                {{"Cache-Control", "no-store"}}};
+  response.headers.insert(cors.begin(), cors.end());
+  return response;
+}
+
+std::string check_host(const http_headers& headers, const std::vector<std::string>& names) {
+  const auto host = host_without_port(host_header_of(headers));
+  // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
+  if (host.find('.') == host.npos || is_ip_address(host) ||
+      std::ranges::any_of(names, [&](const std::string& name) {
+        return equals_ignoring_case(without_final_dot(name), host);
+      }))
+    return {};
+  return "the Host header does not name this node: use the node's IP address, or add the name to "
+         "http_hosts in [cluster]";
+}
+
+}  // namespace understudy

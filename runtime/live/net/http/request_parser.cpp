@@ -1,0 +1,259 @@
+#include "runtime/live/net/http/request_parser.hpp"
+
+#include "runtime/core/net/entity_path.hpp"
+
+#include <boost/beast/http/basic_parser.hpp>
+#include <kj/encoding.h>
+
+#include <algorithm>
+#include <charconv>
+
+namespace understudy {
+
+namespace {
+
+namespace beast = boost::beast::http;
+
+constexpr std::size_t head_max = 16u << 10;
+/// A parsed header takes more than 100 bytes, however short its line is.
+constexpr unsigned headers_max = 100;
+/// The limit on the repetitions of all `single_headers`. Any repetition ends the connection.
+constexpr unsigned repeated_headers_max = 4;
+constexpr std::array single_headers{
+    beast::field::connection, beast::field::content_type, beast::field::date,
+    beast::field::host,       beast::field::keep_alive,   beast::field::location,
+    beast::field::te,         beast::field::trailer,      beast::field::upgrade};
+
+bool is_valid_target(std::string_view target) {
+  return (target.starts_with('/') || target.starts_with("http://")) &&
+         (target.find('%') == target.npos ||
+          !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors);
+}
+
+/// Returns true if decode_target() would drop a segment of the path. A proxy that allows
+/// /product/tea/ would then also allow /product/tea/../bank, and the key `a//b` would become `a/b`.
+bool has_vanishing_segment(std::string_view target) {
+  auto rest = target.substr(0, target.find('?'));
+  if (rest.starts_with("http:")) rest.remove_prefix(rest.find('/'));
+  rest.remove_prefix(std::min(rest.find_first_not_of('/'), rest.size()));
+  while (!rest.empty()) {
+    const auto segment = rest.substr(0, rest.find('/'));
+    if (segment.empty() || segment.front() == '.' || segment.front() == '%')
+      for (const std::string_view dots : {"", ".", "..", "%2e", "%2e.", ".%2e", "%2e%2e"})
+        if (equals_ignoring_case(segment, dots)) return true;
+    rest.remove_prefix(std::min(segment.size() + 1, rest.size()));
+  }
+  return false;
+}
+
+/// Returns true if `text` starts with white space and a number that exceeds 64 bits.
+bool starts_with_huge_number(std::string_view text, int base) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
+  std::uint64_t unused = 0;
+  return std::from_chars(text.begin(), text.end(), unused, base).ec ==
+         std::errc::result_out_of_range;
+}
+
+/// Gives Beast only whole lines. Beast itself would not bound the lines of a chunked body, would
+/// reject a bare LF in the head, and may notice an invalid request line only after all headers.
+class beast_parser final : public request_parser, private beast::basic_parser<true> {
+ public:
+  beast_parser() {
+    header_limit(2 * head_max);  // take_line() applies the real limit.
+    body_limit(http_body_max);
+  }
+
+  bool parse_head(std::string_view& input) override {
+    while (!rejection && !has_head && !input.empty()) take_line(input);
+    return !rejection && has_head;
+  }
+  bool parse_body(std::string_view& input) override {
+    while (!rejection && !is_done() && !input.empty())
+      missing_data_ > 0 ? input.remove_prefix(pass(input)) : take_line(input);
+    return !rejection && is_done();
+  }
+
+ private:
+  using error_code = boost::beast::error_code;
+  using text = boost::beast::string_view;
+
+  void reject(int status, std::string_view reason) {
+    if (rejection) return;
+    rejection = http_error(status, reason);
+    if (status == 405) rejection->headers.emplace("Allow", "GET, HEAD, POST, DELETE");
+  }
+
+  /// Moves one line, or its beginning, from `input` to `lines_`.
+  void take_line(std::string_view& input) {
+    const auto size = std::min(input.find('\n'), input.size());
+    const bool has_end = size < input.size();
+    lines_.append(input.substr(0, size));
+    input.remove_prefix(size + (has_end ? 1 : 0));
+    auto line = std::string_view{lines_}.substr(line_start_);
+    const bool has_cr = line.ends_with('\r');
+    if (has_cr) line.remove_suffix(1);
+    // Do not wait for the end of the line, because a TLS client sends no line and waits.
+    if (target_.empty() && !line.empty() && static_cast<unsigned char>(line.front()) <= ' ')
+      return reject(400, "the request line is not valid HTTP/1.1");
+    if ((line_bytes_ += size) > head_max)
+      return reject(431, "the request line and the headers exceed 16 KiB");
+    if (!has_end) return;
+    ++line_bytes_;
+    // The CR is optional in the head (RFC 9112, 2.2). Proxies disagree about the other lines.
+    if (!has_cr && has_head) return reject(400, "a line of a chunked body does not end with CRLF");
+    if (line.starts_with(' ') || line.starts_with('\t'))
+      return reject(400, "a header is malformed");
+    if (line.empty() && target_.empty()) return lines_.clear();
+    const bool is_empty = line.empty();
+    // Also drops blanks, with which some clients pad the size of a chunk.
+    const auto kept = has_head ? line.find_last_not_of(" \t") + 1 : line.size();
+    lines_.replace(line_start_ + kept, lines_.npos, "\r\n");
+    end_line(is_empty);
+    line_start_ = lines_.size();
+  }
+
+  void end_line(bool is_empty) {
+    if (std::exchange(is_after_chunk_, false))
+      return is_empty ? void() : reject(400, "a chunk is longer than its declared size");
+    if (!is_empty && !target_.empty() && ++line_count_ > headers_max)
+      return reject(431, "the request has more than 100 headers");
+    const bool is_in_body = has_head;
+    if (!is_in_body && !is_empty && !target_.empty()) return;
+    const auto used = pass(lines_);
+    if (target_.empty()) return reject_request_line();
+    // Beast would look for the closing quote of a chunk extension in the following lines.
+    if (is_empty && is_in_body && !is_done()) reject(400, "a chunk extension is malformed");
+    lines_.erase(0, used);
+  }
+
+  /// Passes `bytes` to Beast, and returns how many of them Beast has used.
+  std::size_t pass(std::string_view bytes) {
+    error_code error;
+    const auto used = put(boost::asio::const_buffer{bytes.data(), bytes.size()}, error);
+    if (error && error != beast::error::need_more && !target_.empty())
+      reject_for(error, bytes.substr(used));
+    return used;
+  }
+
+  void reject_request_line() {
+    const auto protocol = std::string_view{lines_}.substr(lines_.rfind(' ') + 1);
+    const auto spaces = std::ranges::count(lines_, ' ');
+    if (spaces >= 2 && protocol.starts_with("HTTP/") && !protocol.starts_with("HTTP/1."))
+      return reject(505, "only HTTP/1.1 is supported");
+    reject(400, spaces > 2 ? "the URL is malformed" : "the request line is not valid HTTP/1.1");
+  }
+
+  /// Explains an error of Beast, which has stopped at the start of `rest`.
+  void reject_for(error_code error, std::string_view rest) {
+    const bool is_bad_chunk = error == beast::error::bad_chunk;
+    const bool is_bad_length = error == beast::error::bad_content_length && !has_length_;
+    if (error == beast::error::body_limit || (is_bad_chunk && starts_with_huge_number(rest, 16)) ||
+        (is_bad_length && starts_with_huge_number(rest.substr(rest.find(':') + 1), 10)))
+      reject(413, "the body exceeds the limit of 1 MiB");
+    else if (is_bad_chunk || is_bad_length)
+      reject(400, "the size of the body or of a chunk is not a number");
+    else if (has_head)
+      reject(400, "a chunk extension or a trailer is malformed");
+    else if (error == beast::error::bad_field || error == beast::error::bad_value ||
+             error == beast::error::bad_line_ending)
+      reject(400, "a header is malformed");
+    else
+      reject(400, "the body's length is ambiguous");
+  }
+
+  // -- Beast's callbacks. After a rejection, whatever else Beast reports is ignored.
+
+  void on_request_impl(beast::verb method, text name, text target, int version,
+                       error_code&) override {
+    using enum beast::verb;
+    target_.assign(target.data(), target.size());
+    is_head = method == head;
+    is_http_1_0 = version == 10;
+    request.method = is_head ? "GET" : std::string{name.data(), name.size()};
+    if (method != get && method != head && method != post && method != delete_ && method != options)
+      reject(405, "only GET, HEAD, POST and DELETE are supported");
+    else if (!is_valid_target(target_))
+      reject(400, "the URL is malformed");
+    else if (has_vanishing_segment(target_))
+      reject(400, "the path has an empty or a dot segment; pass such a key as -?key=KEY");
+  }
+
+  void on_field_impl(beast::field id, text name, text field_value, error_code&) override {
+    if (has_head) return;  // A trailer.
+    const std::string_view value{field_value.data(), field_value.size()};
+    const auto [at, is_new] = request.headers.try_emplace({name.data(), name.size()}, value);
+    if (!is_new) at->second.append(", ").append(value);
+    const bool is_encoding = id == beast::field::transfer_encoding;
+    if ((is_encoding || id == beast::field::content_length) &&
+        (std::exchange(has_length_, true) ||
+         (is_encoding ? is_http_1_0 : value.find(',') != value.npos)))
+      reject(400, "the body's length is ambiguous");
+    if (is_encoding && !equals_ignoring_case(value, "chunked"))
+      reject(501, "only the chunked transfer encoding is supported");
+    if (id == beast::field::content_encoding && !equals_ignoring_case(value, "identity"))
+      reject(415, "compressed bodies are not supported");
+    if (id == beast::field::expect && beast::token_list{field_value}.exists("100-continue"))
+      awaits_continue = !is_http_1_0;
+    if (is_new) return;
+    if (std::ranges::count(single_headers, id) > 0 && ++repeated_headers_ > repeated_headers_max)
+      reject(400, "too many headers are repeated");
+    // If a proxy appends its header to that of its client, the client must not gain a group.
+    if (equals_ignoring_case(at->first, caller_header) ||
+        equals_ignoring_case(at->first, groups_header))
+      reject(400, "the header " + std::string{name.data(), name.size()} + " is repeated");
+  }
+
+  void on_header_impl(error_code&) override {
+    has_head = true;
+    // A trailer could still change keep_alive().
+    allows_keep_alive = keep_alive() && !is_http_1_0 && repeated_headers_ == 0;
+    missing_data_ = content_length().value_or(0);
+    line_bytes_ = line_count_ = 0;
+    if (!rejection && !decode_target(target_.c_str(), request)) reject(400, "the URL is malformed");
+    is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
+               accepts_event_stream(request);
+  }
+
+  std::size_t on_body_impl(text data, error_code&) override {
+    if (request.method != "POST")
+      request.body = "...";
+    else if (!discards_body)
+      request.body.append(data.data(), data.size());
+    awaits_continue = false;
+    missing_data_ -= data.size();
+    line_bytes_ = line_count_ = 0;
+    return data.size();
+  }
+
+  void on_chunk_header_impl(std::uint64_t size, text, error_code&) override {
+    missing_data_ = size;
+    is_after_chunk_ = size > 0;
+  }
+  std::size_t on_chunk_body_impl(std::uint64_t, text data, error_code& error) override {
+    return on_body_impl(data, error);
+  }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast::field, text, text, error_code&) override {}
+#endif
+  void on_response_impl(int, text, int, error_code&) override {}
+  void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code&) override {}
+  void on_finish_impl(error_code&) override {}
+
+  std::string target_;          ///< Empty until the request line is complete.
+  std::string lines_;           ///< The lines that Beast has yet to use.
+  std::size_t line_start_ = 0;  ///< The position of the incomplete line in `lines_`.
+  std::size_t line_bytes_ = 0;  ///< Counts the lines since the head's end or the last body data.
+  unsigned line_count_ = 0;     ///< Likewise, without the request line and empty lines.
+  unsigned repeated_headers_ = 0;
+  std::uint64_t missing_data_ = 0;  ///< The bytes still expected for the body or the chunk.
+  bool has_length_ = false;         ///< True after Content-Length or Transfer-Encoding.
+  bool is_after_chunk_ = false;     ///< True if the next line is the CRLF after a chunk's data.
+};
+
+}  // namespace
+
+std::unique_ptr<request_parser> request_parser::create() {
+  return std::make_unique<beast_parser>();
+}
+
+}  // namespace understudy

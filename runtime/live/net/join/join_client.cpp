@@ -1,0 +1,263 @@
+#include "runtime/live/net/join/join_client.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/live/net/join/frame_stream.hpp"
+#include "runtime/live/net/links/dialer.hpp"
+#include "runtime/live/net/links/link_hello.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/live/posix/live_random.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+
+#include <sys/timerfd.h>
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Covers two calls of the controller and the dial back.
+constexpr auto join_reply_timeout = 30s;
+/// A seed answers a preview from its own view. Only a new token or a new cluster makes it ask the
+/// controller, and the next attempt then succeeds.
+constexpr auto preview_reply_timeout = 3s;
+/// Twice the longest interval at which a peer dials a node whose link is down.
+constexpr auto grown_cluster_wait = 2000ms;
+/// The time after which refresh_view() asks no further node. Each attempt may take one second.
+constexpr auto refresh_time_max = 2s;
+
+frame make_join_request(const join_request& request, std::optional<std::uint64_t> probe_nonce) {
+  return make_frame<message::JoinRequest>(
+      {0, {request.node.id, {}}, {}, {}}, [&](message::JoinRequest::Builder body) {
+        body.setCluster(request.cluster);
+        body.setIsPreview(!probe_nonce);
+        body.setProbeNonce(probe_nonce.value_or(0));
+        body.setIsMember(request.known != nullptr);
+        auto join = body.initJoin();
+        write_node(request.node, request.priority, join.initNode());
+        join.setReplaces(request.replaces);
+        join.setAttemptId(request.attempt_id);
+        write_room(request.room, join.initRoom());
+        if (request.token_secret.empty()) return;
+        join.setTokenSecret(data_of(request.token_secret));
+        join.setSigningRequest(request.signing_request);
+        auto hosts = join.initHosts(static_cast<unsigned>(request.hosts.size()));
+        for (unsigned i = 0; i < hosts.size(); ++i) hosts.set(i, request.hosts[i]);
+      });
+}
+
+/// Authenticates the seed. With a token, the check must precede the first use of the secret.
+status secure_join(frame_stream& stream, const join_request& request) {
+  auto secured = stream.secure_as_client(request.credentials, tls_purpose::join);
+  if (stream.tls()->peer_sent_cleartext())
+    return failure{errc::invalid_config,
+                   "the cluster does not use TLS; join without a token and without --tls"};
+  if (secured && request.known && !is_accepted_by(*request.known, *stream.tls()))
+    return failure{errc::invalid_config, "the peer's key is not the key of a node of the cluster"};
+  if (request.token_secret.empty() || (!secured && secured.error().code == errc::unreachable))
+    return secured;
+  for (const auto& suffix : request.revoked_suffixes)
+    if (stream.tls()->peer_key_hash().ends_with(suffix))
+      return failure{errc::unreachable,
+                     "the peer's key was revoked; pass the address of a current node to --join"};
+  if (secured && is_node_of_cluster(*stream.tls(), request.cluster)) return done{};
+  return failure{errc::invalid_config,
+                 "the peer is not a node of the cluster that has created the join token; correct "
+                 "the address after --join, or create a token in that cluster with `nodes token`"};
+}
+
+result<joined_cluster> read_join_reply(const frame& f) {
+  if (read_rejection(f))
+    return failure{errc::invalid_config,
+                   "the cluster uses TLS; pass a token from `nodes token` with --token-file or "
+                   "UNDERSTUDY_JOIN_TOKEN, or "
+                   "the node's certificate with --tls"};
+  const failure malformed{errc::invalid_config,
+                          "the reply is malformed; run the same version on all nodes"};
+  if (f.type() != capnp::typeId<message::JoinReply>()) return malformed;
+  try {
+    opened_frame opened{f};
+    const auto reply = opened.body<message::JoinReply>();
+    if (reply.getRejection().size() > 0)
+      return failure{reply.getMayRetry() ? errc::unreachable : errc::invalid_config,
+                     reply.getRejection()};
+    auto view = decode_view(text_of(reply.getView()));
+    if (!view) return malformed;
+    return joined_cluster{
+        reply.getCluster(), {reply.getClusterId()}, std::move(*view), reply.getCertificates()};
+  } catch (const kj::Exception&) {
+    return malformed;
+  }
+}
+
+result<joined_cluster> exchange_join(frame_stream& stream, const join_request& request,
+                                     std::optional<std::uint64_t> probe_nonce) {
+  if (request.credentials)
+    if (const auto secured = secure_join(stream, request); !secured) return secured.error();
+  // If the write fails, the reply or the TLS alert has the better explanation.
+  (void)stream.send(make_join_request(request, probe_nonce));
+  const auto reply = stream.receive(frame_limits{}.bytes_max);
+  if (!reply && reply.error().code == errc::unreachable)
+    return failure{errc::unreachable,
+                   reply.error().text +
+                       "; pass the `address` of a running node to --join, and check with `status` "
+                       "that the metadata group has a leader"};
+  auto joined = reply ? read_join_reply(*reply) : reply.error();
+  if (!joined || stream.tls() == nullptr || is_node_of_cluster(*stream.tls(), joined->name))
+    return joined;
+  return failure{errc::invalid_config, "the peer has no certificate for NODE.node." + joined->name +
+                                           "; join through a node that has such a certificate"};
+}
+
+result<joined_cluster> ask_to_join(const endpoint& seed, const join_request& request,
+                                   std::optional<std::uint64_t> probe_nonce, int cancel) {
+  dial_options options;
+  if (!request.listen.host.empty())
+    if (const auto own = resolve_host(request.listen, cancel))
+      std::ranges::copy_if(*own, std::back_inserter(options.local), is_local_address);
+  auto dialed = connect_to(seed, cancel, options);
+  if (!dialed.socket)
+    return failure{
+        errc::unreachable,
+        dialed.error + "; pass the `address` of a node that runs with `run --node` to --join"};
+  frame_stream stream{std::move(dialed.socket),
+                      probe_nonce ? join_reply_timeout : preview_reply_timeout, cancel};
+  auto joined = exchange_join(stream, request, probe_nonce);
+  if (joined) return joined;
+  return failure{joined.error().code, to_string(seed) + ": " + joined.error().text};
+}
+
+/// Replies to each JoinProbe with `nonce`, until `cancel` is readable.
+void answer_join_probes(const std::vector<owned_socket>& listeners, node_id self,
+                        std::uint64_t nonce, int cancel) {
+  while (!is_cancelled(cancel)) {
+    auto socket = accept_within(listeners, 1s, cancel);
+    if (!socket) continue;
+    frame_stream stream{std::move(socket), 1s, cancel};
+    const auto probe = stream.receive(hello_bytes_max);
+    if (probe && (*probe).type() == capnp::typeId<message::JoinProbe>())
+      (void)stream.send(make_frame<message::JoinProbe>(
+          {0, {self, {}}, {}, {}}, [nonce](auto reply) { reply.setNonce(nonce); }));
+  }
+}
+
+/// Returns the Hello of a node that has a committed view and dials `node`, or nullopt.
+std::optional<hello> await_member(const std::string& cluster, const node_config& node,
+                                  const tls_credentials_ptr& credentials, int cancel) {
+  const auto listeners = listen_on_all(listen_endpoint(node), "address");
+  const auto deadline = std::chrono::steady_clock::now() + grown_cluster_wait;
+  while (listeners && !is_cancelled(cancel) && std::chrono::steady_clock::now() < deadline) {
+    auto socket = accept_within(*listeners, 100ms, cancel);
+    if (!socket) continue;
+    frame_stream stream{std::move(socket), 1s, cancel};
+    if (credentials &&
+        (!stream.secure_as_server(credentials) || !is_node_of_cluster(*stream.tls(), cluster)))
+      continue;
+    const auto first = stream.receive(hello_bytes_max);
+    auto received = first ? read_hello(*first) : std::nullopt;
+    if (received && received->cluster == cluster && received->expected_node == node.name &&
+        received->view_version != 0)
+      return received;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+owned_socket start_timer(std::chrono::seconds delay) {
+  owned_socket timer{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
+  const itimerspec once{{0, 0}, {static_cast<time_t>(delay.count()), 0}};
+  ::timerfd_settime(timer.get(), 0, &once, nullptr);
+  return timer;
+}
+
+result<joined_cluster> preview_join(const endpoint& seed, const join_request& request, int cancel) {
+  return ask_to_join(seed, request, std::nullopt, cancel);
+}
+
+result<joined_cluster> commit_join(const endpoint& seed, const join_request& request, int cancel) {
+  const auto listeners = listen_on_all(request.listen, "address");
+  if (!listeners)
+    return failure{has_host_name(request.listen) ? errc::unreachable : errc::invalid_config,
+                   listeners.error().text};
+  const auto nonce = live_random{}.next();
+  dialer responder;
+  if (!responder.run(
+          [&](int stop) { answer_join_probes(*listeners, request.node.id, nonce, stop); }))
+    return failure{errc::unreachable, "cannot start a thread; raise the limit on processes"};
+  return ask_to_join(seed, request, nonce, cancel);
+}
+
+status store_membership(live_disk& storage, const std::string& name,
+                        const joined_cluster& cluster) {
+  cluster_identity identity;
+  identity.set_id(cluster.id);
+  const auto claimed = claim_directory(storage, cluster.name, name);
+  return claimed ? store_first_view(storage, identity, cluster.view) : claimed;
+}
+
+cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,
+                          std::vector<endpoint> seeds) {
+  request.known = std::make_shared<const cluster_view>(stored);
+  for (const auto& each : stored.nodes)
+    if (const auto address = parse_endpoint(each.address); address && each.id != request.node.id)
+      seeds.push_back(*address);
+    else if (address)
+      request.listen = *address;
+  const auto own_id = load_cluster_id(storage);
+  const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
+  for (const auto& seed : seeds) {
+    if (own_id.is_none() || std::chrono::steady_clock::now() >= deadline) break;
+    auto current = preview_join(seed, request, start_timer(1s).get());
+    if (!current || current->id != own_id) continue;
+    // A node that was removed or replaced learns of that over its links.
+    const bool is_usable =
+        current->view.version > stored.version && current->view.find(request.node.id) != nullptr &&
+        !is_replaced_in(current->view, stored, request.node.id) &&
+        !names_newer_directory(current->view, request.node.id, load_directory_id(storage));
+    return is_usable && store_view(storage, current->view) ? current->view : stored;
+  }
+  return stored;
+}
+
+std::optional<cluster_view> find_view(join_request request, const std::vector<endpoint>& seeds) {
+  request.known = std::make_shared<const cluster_view>();
+  const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
+  for (const auto& seed : seeds) {
+    if (std::chrono::steady_clock::now() >= deadline) break;
+    auto found = preview_join(seed, request, start_timer(1s).get());
+    const auto* own = found ? found->view.find(request.node.id) : nullptr;
+    // With another address, the seed may belong to another cluster of the same name.
+    if (own != nullptr && own->address == request.node.address) return std::move(found->view);
+  }
+  return std::nullopt;
+}
+
+status find_grown_cluster(const cluster_config& config, const node_config& node, int cancel) {
+  if (const auto existing = live_disk::open_read_only(node.data);
+      existing && (!load_cluster_id(**existing).is_none() || load_view(**existing)))
+    return done{};
+  join_request request{config.name, {node_id_of(node.name), node.name}};
+  request.listen = listen_endpoint(node);
+  if (!node.tls.empty()) {
+    const auto opened = certificate_store::open(node.tls, node_certificate_name(config, node));
+    if (!opened) return opened.error();
+    request.credentials = (*opened)->current();
+  }
+  request.known = std::make_shared<const cluster_view>();
+  const auto member = await_member(config.name, node, request.credentials, cancel);
+  if (!member) return done{};
+  const auto address = parse_endpoint(member->address);
+  const auto found = address ? preview_join(*address, request, cancel) : address.error();
+  if (!found)
+    return failure{errc::unreachable,
+                   "the data directory is empty, but node " + member->node +
+                       " belongs to an existing cluster, whose view is not available from " +
+                       found.error().text};
+  const auto storage = live_disk::open_directory(node.data);
+  return storage ? store_membership(**storage, node.name, *found) : storage.error();
+}
+
+}  // namespace understudy

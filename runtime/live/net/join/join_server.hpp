@@ -1,0 +1,54 @@
+#pragma once
+/// Answers the JoinRequest that a new node sends in place of Hello. Every node runs the server.
+///
+/// The server authenticates the request, dials the new node's address back, and passes the join to
+/// the controller. A request is authentic if it has a valid join token or a certificate for the
+/// node's name. Without TLS, the cluster must be `insecure`, or else the request must come from
+/// loopback to a cluster without logins.
+///
+/// Bounds: a request has at most 4 KiB, and at most 8 requests are in progress, each on a thread of
+/// the dialer. Only an authentic request learns the view or makes the server dial an address.
+
+#include "runtime/live/net/links/dialer.hpp"
+#include "runtime/live/net/links/link_connection.hpp"
+#include "runtime/live/net/log_limiter.hpp"
+#include "runtime/node/context.hpp"
+
+#include <caf/actor.hpp>
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+
+namespace understudy {
+
+/// Tells the link broker to send `reply` on `connection`.
+struct join_answered {
+  std::weak_ptr<link_connection> connection;
+  frame reply;
+};
+
+/// Limits the audit lines of failed joins, for all threads of one server.
+struct join_audit_limit {
+  std::mutex mutex;
+  log_limiter lines;
+};
+
+/// Belongs to the link broker. Not thread-safe.
+class join_server {
+ public:
+  /// `threads` must outlive the server.
+  join_server(node_ptr node, dialer& threads) : node_(std::move(node)), threads_(threads) {}
+
+  /// Handles the JoinRequest `request`, and later posts one join_answered to `broker`.
+  void serve(const link_connection_ptr& connection, const frame& request, const caf::actor& broker);
+
+ private:
+  node_ptr node_;
+  dialer& threads_;
+  /// The number of requests in progress, which the threads decrease.
+  std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
+  std::shared_ptr<join_audit_limit> audit_limit_ = std::make_shared<join_audit_limit>();
+};
+
+}  // namespace understudy

@@ -1,0 +1,91 @@
+#include "runtime/live/net/join/seed_poller.hpp"
+
+#include "runtime/caf/post.hpp"
+#include "runtime/live/net/join/frame_stream.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+
+#include <algorithm>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t peer_addresses_bytes_max = 256u << 10;
+
+/// Returns true if the peer's certificate identifies a node of the cluster of `self`.
+bool is_trusted_seed(const node_context& self, const tls_channel& tls) {
+  const auto view = self.view();
+  if (!is_accepted_by(*view, tls)) return false;
+  return is_node_of_cluster(tls, self.cluster) ||
+         std::ranges::any_of(view->nodes, [&](const peer& each) {
+           return tls.peer_has_name(each.certificate_name);
+         });
+}
+
+seed_answered ask_seed(const node_context& self, const endpoint& address, const endpoint& seed,
+                       const dial_options& options, int cancel) {
+  seed_answered answer{to_string(seed)};
+  auto dialed = connect_to(seed, cancel, options);
+  if (!dialed.socket) return answer;
+  frame_stream stream{std::move(dialed.socket), std::chrono::seconds{2}, cancel};
+  if (self.certificates &&
+      (!stream.secure_as_client(self.certificates->current(), tls_purpose::link) ||
+       !is_trusted_seed(self, *stream.tls())))
+    return answer;
+  if (!stream.send(make_hello(self, address, "", true))) return answer;
+  const auto reply = stream.receive(peer_addresses_bytes_max);
+  // A list of seeds that all nodes share may lead to this node.
+  if (!reply || (*reply).head().from.node == self.id) return answer;
+  answer.rejection = read_rejection(*reply);
+  if (answer.rejection) answer.rejection->foreign_node = {};
+  if ((*reply).type() != capnp::typeId<message::PeerAddresses>()) return answer;
+  try {
+    opened_frame opened{*reply};
+    for (const auto each : opened.body<message::PeerAddresses>().getNodes())
+      answer.addresses[node_id_of(each.getName().cStr())] = each.getAddress();
+  } catch (const kj::Exception&) {
+    answer.addresses.clear();
+  }
+  return answer;
+}
+
+}  // namespace
+
+seed_poller::seed_poller(std::vector<endpoint> seeds, endpoint address, dialer& threads)
+    : seeds_(std::move(seeds)), address_(std::move(address)), threads_(threads) {
+  std::erase(seeds_, address_);
+}
+
+void seed_poller::poll(const node_ptr& node, const caf::actor& broker) {
+  const auto now = node->ports.clock->now();
+  if (seeds_.empty() || is_asking_ || now < next_question_at_) return;
+  const auto doublings = std::min<std::size_t>(questions_ / seeds_.size() / 4, 5);
+  next_question_at_ = now + std::chrono::milliseconds{250 << doublings};
+  is_asking_ =
+      threads_.run([node, broker, address = address_, seed = seeds_[questions_++ % seeds_.size()],
+                    options = dial_options{threads_.local()}](int cancel) {
+        post(broker, ask_seed(*node, address, seed, options, cancel));
+      });
+}
+
+frame make_peer_addresses(const node_context& self, const endpoint& address,
+                          const peer_directory& directory) {
+  const auto view = self.view();
+  return make_frame<message::PeerAddresses>(
+      {0, {self.id, {}}, {}, {}}, [&](message::PeerAddresses::Builder body) {
+        auto nodes = body.initNodes(static_cast<unsigned>(view->nodes.size()));
+        for (unsigned i = 0; i < nodes.size(); ++i) {
+          const auto& each = view->nodes[i];
+          nodes[i].setName(each.name);
+          if (each.id == self.id) nodes[i].setAddress(to_string(address));
+          if (const auto* known = directory.find(each.id))
+            if (const auto& learned = known->addresses[peer_directory::from_peer])
+              nodes[i].setAddress(to_string(*learned));
+          if (!nodes[i].hasAddress()) nodes[i].setAddress(each.address);
+        }
+      });
+}
+
+}  // namespace understudy

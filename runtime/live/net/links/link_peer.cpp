@@ -1,0 +1,82 @@
+#include "runtime/live/net/links/link_peer.hpp"
+
+#include "runtime/live/net/links/link_hello.hpp"
+
+#include <algorithm>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+namespace understudy {
+
+namespace {
+
+/// Makes the kernel close the connection if the peer accepts no data for 2.5 times `timeout`. The
+/// broker then reconnects, instead of waiting for TCP retransmissions, which back off to minutes.
+void set_tcp_user_timeout(int descriptor, std::chrono::milliseconds timeout) {
+  const auto ms = static_cast<unsigned>(std::max<std::int64_t>(1000, timeout.count() * 5 / 2));
+  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+}
+
+/// Bounds the unsent bytes in the kernel. A heartbeat cannot overtake these bytes, and a slow link
+/// needs a long time for megabytes.
+void limit_unsent_bytes(int descriptor) {
+  const unsigned bytes = 256u << 10;
+  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+}
+
+}  // namespace
+
+link_peer::link_peer(const node_context& self, peer identity, send_queue& queue)
+    : self_(self),
+      identity_(std::move(identity)),
+      dialed_by_self_(should_dial(self.name, identity_.name)),
+      up_gauge_(self.metrics->make_gauge("understudy_link_up",
+                                         "1 while the link to the peer is up, else 0",
+                                         {{"peer", identity_.name}})),
+      writer_(queue, self.metrics->make_counter("understudy_link_sent_bytes_total",
+                                                "Bytes written to the link's socket",
+                                                {{"peer", identity_.name}})) {}
+
+void link_peer::remove_metric() {
+  self_.metrics->remove_gauge("understudy_link_up", {{"peer", name()}});
+}
+
+link_connection_ptr link_peer::attach(link_connection_ptr connection) {
+  auto previous = std::exchange(connection_, std::move(connection));
+  if (previous) writer_.close();
+  connection_->peer = this;
+  if (resolved_address remote;
+      dialed_by_self_ && ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
+    last_known_address_ = remote;
+  is_address_doubted_ = false;
+  up_since_ = self_.ports.clock->now();
+  busy_ = false;
+  dial_errors_ = {};
+  reconnect_.on_link_up();
+  set_tcp_user_timeout(connection_->descriptor, self_.timing.heartbeat_timeout);
+  limit_unsent_bytes(connection_->descriptor);
+  up_gauge_.set(1);
+  writer_.open();
+  return previous;
+}
+
+duration link_peer::detach() {
+  connection_.reset();
+  writer_.close();
+  up_gauge_.set(0);
+  return self_.ports.clock->now() - up_since_;
+}
+
+void link_peer::log_dial_error(const std::string& error, severity level) {
+  if (dial_errors_.should_log(error, self_.ports.clock->now()))
+    self_.ports.log->write(level, "peer_unreachable", {{"peer", name()}, {"error", error}});
+}
+
+void link_peer::set_busy(bool busy) {
+  if (busy == std::exchange(busy_, busy)) return;
+  set_tcp_user_timeout(connection_->descriptor,
+                       busy ? self_.timing.stall_timeout : self_.timing.heartbeat_timeout);
+}
+
+}  // namespace understudy

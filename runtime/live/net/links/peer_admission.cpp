@@ -1,0 +1,198 @@
+#include "runtime/live/net/links/peer_admission.hpp"
+
+#include "runtime/config/node_validator.hpp"
+#include "runtime/live/net/join/frame_stream.hpp"
+#include "runtime/live/net/unauthenticated_connections.hpp"
+#include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/former_member.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::seconds unexpected_address_delay{3};
+
+bool announces_address(const hello& received, const endpoint& expected) {
+  const auto announced = parse_endpoint(received.address);
+  return announced && may_be_same_endpoint(*announced, expected);
+}
+
+}  // namespace
+
+peer_admission::peer_admission(node_ptr node, const peer_directory& directory)
+    : node_(std::move(node)),
+      directory_(directory),
+      rejections_(node_->metrics->make_counter(
+          "understudy_links_rejected_total",
+          "Connections that were rejected or failed the link handshake")) {}
+
+link_rejection peer_admission::check(hello received, const std::string& remote_address,
+                                     std::string_view dialed, const tls_channel* tls) {
+  if (tls != nullptr)
+    if (const auto name = directory_.certificate_name_of(received.node); !tls->peer_has_name(name))
+      return {
+          fmt::format("node '{}' needs a certificate for {}, but presented one for [{}]; set "
+                      "that node's key tls to the directory of its own certificate",
+                      received.node, name, fmt::join(tls->peer_names(), ", "))};
+  const auto sender = node_id_of(received.node);
+  // A removed name may have joined again, in a view that this node lacks.
+  if (auto former = check_former_member(*node_, received);
+      !former.reason.empty() && !may_be_guest(received))
+    return former;
+  if (tls != nullptr && has_wrong_key(sender, *tls))
+    return {"node '" + received.node +
+            "' has a key that was revoked, or is not the key with which that name has joined; stop "
+            "a node that was "
+            "replaced, or issue a new certificate with `certs node`"};
+  const auto* expected = directory_.expected_address(sender, received.address);
+  if (const auto own_address = parse_endpoint(received.address);
+      expected == nullptr && own_address && may_be_guest(received) &&
+      (tls == nullptr || is_accepted_by(*node_->view(), *tls)))
+    return check_hello(*node_, received, dialed, &*own_address);
+  if (expected == nullptr && may_be_guest(received))
+    if (tls != nullptr && has_pinned_key(tls->peer_names()))
+      return {"node '" + received.node + "' has joined with a token that " + node_->name +
+              " has not heard of; start a node that both know, or copy the file cluster-view from "
+              "a current node to the stopped " +
+              node_->name};
+  const auto entry = peers_.find(sender);
+  auto* history = entry == peers_.end() ? nullptr : &entry->second;
+  const auto host = host_of(remote_address);
+  const bool cloned = expected != nullptr && history != nullptr && history->linked_host &&
+                      is_clone(*history, received, host, *directory_.expected_address(sender));
+  const auto announced = received.address;
+  if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
+  auto reason = check_hello(*node_, received, dialed, expected);
+  if (!reason.reason.empty() || !cloned) return reason;
+  return {"node '" + received.node + "' is already connected from " + *history->linked_host +
+              " with the address " + history->last_hello.address +
+              ": a second node with the same name is connecting from " + host +
+              " with the address " + announced + ", and only one of them may run" +
+              (announced == history->last_hello.address
+                   ? "; a node that has moved is admitted once its previous link times out"
+                   : ""),
+          sender};
+}
+
+bool peer_admission::is_replaced(node_id peer) const {
+  const auto* holder = directory_.find(peer);
+  const auto version = peers_.at(peer).last_hello.view_version;
+  return holder != nullptr && version != 0 && version < holder->identity.joined_at;
+}
+
+bool peer_admission::has_wrong_key(node_id peer, const tls_channel& tls) const {
+  const auto* known = directory_.find(peer);
+  if (known == nullptr) return false;
+  if (!is_accepted_by(*node_->view(), tls)) return true;
+  if (!known->is_committed) return false;
+  const auto& pinned = known->identity.key_hash;
+  return (!pinned.empty() || has_pinned_key(tls.peer_names())) && pinned != tls.peer_key_hash();
+}
+
+/// Returns true if the unknown sender of `received` may have joined in a view that this node lacks.
+/// With TLS, a removed node cannot undo its revocation by announcing a newer view.
+bool peer_admission::may_be_guest(const hello& received) const {
+  const auto view = node_->view();
+  return !received.id.is_none() && received.view_version > committed_version_of(*view) &&
+         is_valid_node_name(received.node) && directory_.size() < 2 * cluster_nodes_max &&
+         (!node_->certificates || std::ranges::count(view->removed_nodes, received.node) == 0);
+}
+
+/// Returns true if `received` comes from a second process that runs on a copy of the linked peer's
+/// data directory, and therefore has the same cluster id. A node that has restarted at another
+/// address is admitted as soon as its previous link is down.
+bool peer_admission::is_clone(const peer_history& linked, const hello& received,
+                              const std::string& host, const endpoint& expected) {
+  const auto& current = linked.last_hello;
+  if (received.incarnation == current.incarnation) return false;
+  if (received.address == current.address && host == *linked.linked_host) return false;
+  return !announces_address(received, expected) || announces_address(current, expected);
+}
+
+/// Returns true if a node without a cluster id may announce an address that differs from the
+/// configured address.
+bool peer_admission::tolerates_address(peer_history& history, const hello& received) {
+  if (received.address == history.last_hello.address) return true;
+  if (!received.id.is_none() || !node_->identity->id().is_none() ||
+      !history.last_hello.node.empty())
+    return false;
+  // Behind NAT, every node announces an unexpected address. The delay lets a node with the expected
+  // address connect first.
+  const auto now = node_->ports.clock->now();
+  if (!history.unexpected_address_since) history.unexpected_address_since = now;
+  return now - *history.unexpected_address_since >= unexpected_address_delay;
+}
+
+void peer_admission::on_link_up(node_id peer, const hello& accepted,
+                                const std::string& remote_address) {
+  auto& history = peers_.at(peer);
+  history.last_hello = accepted;
+  history.linked_host = host_of(remote_address);
+  // A node with an empty disk and an old file must not open the cluster's data to everybody.
+  if (accepted.restricts_clients && accepted.view_version != 0 && node_->settings)
+    node_->users->await_cluster(user_role::none);
+  // Withdraw an earlier report, such as for a node that has returned with another IP address. A
+  // foreign node that is still running renews the report within a second.
+  node_->identity->record_foreign_node(peer, {}, node_->ports.clock->now());
+}
+
+bool peer_admission::revoke_if_foreign(node_id peer) {
+  auto& last_hello = peers_.at(peer).last_hello;
+  if (last_hello.id.is_none() || last_hello.id == node_->identity->id()) return false;
+  last_hello = {};
+  return true;
+}
+
+void peer_admission::report_rejection(const std::string& remote, std::string_view dialed,
+                                      const link_rejection& reason) {
+  count_rejection();
+  const auto own_cluster = node_->identity->id();
+  // Only the node at a configured address can end this node's membership. An inbound connection may
+  // come from a test cluster that was recovered from a copy of a data directory. A view that is
+  // older than this node's view may predate a second join under the same name.
+  if (!dialed.empty() && reason.peer_cluster == own_cluster &&
+      reason.removed_by_view > committed_version_of(*node_->view()))
+    stop_as_former_member(*node_, reason.excluded);
+  const bool foreign = !reason.foreign_node.is_none();
+  const auto now = node_->ports.clock->now();
+  if (foreign && node_->has_node(reason.foreign_node))
+    node_->identity->record_foreign_node(reason.foreign_node, reason.reason, now, !dialed.empty());
+  else if (!reason.foreign_name.empty())
+    node_->notices->replace(
+        "foreign node",
+        {{finding_code::foreign_node, {node_->name}, {reason.foreign_name, reason.reason}}},
+        now + foreign_contact_ttl);
+  if (!should_log(std::string{dialed} + reason.reason)) return;
+  if (foreign)
+    return node_->ports.log->write(
+        severity::event, node_->name + " is not linked with " + remote + ": " + reason.reason);
+  node_->ports.log->write(severity::warning, "link_rejected",
+                          {{"peer", remote}, {"reason", reason.reason}});
+}
+
+void peer_admission::report_tls_failure(const std::string& remote_address, std::string_view dialed,
+                                        const std::string& reason) {
+  count_rejection();
+  const auto remote = dialed.empty() ? host_of(remote_address) : std::string{dialed};
+  if (should_log(remote + log_limiter::without_digits(reason)))
+    node_->ports.log->write(
+        severity::warning, "link_rejected",
+        {{"peer", dialed.empty() ? remote_address : remote}, {"reason", reason}});
+}
+
+void peer_admission::report_malformed_frame(const std::string& peer_name) {
+  if (should_log("malformed " + peer_name))
+    node_->ports.log->write(severity::warning, "frame_malformed", {{"peer", peer_name}});
+}
+
+bool peer_admission::should_log(std::string kind) {
+  return limiter_.should_log(std::move(kind), node_->ports.clock->now());
+}
+
+}  // namespace understudy

@@ -1,0 +1,95 @@
+#include "runtime/live/net/links/send_queue.hpp"
+
+#include "messages/wire.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t urgent_max = 16;
+
+bool is_urgent(const frame& f) {
+  return f.type() == capnp::typeId<message::Heartbeat>() ||
+         f.type() == capnp::typeId<message::Leave>();
+}
+
+}  // namespace
+
+/// Returns true if a frame of `bytes` may be queued, and then counts it against the reserve if
+/// needed.
+///
+/// A peer gets half of what the other peers and buffers leave, so that any number of slow peers
+/// fit. However scarce memory is, the peers together keep a quarter of their bound for replication
+/// windows. The last frame may overshoot, so a frame of any size passes once the queue has drained.
+/// Small frames, such as votes, then use a reserve, which each written byte refills.
+bool send_queue::admit(std::size_t bytes) {
+  constexpr std::size_t small_frame_bytes_max = 4u << 10;
+  const auto own = inflight_.bytes();
+  if (own + bytes > bytes_max_) return false;
+  const auto& account = inflight_.account();
+  const auto windows = inflight_.bound() / 4;
+  const auto windows_left = windows - std::min(windows, account.held(memory_use::links) - own);
+  const auto reserve = account.guaranteed() / 4;
+  if (own < std::max({inflight_.limit() / 2, windows_left / 2, reserve})) return true;
+  if (bytes > small_frame_bytes_max || reserve_used_ >= reserve) return false;
+  reserve_used_ += bytes;
+  return true;
+}
+
+errc send_queue::push(const frame& f) {
+  const auto size = f.size() + wire_header_bytes;
+  const bool has_priority = is_urgent(f);
+  std::lock_guard lock{mutex_};
+  if (!open_) return errc::unreachable;
+  if (has_priority ? urgent_.size() >= urgent_max : !admit(size)) return errc::overloaded;
+  inflight_.add(size);
+  (has_priority ? urgent_ : queued_).push_back(f);
+  return errc::none;
+}
+
+void send_queue::open() {
+  std::lock_guard lock{mutex_};
+  open_ = true;
+}
+
+void send_queue::close() {
+  // Declared before the lock, so that the frames are freed after unlocking.
+  std::deque<frame> dropped[2];
+  std::lock_guard lock{mutex_};
+  open_ = false;
+  inflight_.set(0);
+  reserve_used_ = 0;
+  dropped[0].swap(queued_);
+  dropped[1].swap(urgent_);
+}
+
+void send_queue::drain_into(frame_stager& stager) {
+  std::deque<frame> queued;
+  std::deque<frame> urgent;
+  {
+    std::lock_guard lock{mutex_};
+    queued.swap(queued_);
+    urgent.swap(urgent_);
+  }
+  for (auto& each : queued) stager.add(std::move(each));
+  std::for_each(urgent.rbegin(), urgent.rend(),
+                [&stager](frame& each) { stager.add_urgent(std::move(each)); });
+}
+
+void send_queue::on_written(std::size_t bytes) {
+  std::lock_guard lock{mutex_};
+  inflight_.remove(std::min(bytes, inflight_.bytes()));
+  reserve_used_ -= std::min(bytes, reserve_used_);
+}
+
+std::size_t send_queue::inflight_bytes() const {
+  std::lock_guard lock{mutex_};
+  return inflight_.bytes();
+}
+
+}  // namespace understudy

@@ -1,0 +1,391 @@
+#include "runtime/live/net/tls/certificate_authority.hpp"
+
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/net/socket.hpp"
+#include "runtime/live/posix/atomic_file.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <arpa/inet.h>
+#include <array>
+#include <charconv>
+#include <ctime>
+#include <fcntl.h>
+#include <filesystem>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+/// X.509 extensions in the syntax of OpenSSL's x509v3_config.
+using extension_list = std::vector<std::pair<int, std::string>>;
+
+/// A new certificate and its key in PEM format.
+struct signed_pair {
+  std::string certificate;
+  std::string key;
+};
+
+std::string take_bio_text(BIO* source) {
+  std::string text(BIO_ctrl_pending(source), '\0');
+  BIO_read(source, text.data(), static_cast<int>(text.size()));
+  return text;
+}
+
+bool set_subject(X509* certificate, const std::string& common_name, const validity_period& period) {
+  const openssl_ptr<BIGNUM> serial{BN_new(), BN_free};
+  const auto name = common_name.substr(0, 64);  // The limit of RFC 5280.
+  if (!add_issue_time(certificate)) return false;
+  return X509_set_version(certificate, X509_VERSION_3) == 1 &&
+         BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+         BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
+         ASN1_TIME_set(X509_getm_notBefore(certificate), period.not_before) != nullptr &&
+         ASN1_TIME_set(X509_getm_notAfter(certificate), period.not_after) != nullptr &&
+         X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+                                    reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1,
+                                    0) == 1;
+}
+
+private_key_ptr generate_key() {
+  return {EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free};
+}
+
+/// Returns the text that `write` puts into a BIO. `subject` names the object for the error.
+template <class Write>
+result<std::string> pem_text_of(const std::string& subject, Write write) {
+  const openssl_ptr<BIO> text{BIO_new(BIO_s_mem()), BIO_vfree};
+  if (write(text.get())) return take_bio_text(text.get());
+  return failure{errc::invalid_input, "cannot create " + subject + ": " + take_openssl_error()};
+}
+
+result<std::string> private_key_text(EVP_PKEY* key) {
+  return pem_text_of("a key", [key](BIO* to) {
+    return key != nullptr &&
+           PEM_write_bio_PrivateKey(to, key, nullptr, nullptr, 0, nullptr, nullptr) == 1;
+  });
+}
+
+/// Creates a certificate for `key`. The certificate is self-signed if `issuer` is null.
+result<std::string> sign_key(EVP_PKEY* key, const std::string& common_name,
+                             const validity_period& period, extension_list extensions, X509* issuer,
+                             EVP_PKEY* issuer_key) {
+  const certificate_ptr made{X509_new(), X509_free};
+  extensions.emplace_back(NID_subject_key_identifier, "hash");
+  if (issuer != nullptr) {
+    extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
+  } else {
+    issuer = made.get();
+    issuer_key = key;
+  }
+  bool ok = set_subject(made.get(), common_name, period) && X509_set_pubkey(made.get(), key) == 1 &&
+            X509_set_issuer_name(made.get(), X509_get_subject_name(issuer)) == 1;
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, made.get(), nullptr, nullptr, 0);
+  for (const auto& [id, value] : extensions) {
+    const openssl_ptr<X509_EXTENSION> extension{
+        X509V3_EXT_conf_nid(nullptr, &context, id, value.c_str()), X509_EXTENSION_free};
+    ok = ok && extension && X509_add_ext(made.get(), extension.get(), -1) == 1;
+  }
+  return pem_text_of("a certificate for " + common_name, [&](BIO* to) {
+    // Without a digest, OpenSSL takes the default digest of the issuer's key type.
+    return ok && X509_sign(made.get(), issuer_key, nullptr) > 0 &&
+           PEM_write_bio_X509(to, made.get()) == 1;
+  });
+}
+
+/// Like sign_key(), but creates the key.
+result<signed_pair> sign_new_key(const std::string& common_name, const validity_period& period,
+                                 extension_list extensions, X509* issuer, EVP_PKEY* issuer_key) {
+  const auto key = generate_key();
+  const auto key_text = private_key_text(key.get());
+  if (!key_text) return key_text.error();
+  const auto certificate =
+      sign_key(key.get(), common_name, period, std::move(extensions), issuer, issuer_key);
+  if (!certificate) return certificate.error();
+  return signed_pair{*certificate, *key_text};
+}
+
+struct opened_authority {
+  certificate_ptr certificate;  ///< The certificate that belongs to `key`.
+  private_key_ptr key;
+  std::string bundle;  ///< All certificates as PEM text, starting with `certificate`.
+};
+
+result<opened_authority> open_authority(const pem_file& bundle, const pem_file& key_file) {
+  auto authorities = parse_certificates(bundle);
+  if (!authorities) return authorities.error();
+  auto key = parse_private_key(key_file);
+  if (!key) return key.error();
+  const auto issuer = std::ranges::find_if(*authorities, [&](const certificate_ptr& each) {
+    return X509_check_private_key(each.get(), key->get()) == 1;
+  });
+  ERR_clear_error();
+  if (issuer == authorities->end())
+    return failure{errc::invalid_input, key_file.path + " is not the key of " + bundle.path +
+                                            "; restore the authority's files"};
+  std::rotate(authorities->begin(), issuer, issuer + 1);
+  // Encode the certificates again, because the text of `bundle` may also contain the key.
+  const auto text = pem_text_of("ca.crt", [&](BIO* to) {
+    return std::ranges::all_of(*authorities, [to](const certificate_ptr& each) {
+      return PEM_write_bio_X509(to, each.get()) == 1;
+    });
+  });
+  if (!text) return text.error();
+  return opened_authority{std::move(authorities->front()), std::move(*key), *text};
+}
+
+result<opened_authority> open_authority_text(const std::string& authority) {
+  return open_authority({"the authority's ca.crt", authority},
+                        {"the authority's ca.key", authority});
+}
+
+result<opened_authority> open_authority_directory(const std::string& directory) {
+  const auto bundle = read_pem_file(directory + "/ca.crt");
+  const auto key_file = read_pem_file(directory + "/ca.key");
+  if (bundle && key_file) return open_authority(*bundle, *key_file);
+  return failure{errc::not_found, (bundle ? key_file : bundle).error().text +
+                                      "; create an authority with the command certs init"};
+}
+
+/// Returns the public key of `signing_request`, if the holder of the private key has signed.
+result<private_key_ptr> requested_key(const std::string& signing_request) {
+  const openssl_ptr<BIO> text{
+      BIO_new_mem_buf(signing_request.data(), static_cast<int>(signing_request.size())), BIO_vfree};
+  const auto no_passphrase = [](char*, int, int, void*) { return -1; };
+  const openssl_ptr<X509_REQ> request{
+      PEM_read_bio_X509_REQ(text.get(), nullptr, no_passphrase, nullptr), X509_REQ_free};
+  private_key_ptr key{request ? X509_REQ_get_pubkey(request.get()) : nullptr, EVP_PKEY_free};
+  const bool is_valid = key && X509_REQ_verify(request.get(), key.get()) == 1;
+  ERR_clear_error();
+  if (is_valid) return key;
+  return failure{errc::invalid_input, "the signing request is invalid; create a new key"};
+}
+
+status check_certificate_names(const std::vector<std::string>& names) {
+  for (const auto& name : names)
+    if (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c == ','; }))
+      return failure{errc::invalid_input, "\"" + name + "\" is not a DNS name or an IP address"};
+  return done{};
+}
+
+/// Returns the size of the first `count` certificates in the PEM text `certificates`.
+std::size_t size_of_certificates(const std::string& certificates, int count) {
+  std::size_t size = 0;
+  while (count-- > 0)
+    size = std::min(certificates.find("-----BEGIN", size + 1), certificates.size());
+  return size;
+}
+
+/// Returns the name constraint for a DNS name, an IP address or a network, in OpenSSL's syntax.
+result<std::string> name_constraint_for(const std::string& permitted) {
+  const auto slash = permitted.find('/');
+  const auto host = permitted.substr(0, slash);
+  const int family = host.find(':') == host.npos ? AF_INET : AF_INET6;
+  const int width = family == AF_INET ? 32 : 128;
+  std::array<unsigned char, 16> mask{};
+  const bool is_address = ::inet_pton(family, host.c_str(), mask.data()) == 1;
+  int bits = width;
+  const auto* end = permitted.data() + permitted.size();
+  if (slash == permitted.npos && !is_address && check_certificate_names({host}))
+    return "permitted;DNS:" + host;
+  if (!is_address ||
+      (slash != permitted.npos &&
+       (std::from_chars(&permitted[slash + 1], end, bits).ptr != end || bits < 0 || bits > width)))
+    return failure{errc::invalid_input,
+                   "\"" + permitted + "\" is not a DNS name or a network such as 10.0.0.0/8"};
+  for (auto& byte : mask) {
+    byte = static_cast<unsigned char>(0xff00 >> std::clamp(bits, 0, 8));
+    bits -= 8;
+  }
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  ::inet_ntop(family, mask.data(), text.data(), text.size());
+  return "permitted;IP:" + host + "/" + text.data();
+}
+
+/// Replaces the file `path` atomically and durably.
+status replace_pem_file(const std::string& path, const std::string& text, mode_t mode) {
+  std::error_code ignored;  // write_atomically() reports the error.
+  std::filesystem::create_directories(std::filesystem::absolute(path, ignored).parent_path(),
+                                      ignored);
+  return write_atomically(path, text, mode);
+}
+
+/// Writes STEM.key and STEM.crt.
+status write_signed_pair(const std::string& stem, const result<signed_pair>& pair) {
+  if (!pair) return pair.error();
+  if (auto written = replace_pem_file(stem + ".key", (*pair).key, 0600); !written) return written;
+  return replace_pem_file(stem + ".crt", (*pair).certificate, 0644);
+}
+
+/// Checks the PEM text `certificate` against its issuer and that issuer's issuer in `authorities`.
+status check_name_constraints(const std::string& certificate, const std::string& authorities) {
+  const auto chain = parse_certificates({"the new certificate", certificate + authorities});
+  if (!chain) return chain.error();
+  auto* leaf = (*chain).front().get();
+  for (std::size_t i = 1; i < (*chain).size(); ++i) {
+    if (X509_check_issued((*chain)[i].get(), (*chain)[i - 1].get()) != X509_V_OK) break;
+    const openssl_ptr<NAME_CONSTRAINTS> constraints{
+        static_cast<NAME_CONSTRAINTS*>(
+            X509_get_ext_d2i((*chain)[i].get(), NID_name_constraints, nullptr, nullptr)),
+        NAME_CONSTRAINTS_free};
+    if (constraints && NAME_CONSTRAINTS_check(leaf, constraints.get()) != X509_V_OK)
+      return failure{errc::invalid_input,
+                     fmt::format("the authority's name constraints do not permit all of {}; use "
+                                 "other addresses, or an authority with another --permit",
+                                 fmt::join(alternative_names(leaf), ", "))};
+  }
+  return done{};
+}
+
+extension_list extensions_for(const certificate_request& request) {
+  std::string names;
+  for (const auto& name : request.names) {
+    in6_addr parsed{};
+    const bool is_ip = ::inet_pton(AF_INET, name.c_str(), &parsed) == 1 ||
+                       ::inet_pton(AF_INET6, name.c_str(), &parsed) == 1;
+    names += std::string{names.empty() ? "" : ","} + (is_ip ? "IP:" : "DNS:") + name;
+  }
+  return {{NID_basic_constraints, "critical,CA:FALSE"},
+          {NID_key_usage, "critical,digitalSignature"},
+          {NID_ext_key_usage,
+           request.kind == certificate_kind::node ? "serverAuth,clientAuth" : "clientAuth"},
+          {NID_subject_alt_name, names}};
+}
+
+}  // namespace
+
+validity_period valid_for_days(int days) {
+  const std::int64_t now = std::time(nullptr);
+  return {now - 3600, now + std::int64_t{days} * 86'400};
+}
+
+status create_authority(const std::string& directory, const validity_period& validity,
+                        std::vector<std::string> permitted) {
+  for (const auto* name : {"/ca.key", "/ca.crt"})
+    if (::access((directory + name).c_str(), F_OK) == 0)
+      return failure{errc::invalid_input,
+                     directory + name + " exists; use that authority, or name another directory"};
+  extension_list extensions{{NID_basic_constraints, "critical,CA:TRUE,pathlen:1"},
+                            {NID_key_usage, "critical,keyCertSign,cRLSign"}};
+  if (!permitted.empty()) {
+    permitted.insert(permitted.end(), {pinned_key_marker, "localhost", "127.0.0.0/8", "::1"});
+    auto& constraints = extensions.emplace_back(NID_name_constraints, "critical").second;
+    for (const auto& each : permitted) {
+      const auto constraint = name_constraint_for(each);
+      if (!constraint) return constraint.error();
+      constraints += "," + *constraint;
+    }
+  }
+  // The time in the name tells the old and the new authority apart during a rotation.
+  return write_signed_pair(directory + "/ca",
+                           sign_new_key("Understudy authority " + utc_text(std::time(nullptr)),
+                                        validity, std::move(extensions), nullptr, nullptr));
+}
+
+status issue_certificate(const std::string& authority_directory, const certificate_request& request,
+                         const std::string& directory) {
+  if (auto valid = check_certificate_names(request.names); !valid) return valid;
+  auto issuer = open_authority_directory(authority_directory);
+  if (!issuer) return issuer.error();
+  const auto pair = sign_new_key(request.names.at(0), request.validity, extensions_for(request),
+                                 issuer->certificate.get(), issuer->key.get());
+  if (pair)
+    if (auto permitted = check_name_constraints((*pair).certificate, issuer->bundle); !permitted)
+      return permitted;
+  if (auto written = write_signed_pair(directory + "/tls", pair); !written) return written;
+  return replace_pem_file(directory + "/ca.crt", issuer->bundle, 0644);
+}
+
+result<std::string> create_cluster_authority(const std::string& directory,
+                                             const validity_period& validity) {
+  auto root = open_authority_directory(directory);
+  if (!root) return root.error();
+  if (X509_get_pathlen(root->certificate.get()) == 0)
+    return failure{errc::invalid_input,
+                   directory +
+                       "/ca.crt permits no intermediate authority; use an authority from "
+                       "`certs init`, or give each node a certificate with --tls"};
+  auto pair = sign_new_key("Understudy cluster authority " + utc_text(std::time(nullptr)), validity,
+                           {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+                            {NID_key_usage, "critical,keyCertSign"},
+                            {NID_subject_alt_name, std::string{"DNS:"} + pinned_key_marker}},
+                           root->certificate.get(), root->key.get());
+  if (!pair) return pair.error();
+  return pair->key + pair->certificate + root->bundle;
+}
+
+result<std::string> root_hash(const std::string& authority) {
+  auto opened = open_authority_text(authority);
+  const auto chain =
+      opened ? parse_certificates({"the authority", opened->bundle}) : opened.error();
+  if (!chain) return chain.error();
+  const auto& certificates = *chain;
+  const bool is_intermediate =
+      certificates.size() > 1 && has_pinned_key(alternative_names(certificates[0].get())) &&
+      X509_verify(certificates[0].get(), X509_get0_pubkey(certificates[1].get())) == 1;
+  ERR_clear_error();
+  if (is_intermediate) return certificate_hash(certificates[1].get());
+  return failure{errc::invalid_input,
+                 "the cluster accepts only the intermediate authority that `nodes token "
+                 "--authority DIR` creates"};
+}
+
+result<std::string> generate_private_key() {
+  return private_key_text(generate_key().get());
+}
+
+result<std::string> make_signing_request(const pem_file& key) {
+  auto parsed = parse_private_key(key);
+  if (!parsed) return parsed.error();
+  const openssl_ptr<X509_REQ> request{X509_REQ_new(), X509_REQ_free};
+  return pem_text_of("a signing request", [&](BIO* to) {
+    return X509_REQ_set_pubkey(request.get(), parsed->get()) == 1 &&
+           X509_REQ_sign(request.get(), parsed->get(), nullptr) > 0 &&
+           PEM_write_bio_X509_REQ(to, request.get()) == 1;
+  });
+}
+
+result<std::string> requested_key_hash(const std::string& signing_request) {
+  auto key = requested_key(signing_request);
+  if (!key) return key.error();
+  return public_key_hash(key->get());
+}
+
+result<std::string> sign_request(const std::string& authority, const std::string& signing_request,
+                                 const certificate_request& request) {
+  if (const auto valid = check_certificate_names(request.names); !valid) return valid.error();
+  auto issuer = open_authority_text(authority);
+  if (!issuer) return issuer.error();
+  auto key = requested_key(signing_request);
+  if (!key) return key.error();
+  const auto certificate =
+      sign_key(key->get(), request.names.at(0), request.validity, extensions_for(request),
+               issuer->certificate.get(), issuer->key.get());
+  if (!certificate) return certificate.error();
+  if (auto permitted = check_name_constraints(*certificate, issuer->bundle); !permitted)
+    return permitted.error();
+  return *certificate + issuer->bundle;
+}
+
+status install_certificate(const std::string& directory, const std::string& certificates,
+                           const std::string& key) {
+  const auto written = replace_pem_file(directory + "/tls.key", key, 0600);
+  return written ? install_renewed_certificate(directory, certificates) : written;
+}
+
+// The node trusts only the roots. Its chain includes its root, which a node with a token looks for.
+status install_renewed_certificate(const std::string& directory, const std::string& certificates) {
+  const auto roots = certificates.substr(size_of_certificates(certificates, 2));
+  const auto chain = certificates.substr(0, size_of_certificates(certificates, 3));
+  const auto written = replace_pem_file(directory + "/ca.crt", roots, 0644);
+  return written ? replace_pem_file(directory + "/tls.crt", chain, 0644) : written;
+}
+
+}  // namespace understudy

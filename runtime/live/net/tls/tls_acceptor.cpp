@@ -1,0 +1,359 @@
+#include "runtime/live/net/tls/tls_acceptor.hpp"
+
+#include "runtime/live/net/log_limiter.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/live/net/tls/handshake_budget.hpp"
+#include "runtime/live/net/unauthenticated_connections.hpp"
+#include "runtime/live/posix/thread_clocks.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+
+#include <algorithm>
+#include <ctime>
+#include <deque>
+#include <map>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <system_error>
+#include <thread>
+
+namespace understudy {
+
+/// Each connection is in one of three queues. A connection gets a new serial number on entering a
+/// queue, so each queue is ordered by age, and epoll events from an earlier queue match nothing.
+class tls_acceptor::worker {
+ public:
+  worker(node_ptr node, std::vector<owned_socket> listeners, options settings)
+      : node_(std::move(node)), listeners_(std::move(listeners)), options_(std::move(settings)) {
+    if (!epoll_ || !stop_ || !watch(stop_.get(), stop_serial, EPOLLIN) ||
+        !std::ranges::all_of(listeners_, [this](const owned_socket& each) {
+          return watch(each.get(), listener_serial, EPOLLIN);
+        }))
+      throw std::system_error{errno, std::generic_category(), "cannot accept TLS connections"};
+    thread_ = std::thread{[this] { run(); }};
+  }
+
+  ~worker() {
+    (void)::eventfd_write(stop_.get(), 1);
+    thread_.join();
+  }
+
+ private:
+  using milliseconds = std::chrono::milliseconds;
+  struct pending {
+    tls_connection connection;
+    std::string peer;
+    /// Shared by the unfinished connections of one IP address, which use_count() thus counts.
+    std::shared_ptr<const void> source;
+    time_point since = {};
+    bool is_rejected = false;
+    std::size_t discarded_bytes = 0;  ///< The input since the rejection.
+  };
+  using queue = std::map<std::uint64_t, pending>;
+
+  static constexpr std::uint64_t stop_serial = 0, listener_serial = 1;
+  static constexpr std::size_t discarded_bytes_max = 64u << 10;
+  static constexpr milliseconds client_timeout{5000}, turn_timeout{60'000};
+  /// The time for which a connection is safe from being closed in favor of a new connection.
+  static constexpr milliseconds silent_grace_period{100}, begun_grace_period{1000};
+  static constexpr milliseconds retry_interval{10};
+
+  time_point now() const { return node_->ports.clock->now(); }
+  /// The budget counts CPU time, so that preemption on a busy machine does not use up the budget.
+  static duration thread_cpu_time() {
+    timespec used{};
+    ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return std::chrono::seconds{used.tv_sec} + duration{used.tv_nsec};
+  }
+
+  void run() {
+    if (node_->threads) node_->threads->add_this_thread(options_.protocol + "_tls");
+    for (std::array<epoll_event, 256> events;;) {
+      const int ready =
+          ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), wait_ms());
+      for (int i = 0; i < ready; ++i) {
+        const std::uint64_t serial = events[static_cast<std::size_t>(i)].data.u64;
+        if (serial == stop_serial) return;
+        if (serial == listener_serial)
+          has_backlog_ = true;
+        else
+          on_event(serial);
+      }
+      if (std::exchange(has_backlog_, false))
+        for (const auto& listener : listeners_)
+          if (!accept_connections(listener.get())) has_backlog_ = true;
+      serve_handshakes();
+      expire(silent_, client_timeout);
+      expire(waiting_, turn_timeout);
+      expire(begun_, client_timeout);
+      memory_.set(begun_.size() * tls_channel::handshake_memory_bytes);
+    }
+  }
+
+  /// No event announces room in the account, so waiting clients are tried each `retry_interval`.
+  std::size_t begun_max() const {
+    return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1, 1024);
+  }
+
+  bool is_server_behind() const { return options_.is_server_behind && options_.is_server_behind(); }
+
+  int wait_ms() const {
+    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max())) {
+      if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
+      return size() > 0 ? 250 : -1;
+    }
+    if (is_server_behind()) return static_cast<int>(retry_interval.count());
+    return static_cast<int>(std::chrono::ceil<milliseconds>(budget_.delay(now())).count());
+  }
+
+  std::size_t size() const { return silent_.size() + waiting_.size() + begun_.size(); }
+
+  /// Requests one event for `descriptor`.
+  bool watch(int descriptor, std::uint64_t serial, std::uint32_t events) const {
+    epoll_event event{events | EPOLLONESHOT, {.u64 = serial}};
+    return ::epoll_ctl(epoll_.get(), EPOLL_CTL_MOD, descriptor, &event) == 0 ||
+           ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0;
+  }
+
+  void enter(queue& target, pending client, std::uint32_t events) {
+    client.since = now();
+    if (watch(client.connection.socket.get(), ++last_serial_, events))
+      target.emplace(last_serial_, std::move(client));
+  }
+
+  /// Accepts a batch of connections. Without room, the connections stay in the kernel's backlog.
+  /// Returns false if the caller must try again, because no event will announce the backlog.
+  bool accept_connections(int listener) {
+    for (int i = 0; i < 128; ++i) {
+      const bool is_full = size() >= options_.connections_max;
+      const bool has_silent = is_overdue(silent_, silent_grace_period);
+      if (is_full && !has_silent && !is_overdue(begun_, begun_grace_period)) return false;
+      owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+      if (!socket && errno != EAGAIN) return false;  // For example, no descriptor is left.
+      if (!socket) break;
+      if (is_full) evict_oldest(has_silent ? silent_ : begun_);
+      const int on = 1;
+      (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      auto peer = peer_address_text(socket.get());
+      auto source = source_of(socket.get());
+      enter(silent_, {{std::move(socket), nullptr}, std::move(peer), std::move(source)}, EPOLLIN);
+    }
+    return watch(listener, listener_serial, EPOLLIN);
+  }
+
+  /// An IPv6 host can use any address of its /64 network, so only that prefix counts.
+  static std::string host_prefix_of(int socket) {
+    sockaddr_storage peer{};
+    socklen_t size = sizeof peer;
+    (void)::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size);
+    if (peer.ss_family != AF_INET6)
+      return std::to_string(reinterpret_cast<const sockaddr_in*>(&peer)->sin_addr.s_addr);
+    const auto* address = &reinterpret_cast<const sockaddr_in6*>(&peer)->sin6_addr;
+    return {reinterpret_cast<const char*>(address), IN6_IS_ADDR_V4MAPPED(address) ? 16u : 8u};
+  }
+
+  std::shared_ptr<const void> source_of(int socket) {
+    const auto host = host_prefix_of(socket);
+    auto& known = sources_[host];
+    if (auto shared = known.lock()) return shared;
+    const std::shared_ptr<const void> created{this, [this, host](auto*) { sources_.erase(host); }};
+    known = created;
+    return created;
+  }
+
+  void on_event(std::uint64_t serial) {
+    if (begun_.contains(serial)) return resumable_.push_back(serial);
+    if (waiting_.erase(serial) > 0) return count("abandoned");
+    const auto found = silent_.find(serial);
+    if (found == silent_.end()) return;
+    const int descriptor = found->second.connection.socket.get();
+    if (found->second.is_rejected) {
+      const auto received = ::recv(descriptor, buffer_.data(), buffer_.size(), 0);
+      if (received > 0) found->second.discarded_bytes += static_cast<std::size_t>(received);
+      if (received <= 0 || found->second.discarded_bytes >= discarded_bytes_max ||
+          !watch(descriptor, serial, EPOLLIN))
+        silent_.erase(found);
+      return;
+    }
+    auto client = std::move(silent_.extract(found).mapped());
+    char first = 0;
+    if (::recv(descriptor, &first, 1, MSG_PEEK) <= 0) return count("abandoned");
+    // Cleartext is rejected at once, because the rejection needs no cryptography.
+    constexpr char handshake_record = 0x16;
+    if (first == handshake_record) return enter(waiting_, std::move(client), EPOLLRDHUP);
+    if (advance(client)) count("abandoned");
+  }
+
+  /// Runs handshake steps until the budget is used up.
+  void serve_handshakes() {
+    for (auto start = now(); budget_.delay(start) == duration::zero(); start = now()) {
+      if (is_server_behind()) return;
+      const auto used_before = thread_cpu_time();
+      if (!resumable_.empty()) {
+        const auto found = begun_.find(resumable_.front());
+        resumable_.pop_front();
+        if (found == begun_.end()) continue;
+        const int descriptor = found->second.connection.socket.get();
+        if (!advance(found->second) || !watch(descriptor, found->first, EPOLLIN))
+          begun_.erase(found);
+      } else if (!begin_handshake(start)) {
+        return;
+      }
+      budget_.charge(start, start + (thread_cpu_time() - used_before));
+    }
+  }
+
+  /// Begins the handshake of the newest waiting client whose address has the fewest unfinished
+  /// connections. Returns false if no client waits, or if there is no room.
+  bool begin_handshake(time_point start) {
+    const auto next =
+        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {},
+                                 [](auto& each) { return each.second.source.use_count(); });
+    const bool had_room = begun_.size() < begun_max();
+    if (waiting_.empty() || !(had_room || displace_begun(next->second))) return false;
+    auto client = std::move(waiting_.extract(next->first).mapped());
+    if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
+    if (had_room) full_since_ = start;
+    return true;
+  }
+
+  /// Closes the oldest begun handshake for the waiting client `next`, and returns true on success.
+  /// Clients that stall must not block the port, but a slow machine that opens thousands of
+  /// connections must not displace its own handshakes. Displacing is therefore slow, and only for
+  /// clients that arrived after `begun_` had filled up, or whose address differs from that of an
+  /// overdue handshake.
+  bool displace_begun(const pending& next) {
+    const bool is_stalled_by_other =
+        next.source != begun_.begin()->second.source && is_overdue(begun_, begun_grace_period);
+    if ((next.since < full_since_ && !is_stalled_by_other) ||
+        now() - displaced_at_ < retry_interval)
+      return false;
+    evict_oldest(begun_);
+    displaced_at_ = now();
+    return true;
+  }
+
+  /// Processes the client's next bytes. Returns true if the handshake needs more bytes. Otherwise
+  /// the caller must discard `client`.
+  bool advance(pending& client) {
+    auto& [socket, channel, plaintext, identity] = client.connection;
+    const auto received = ::recv(socket.get(), buffer_.data(), buffer_.size(), 0);
+    if (received <= 0) {
+      count("abandoned");
+      return false;
+    }
+    if (!channel)
+      channel = std::make_unique<tls_channel>(node_->certificates->current(),
+                                              client_certificate::optional);
+    std::string outgoing;
+    const auto state =
+        channel->receive({buffer_.data(), static_cast<std::size_t>(received)}, plaintext, outgoing);
+    if (channel->peer_sent_cleartext()) outgoing = options_.cleartext_reply;
+    // The send buffer of a new socket holds a whole handshake.
+    const bool is_sent = outgoing.empty() || ::send(socket.get(), outgoing.data(), outgoing.size(),
+                                                    MSG_NOSIGNAL) == std::ssize(outgoing);
+    if (state == tls_state::failed)
+      reject(std::move(client));
+    else if (!is_sent)
+      count("abandoned");
+    else if (state != tls_state::handshaking)
+      hand_over(std::move(client.connection));
+    return is_sent && state == tls_state::handshaking;
+  }
+
+  void hand_over(tls_connection connection) {
+    (void)::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, connection.socket.get(), nullptr);
+    // The login is checked for each request, because the users may change meanwhile.
+    const auto named = connection.channel->peer_user(node_->cluster);
+    const auto users = node_->current_users();
+    if (named && users && (users->is_pending() || users->find(*named) != nullptr))
+      connection.client = *named;
+    else if (users && connection.channel->peer_has_certificate())
+      log(peer_address_text(connection.socket.get()), "client_certificate_ignored",
+          !named ? "the certificate has no DNS name of the form USER" +
+                       user_certificate_name(node_->cluster, "") +
+                       ", or comes from the cluster's own authority; run `certs user`"
+          : users->find({named->user}) == nullptr
+              ? "the certificate names the unknown user " + named->user + "; check `users list`"
+              : "the certificate belongs to a removed user " + named->user + "; run `certs user`");
+    count("established");
+    options_.on_established(std::make_shared<tls_connection>(std::move(connection)));
+  }
+
+  /// Starts a lingering close, because a reset could make the client lose the alert or the reply.
+  void reject(pending client) {
+    count("failed");
+    log(client.peer, "client_handshake_failed", client.connection.channel->error());
+    (void)::shutdown(client.connection.socket.get(), SHUT_WR);
+    client.connection.channel.reset();
+    client.is_rejected = true;
+    enter(silent_, std::move(client), EPOLLIN);
+  }
+
+  void evict_oldest(queue& from) {
+    drop_oldest(from, "evicted", "too many TLS handshakes are unfinished; look for a flood");
+  }
+
+  bool is_overdue(const queue& from, milliseconds limit) const {
+    return !from.empty() && now() - from.begin()->second.since > limit;
+  }
+
+  void expire(queue& from, milliseconds timeout) {
+    while (is_overdue(from, timeout))
+      drop_oldest(from, "timed_out",
+                  "the TLS handshake did not finish in time; check that the client uses TLS");
+  }
+
+  void drop_oldest(queue& from, const char* outcome, const char* reason) {
+    const auto dropped = from.extract(from.begin());
+    if (dropped.mapped().is_rejected) return;
+    count(outcome);
+    log(dropped.mapped().peer, "client_handshake_failed", reason);
+  }
+
+  void count(const char* outcome) const {
+    node_->metrics
+        ->make_counter("understudy_client_handshakes_total", "TLS handshakes on the client ports",
+                       {{"protocol", options_.protocol}, {"outcome", outcome}})
+        .add();
+  }
+
+  void log(const std::string& peer, const char* name, const std::string& reason) {
+    if (!logged_.should_log(host_of(peer) + log_limiter::without_digits(reason), now())) return;
+    node_->ports.log->write(
+        severity::warning, name,
+        {{"protocol", options_.protocol}, {"client", peer}, {"reason", reason}});
+  }
+
+  const node_ptr node_;
+  const std::vector<owned_socket> listeners_;
+  const options options_;
+  memory_claim memory_{node_.get(), std::string_view{options_.protocol} == "http"
+                                        ? memory_use::http_handshakes
+                                        : memory_use::frontend_handshakes};
+  const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
+  const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
+  std::map<std::string, std::weak_ptr<const void>> sources_;  ///< Must outlive the queues.
+  queue silent_;   ///< The connections that have sent nothing yet, and the rejected connections.
+  queue waiting_;  ///< The connections whose first bytes wait in the kernel for the budget.
+  queue begun_;    ///< The connections that have OpenSSL's state.
+  std::deque<std::uint64_t> resumable_;  ///< The connections in `begun_` that have new bytes.
+  std::uint64_t last_serial_ = listener_serial;
+  bool has_backlog_ = false;
+  time_point full_since_, displaced_at_;
+  handshake_budget budget_;
+  log_limiter logged_;
+  std::array<char, 16u << 10> buffer_{};
+  std::thread thread_;
+};
+
+tls_acceptor::tls_acceptor(node_ptr node, std::vector<owned_socket> listeners, options settings)
+    : worker_(
+          std::make_unique<worker>(std::move(node), std::move(listeners), std::move(settings))) {}
+
+tls_acceptor::~tls_acceptor() = default;
+
+}  // namespace understudy

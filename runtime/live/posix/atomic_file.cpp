@@ -1,0 +1,69 @@
+#include "runtime/live/posix/atomic_file.hpp"
+
+#include "runtime/core/net/posix_error.hpp"
+
+#include <fcntl.h>
+#include <filesystem>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace understudy {
+
+result<atomic_file> atomic_file::create(const std::string& path, std::optional<mode_t> mode) {
+  auto temporary = path + ".partial-XXXXXX";
+  owned_socket descriptor{::mkostemp(temporary.data(), O_CLOEXEC)};
+  if (!descriptor) return posix_failure("write", path, errno);
+  atomic_file created{path, std::move(temporary), std::move(descriptor)};
+  struct stat previous {};
+  if (!mode && ::stat(path.c_str(), &previous) == 0) {
+    if (::fchown(created.file_.get(), previous.st_uid, previous.st_gid) != 0)
+      return posix_failure("keep the owner of", path, errno);
+    mode = previous.st_mode & 0777;
+  }
+  if (mode && ::fchmod(created.file_.get(), *mode) != 0) return posix_failure("write", path, errno);
+  return created;
+}
+
+atomic_file::~atomic_file() {
+  if (file_) ::unlink(temporary_.c_str());
+}
+
+status atomic_file::append(std::string_view bytes) {
+  if (auto written = write_fully(file_.get(), bytes, path_); !written) return written;
+  // Start the writeback now. One large sync at the end would stall other users of the disk, such
+  // as a node's log.
+  (void)::sync_file_range(file_.get(), size_, std::ssize(bytes), SYNC_FILE_RANGE_WRITE);
+  size_ += std::ssize(bytes);
+  return done{};
+}
+
+status atomic_file::commit() {
+  std::error_code ignored;  // open() reports the error.
+  const auto parent = std::filesystem::absolute(path_, ignored).parent_path();
+  const owned_socket directory{::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+  if (!directory || ::fsync(file_.get()) != 0 || ::rename(temporary_.c_str(), path_.c_str()) != 0)
+    return posix_failure("write", path_, errno);
+  file_ = {};
+  if (::fsync(directory.get()) != 0) return posix_failure("sync the directory of", path_, errno);
+  return done{};
+}
+
+status write_atomically(const std::string& path, std::string_view content,
+                        std::optional<mode_t> mode) {
+  auto replacement = atomic_file::create(path, mode);
+  if (!replacement) return replacement.error();
+  const auto written = replacement->append(content);
+  return written ? replacement->commit() : written;
+}
+
+status write_fully(int descriptor, std::string_view bytes, const std::string& name) {
+  while (!bytes.empty()) {
+    const auto count =
+        retry_interrupted([&] { return ::write(descriptor, bytes.data(), bytes.size()); });
+    if (count < 0) return posix_failure("write", name, errno);
+    bytes.remove_prefix(static_cast<std::size_t>(count));
+  }
+  return done{};
+}
+
+}  // namespace understudy

@@ -1,0 +1,127 @@
+#include "runtime/node/cluster/cluster_identity.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
+
+#include <cstdio>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t id_digits = 16;
+constexpr const char* origin_path = "cluster_id/ORIGIN";
+
+}  // namespace
+
+directory_origin cluster_identity::origin() const {
+  std::lock_guard lock{mutex_};
+  return origin_;
+}
+
+void cluster_identity::set_origin(directory_origin origin) {
+  std::lock_guard lock{mutex_};
+  origin_ = std::move(origin);
+}
+
+void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point time,
+                                           bool was_dialed) {
+  std::lock_guard lock{mutex_};
+  auto& contact = foreign_nodes_[node];
+  contact = {std::move(reason), time, was_dialed ? time : contact.dialed_at};
+}
+
+bool cluster_identity::is_address_foreign(node_id node, time_point now) const {
+  std::lock_guard lock{mutex_};
+  const auto it = foreign_nodes_.find(node);
+  return it != foreign_nodes_.end() && it->second.dialed_at &&
+         now - *it->second.dialed_at <= foreign_contact_ttl;
+}
+
+std::string cluster_identity::foreign_reason(node_id node, time_point now) const {
+  std::lock_guard lock{mutex_};
+  const auto it = foreign_nodes_.find(node);
+  if (it == foreign_nodes_.end() || now - it->second.time > foreign_contact_ttl) return {};
+  return it->second.reason;
+}
+
+cluster_id load_cluster_id(disk& storage) {
+  auto stored =
+      read_manifest(storage, manifest_path(cluster_id_directory), message::Manifest::CLUSTER_ID);
+  return stored ? cluster_id{stored->content.getClusterId()} : cluster_id{};
+}
+
+status store_cluster_id(disk& storage, cluster_id id) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return write_manifest(storage, manifest_path(cluster_id_directory),
+                        [id](auto content) { content.setClusterId(id.value); });
+}
+
+directory_origin load_origin(disk& storage) {
+  auto stored = read_manifest(storage, origin_path, message::Manifest::ORIGIN);
+  if (!stored) return {};
+  const auto from = stored->content.getOrigin();
+  return {{from.getProposedId()},
+          read_names(from.getProposedNodes()),
+          read_names(from.getFoundGroups())};
+}
+
+status store_origin(disk& storage, cluster_identity& identity, const directory_origin& origin) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  auto stored = write_manifest(storage, origin_path, [&](message::Manifest::Builder content) {
+    const auto& [id, nodes, groups] = origin;
+    auto to = content.initOrigin();
+    to.setProposedId(id.value);
+    write_names(nodes, to.initProposedNodes(static_cast<unsigned>(nodes.size())));
+    write_names(groups, to.initFoundGroups(static_cast<unsigned>(groups.size())));
+  });
+  if (stored) identity.set_origin(origin);
+  return stored;
+}
+
+status store_first_view(disk& storage, cluster_identity& identity, const cluster_view& view) {
+  const auto id = identity.id();
+  status stored = done{};
+  if (id.is_none() || id != identity.origin().proposed_id) {
+    directory_origin found;
+    for (const auto& each : view.placements) found.found_groups.push_back(each.first);
+    stored = store_origin(storage, identity, found);
+  }
+  if (stored && !id.is_none()) stored = store_cluster_id(storage, id);
+  return stored ? store_view(storage, view) : stored;
+}
+
+std::string format_cluster_id(cluster_id id) {
+  char text[id_digits + 1];
+  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(id.value));
+  return text;
+}
+
+namespace rules {
+
+std::string check_same_cluster(const std::string& cluster, const node_identity& self,
+                               const node_identity& other, const endpoint& expected_address) {
+  if (mutant(bug::foreign_nodes_linked)) return {};
+  if (!self.id.is_none() && !other.id.is_none()) {
+    if (self.id == other.id) return {};
+    return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +
+           self.name + "' (" + format_cluster_id(self.id) +
+           ") belong to two clusters that are both named '" + cluster +
+           "': correct the address in the configuration file of one of the nodes, or replace the "
+           "data "
+           "directory if it was copied from the other cluster";
+  }
+  if (other.address.empty()) return {};
+  const auto claimed = parse_endpoint(other.address);
+  if (claimed && may_be_same_endpoint(*claimed, expected_address)) return {};
+  return "node '" + other.name + "' has the address " + other.address +
+         " in its own configuration file but " + to_string(expected_address) +
+         " in the file of node '" + self.name +
+         "': either the nodes belong to two clusters named '" + cluster +
+         "', or one of the configuration files must be corrected";
+}
+
+}  // namespace rules
+}  // namespace understudy

@@ -1,0 +1,125 @@
+#include "runtime/node/cluster/cluster_view.hpp"
+
+#include "runtime/core/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+bool assignment::has_replica(node_id node) const {
+  return std::ranges::count(replicas, node) > 0;
+}
+
+bool assignment::involves(node_id node) const {
+  return has_replica(node) || std::ranges::count(joining, node) > 0 ||
+         std::ranges::count(retiring, node) > 0;
+}
+
+std::vector<node_id> assignment::involved_nodes() const {
+  auto all = replicas;
+  for (const auto* others : {&joining, &retiring})
+    for (const auto node : *others)
+      if (std::ranges::count(all, node) == 0) all.push_back(node);
+  return all;
+}
+
+std::uint64_t assignment::since(node_id node) const {
+  const auto found = added_at.find(node);
+  return found == added_at.end() ? 1 : found->second;
+}
+
+const peer* cluster_view::find(node_id node) const {
+  const auto found = std::ranges::find(nodes, node, &peer::id);
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+const assignment* cluster_view::find_assignment(std::string_view group,
+                                                std::uint32_t partition) const {
+  const auto found = placements.find(group);
+  if (found == placements.end() || partition >= found->second.partitions.size()) return nullptr;
+  return &found->second.partitions[partition];
+}
+
+std::vector<node_id> cluster_view::replicas_of(std::string_view group,
+                                               std::uint32_t partition) const {
+  if (const auto* found = find_assignment(group, partition)) return found->replicas;
+  std::vector<node_id> all;
+  for (const auto& each : nodes) all.push_back(each.id);
+  return all;
+}
+
+bool cluster_view::is_missing_somewhere(std::string_view group) const {
+  return std::ranges::any_of(nodes, [group](const peer& node) {
+    return node.membership == node_membership::active &&
+           std::ranges::count(node.missing_groups, group) > 0;
+  });
+}
+
+bool cluster_view::is_dropped(std::string_view group) const {
+  const auto is_active = [](const peer& node) {
+    return node.membership == node_membership::active;
+  };
+  const auto runs_group = [&](const peer& node) {
+    return is_active(node) && std::ranges::count(node.missing_groups, group) == 0;
+  };
+  if (mutant(bug::group_dropped_by_one_node)) return is_missing_somewhere(group);
+  return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
+}
+
+bool cluster_view::has_revoked_name(const std::vector<std::string>& names,
+                                    const std::string& key_hash, std::int64_t issued_ms) const {
+  for (const auto& each : nodes)
+    if (each.key_hash == key_hash || std::ranges::count(each.file_keys, key_hash) > 0) return false;
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return revoked_names.contains(name) && issued_ms <= revoked_names.at(name);
+  });
+}
+
+bool cluster_view::accepts_key(const std::string& key_hash, bool is_from_cluster) const {
+  if (std::ranges::count(revoked_keys, key_hash) > 0) return false;
+  // A node without a committed view knows no keys, and must be able to fetch a view.
+  return !is_from_cluster || generation() == 0 ||
+         std::ranges::count(nodes, key_hash, &peer::key_hash) > 0;
+}
+
+std::string join_token::id() const {
+  return secret_hash.substr(secret_hash.size() - std::min<std::size_t>(secret_hash.size(), 12));
+}
+
+void view_cell::record_peer_version(node_id node, std::uint64_t version) {
+  const std::lock_guard lock{mutex_};
+  peer_versions_[node] = version;
+}
+
+std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id self) const {
+  const std::lock_guard lock{mutex_};
+  std::vector<std::string> names;
+  for (const auto& each : current_->nodes) {
+    const auto found = peer_versions_.find(each.id);
+    const auto known = each.id == self                 ? current_->version
+                       : found != peer_versions_.end() ? found->second
+                                                       : 0;
+    if (known < version) names.push_back(each.name);
+  }
+  return names;
+}
+
+view_ptr view_cell::current() const {
+  const std::lock_guard lock{mutex_};
+  return current_;
+}
+
+bool view_cell::publish(cluster_view next) {
+  const std::lock_guard lock{mutex_};
+  if (next.version <= current_->version) return false;
+  if (first_version_ == 0 && next.generation() > 0) first_version_ = next.version;
+  current_ = std::make_shared<const cluster_view>(std::move(next));
+  return true;
+}
+
+std::uint64_t view_cell::first_version() const {
+  const std::lock_guard lock{mutex_};
+  return first_version_;
+}
+
+}  // namespace understudy

@@ -1,0 +1,96 @@
+#include "runtime/node/cluster/former_member_mark.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t mark_bytes_max = 4096;
+
+std::string former_member_file() {
+  return std::string{cluster_id_directory} + "/FORMER_MEMBER";
+}
+
+std::string directory_id_file() {
+  return std::string{cluster_id_directory} + "/DIRECTORY";
+}
+
+}  // namespace
+
+std::uint64_t excluding_version(const cluster_view& view, const std::string& name,
+                                std::uint64_t own_version) {
+  if (mutant(bug::former_member_accepted)) return 0;
+  if (std::ranges::count(view.removed_nodes, name) > 0) return view.version;
+  const auto* holder = view.find(node_id_of(name));
+  return holder != nullptr && own_version != 0 && own_version < holder->joined_at
+             ? holder->joined_at
+             : 0;
+}
+
+bool is_replaced_in(const cluster_view& next, const cluster_view& own, node_id node) {
+  const auto* holder = next.find(node);
+  return holder != nullptr && own.generation() > 0 && own.version < holder->joined_at;
+}
+
+bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id) {
+  const auto* holder = view.find(node);
+  return id != 0 && holder != nullptr && holder->directory_id != id &&
+         directory_generation(holder->directory_id) >= directory_generation(id) &&
+         !mutant(bug::outdated_directory_accepted);
+}
+
+std::uint64_t load_directory_id(disk& storage) {
+  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  return stored ? stored->content.getDirectoryId() : 0;
+}
+
+result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
+                                         std::uint64_t random) {
+  const auto id = ((directory_generation(previous) + 1) << 32) | (random >> 32);
+  auto stored = make_log_directory(storage, cluster_id_directory);
+  if (stored)
+    stored = write_manifest(storage, directory_id_file(),
+                            [id](auto content) { content.setDirectoryId(id); });
+  if (!stored) return stored.error();
+  return id;
+}
+
+std::uint64_t open_directory_id(disk& storage, random_source& random) {
+  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  if (!stored) return 0;
+  // A node with a full disk must still start, so a failure only keeps the original's id.
+  if (stored->is_copy && !mutant(bug::copy_keeps_directory_id))
+    (void)renew_directory_id(storage, stored->content.getDirectoryId(), random.next());
+  return load_directory_id(storage);
+}
+
+std::string former_member_text(const std::string& node, exclusion what) {
+  if (what == exclusion::directory)
+    return "the data directory of " + node +
+           " is outdated, because the node has since run on a newer one: start the node on the "
+           "newer directory, or move these files away to empty its data directory; see \"An "
+           "outdated directory\" in docs/operate/recovery.md";
+  return node +
+         " was removed from the cluster, or replaced by another process: to add this machine "
+         "again, empty its data directory and start the node with `run --join`";
+}
+
+status mark_former_member(disk& storage, const std::string& text) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return replace_file(storage, former_member_file(), text);
+}
+
+status check_membership(disk& storage) {
+  auto text = read_whole_file(storage, former_member_file(), mark_bytes_max);
+  if (text) return failure{errc::wrong_owner, std::move(*text)};
+  return text.error().code == errc::not_found ? status{done{}} : text.error();
+}
+
+}  // namespace understudy

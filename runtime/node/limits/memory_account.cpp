@@ -1,0 +1,140 @@
+#include "runtime/node/limits/memory_account.hpp"
+
+#include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+const char* memory_use_name(memory_use use) {
+  constexpr std::array names{"connections",      "peer_handshakes",
+                             "http_handshakes",  "http_logins",
+                             "http_bodies",      "http_responses",
+                             "json_replies",     "frontend_handshakes",
+                             "frontend_logins",  "frontend_buffers",
+                             "waiting_requests", "replication",
+                             "log_writes",       "links",
+                             "replies",          "spans"};
+  static_assert(names.size() == memory_use_count);
+  return names[static_cast<std::size_t>(use)];
+}
+
+/// The guaranteed shares take half of the account of a node that is full of records.
+memory_account::memory_account(std::uint64_t node_limit)
+    : node_limit_(node_limit),
+      guaranteed_(rules::memory_headroom(node_limit) / 4 / memory_use_count) {
+  fit_to(node_limit);
+}
+
+/// The account gets half. The other half is for what no claim counts: the running handler, the
+/// copies in logs, and freed memory that the allocator has not returned yet.
+///
+/// Gaps between records may take half of the headroom for good (rules::memory_room()). Up to there,
+/// the pool keeps the size that it has on a full node, so that large values stay readable.
+///
+/// Idle connections have no copies, so they do not raise the other half above that of a full node.
+/// Connections from before the records grew would otherwise end up with the whole pool.
+void memory_account::fit_to(std::uint64_t free_bytes) {
+  const std::uint64_t shares = memory_use_count * guaranteed_;
+  auto half = free_bytes / 2;
+  const auto surplus = half - std::min(half, rules::memory_headroom(node_limit_) / 2);
+  half += std::min<std::uint64_t>(held(memory_use::connections) / 2, surplus);
+  pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
+}
+
+std::size_t memory_account::size() const {
+  return memory_use_count * guaranteed_ + static_cast<std::size_t>(pool_.load());
+}
+
+std::size_t memory_account::bound(memory_use use) const {
+  using enum memory_use;
+  switch (use) {
+    case peer_handshakes:
+    case http_handshakes:
+    case http_logins:
+    case frontend_handshakes:
+    case frontend_logins:
+      return std::min<std::uint64_t>(rules::memory_headroom(node_limit_) / 10, 128u << 20);
+    case http_bodies:
+    case waiting_requests: return std::min<std::uint64_t>(node_limit_ / 16, 64u << 20);
+    case http_responses:
+    case frontend_buffers: return std::min<std::uint64_t>(node_limit_ / 8, 1u << 30);
+    case connections:
+    case log_writes:
+    case json_replies: return node_limit_ / 8;
+    case links: return node_limit_ / 4;
+    case replies: return node_limit_ / 16;
+    case spans: return std::min<std::uint64_t>(node_limit_ / 64, 16u << 20);
+    case replication: break;  // Each replica has a bound of its own.
+  }
+  return node_limit_;
+}
+
+std::size_t memory_account::left_for(memory_use use) const {
+  const auto by_others = borrowed_ - borrowed_part(held_[static_cast<std::size_t>(use)]);
+  return guaranteed_ + static_cast<std::size_t>(std::max<std::int64_t>(pool_ - by_others, 0));
+}
+
+std::size_t memory_account::held(memory_use use) const {
+  return static_cast<std::size_t>(held_[static_cast<std::size_t>(use)].load());
+}
+
+std::size_t memory_account::total_held() const {
+  std::int64_t sum = 0;
+  for (const auto& each : held_) sum += each;
+  return static_cast<std::size_t>(sum);
+}
+
+/// Each change of `borrowed_` follows from one atomic step of `held_`, so the changes of several
+/// threads add up in any order.
+void memory_account::add(memory_use use, std::int64_t bytes) {
+  const auto before = held_[static_cast<std::size_t>(use)].fetch_add(bytes);
+  const auto loan = borrowed_part(before + bytes) - borrowed_part(before);
+  if (loan != 0) borrowed_ += loan;
+}
+
+std::int64_t memory_account::borrowed_part(std::int64_t bytes) const {
+  return std::max<std::int64_t>(bytes - static_cast<std::int64_t>(guaranteed_), 0);
+}
+
+std::shared_ptr<memory_account> memory_account_of(const node_context* node) {
+  if (node != nullptr && node->memory) return node->memory->account();
+  return std::make_shared<memory_account>(std::uint64_t{8} << 30);
+}
+
+memory_claim::memory_claim(std::shared_ptr<memory_account> account, memory_use use)
+    : account_(std::move(account)), use_(use), bound_(account_->bound(use)) {}
+
+memory_claim::memory_claim(const node_context* node, memory_use use)
+    : memory_claim(memory_account_of(node), use) {}
+
+void memory_claim::set(std::size_t bytes) {
+  if (bytes == bytes_) return;
+  account_->add(use_, static_cast<std::int64_t>(bytes) - static_cast<std::int64_t>(bytes_));
+  bytes_ = bytes;
+}
+
+std::size_t memory_claim::limit() const {
+  const auto of_use = std::min(bound_, account_->left_for(use_));
+  const auto own = of_use - std::min(of_use, account_->held(use_) - bytes_);
+  return use_ == memory_use::replication ? std::max(own, replica_share_bytes) : own;
+}
+
+/// The idle sizes are estimates. A replica needs far more under load, when it fills the smallest
+/// cache of log entries (raft::partition_limits()).
+///
+/// Overwrites add idempotency keys even on a full node, and a replica must not evict keys for lack
+/// of memory. The keys must therefore also fit into the half of the headroom that has no claims.
+std::uint64_t rules::memory_limit_min(std::size_t replicas, std::uint64_t key_bytes) {
+  constexpr std::uint64_t idle_node_bytes = 25u << 20;
+  constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;
+  auto limit = idle_node_bytes;
+  while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes + key_bytes ||
+         memory_headroom(limit) / 2 < key_bytes)
+    limit += 1u << 20;
+  return limit;
+}
+
+}  // namespace understudy

@@ -1,0 +1,203 @@
+#include "runtime/node/limits/memory_limit.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// The bytes of writes after which the node measures again. Smaller writes need only positive room.
+constexpr std::uint64_t measure_interval_bytes = 256u << 10;
+/// The memory that a write takes in addition to its keys and values.
+constexpr std::uint64_t write_overhead_bytes = 128;
+/// The number of copies of a write that exist while the write is replicated.
+constexpr std::uint64_t copies_per_write = 4;
+/// The largest replies that fit once the waiting replies have reached their bound, and twice that.
+constexpr std::size_t small_reply_bytes = 16u << 10;
+constexpr std::size_t tiny_reply_bytes = 512;
+/// Bounds the sizes that a peer reports, so that sums of sizes cannot overflow.
+constexpr std::int64_t reported_bytes_max = std::int64_t{1} << 60;
+
+std::int64_t signed_bytes(std::uint64_t bytes) {
+  return static_cast<std::int64_t>(std::min<std::uint64_t>(bytes, reported_bytes_max));
+}
+
+/// Returns true if a node with `room` and `limit` can take `write`.
+bool has_room_for(const memory_request& write, std::int64_t room, std::uint64_t limit) {
+  if (write.is_background) room += signed_bytes(rules::memory_headroom(limit) / 4);
+  return room >
+         (write.bytes < measure_interval_bytes ? 0 : signed_bytes(copies_per_write * write.bytes));
+}
+
+std::string shortage_text(const std::string& node, std::uint64_t limit) {
+  return "the write does not fit into the memory limit of node " + node + " (" +
+         mebibytes_text(limit) + "); delete data or raise memory_max: reads and deletes still work";
+}
+
+}  // namespace
+
+namespace rules {
+
+std::uint64_t memory_headroom(std::uint64_t limit) {
+  constexpr std::uint64_t fixed_bytes = 48u << 20;
+  return std::min(limit / 2, fixed_bytes + limit / 8);
+}
+
+std::int64_t memory_room(const memory_sample& sample) {
+  const auto headroom = memory_headroom(sample.limit);
+  return std::min(signed_bytes(sample.limit - headroom) - signed_bytes(sample.used),
+                  signed_bytes(sample.limit - headroom / 2) - signed_bytes(sample.resident));
+}
+
+}  // namespace rules
+
+std::string mebibytes_text(std::uint64_t bytes) {
+  return std::to_string(bytes >> 20) + " MiB";
+}
+
+memory_limit::memory_limit(std::string node, std::shared_ptr<memory_probe> probe)
+    : node_(std::move(node)),
+      probe_(std::move(probe)),
+      sample_(probe_->sample()),
+      status_{sample_} {}
+
+void memory_limit::measure() {
+  unmeasured_bytes_ = 0;
+  sample_ = probe_->sample();
+  const auto is_scarce = sample_.resident + rules::memory_headroom(sample_.limit) >= sample_.limit;
+  probe_->set_scarce(is_scarce);
+  if (is_scarce) sample_ = probe_->sample();
+  // Whatever is resident and has no claim shrinks the account, just as the records do.
+  const auto claimed = std::min<std::uint64_t>(account_->total_held(), sample_.resident);
+  const auto unclaimed = std::max(sample_.resident - claimed, sample_.records);
+  account_->fit_to(sample_.limit - std::min(sample_.limit, unclaimed));
+}
+
+/// A peer's room shrinks only when the peer applies the writes, which may be much later. For a
+/// smaller peer, this node's records therefore also have to fit into the peer's memory.
+std::int64_t memory_limit::room_of(const peer_memory& other) const {
+  const auto& reported = other.reported;
+  const auto own_room = other.is_up ? reported.room : reported_bytes_max;
+  // The limits of machines of the same type differ slightly.
+  if (reported.limit >= sample_.limit - sample_.limit / 32) return own_room;
+  return std::min(own_room,
+                  reported.room + signed_bytes(reported.records) - signed_bytes(sample_.records));
+}
+
+std::optional<std::string> memory_limit::find_shortage(const memory_request& write) {
+  unmeasured_bytes_ += write.bytes + write_overhead_bytes;
+  // Measure before each rejection, so that the write after a delete succeeds.
+  if (unmeasured_bytes_ >= measure_interval_bytes || room() <= 0) measure();
+  if (!has_room_for(write, room(), sample_.limit)) return shortage_text(node_, sample_.limit);
+  for (const auto& other : peers_)
+    if (!has_room_for(write, room_of(other), other.reported.limit) && write.is_replica(other.id))
+      return shortage_text(other.name, other.reported.limit);
+  return std::nullopt;
+}
+
+std::string memory_limit::poll() {
+  release_delivered_replies();
+  measure();
+  memory_status next{sample_, room() <= 0};
+  for (const auto& other : peers_)
+    if (other.is_up && room_of(other) <= 0)
+      next.exhausted_peers += (next.exhausted_peers.empty() ? "" : ", ") + other.name;
+  {
+    const std::lock_guard lock{status_mutex_};
+    status_ = std::move(next);
+  }
+  // Hysteresis: at the limit, the room changes its sign with every few writes and deletes.
+  const auto threshold = reported_exhausted_ ? rules::memory_headroom(sample_.limit) / 8 : 0;
+  const bool exhausted = room() <= signed_bytes(threshold);
+  if (std::exchange(reported_exhausted_, exhausted) == exhausted) return {};
+  const auto use = " (" + mebibytes_text(sample_.used) + " of " + mebibytes_text(sample_.limit);
+  return exhausted ? node_ + " has reached its memory limit" + use +
+                         ", the rest is headroom) and rejects writes that add data; delete data "
+                         "or raise memory_max"
+                   : node_ + " is below its memory limit again" + use + ")";
+}
+
+memory_report memory_limit::report() const {
+  return {sample_.limit, room(), sample_.records};
+}
+
+void memory_limit::on_peer_report(node_id id, const std::string& name,
+                                  const memory_report& reported) {
+  auto found = std::ranges::find(peers_, id, &peer_memory::id);
+  if (found == peers_.end()) found = peers_.insert(found, {id, name, {}});
+  found->reported = reported;
+  found->reported.room = std::clamp(reported.room, -reported_bytes_max, reported_bytes_max);
+  found->is_up = true;
+}
+
+void memory_limit::on_peer_down(node_id id) {
+  if (const auto found = std::ranges::find(peers_, id, &peer_memory::id); found != peers_.end())
+    found->is_up = false;
+}
+
+void memory_limit::on_peer_removed(node_id id) {
+  std::erase_if(peers_, [id](const peer_memory& each) { return each.id == id; });
+}
+
+/// Small records take up to three times their size in a snapshot. All partitions of the node may
+/// load snapshots at the same time, so the room must also hold all records of the node.
+bool memory_limit::fits_second_copy(std::uint64_t snapshot_bytes) {
+  measure();
+  return rules::memory_room(sample_) > signed_bytes(std::max(3 * snapshot_bytes, sample_.records));
+}
+
+void memory_limit::release_free_memory() {
+  probe_->release_free_memory();
+}
+
+memory_status memory_limit::status() const {
+  const std::lock_guard lock{status_mutex_};
+  return status_;
+}
+
+std::size_t memory_limit::buffer_bytes(std::size_t usual) const {
+  return std::min<std::uint64_t>(usual, status().sample.limit / 16);
+}
+
+std::size_t memory_limit::request_bytes(std::size_t usual) const {
+  return std::min<std::uint64_t>(usual,
+                                 std::max<std::uint64_t>(status().sample.limit / 25, 8u << 20));
+}
+
+void memory_limit::track_replies(const std::vector<frame>& replies) {
+  const auto is_large = [](const frame& each) { return each.size() >= small_reply_bytes; };
+  if (std::ranges::any_of(replies, is_large)) release_delivered_replies();
+  for (const auto& each : replies) {
+    if (!is_large(each)) continue;
+    replies_.emplace_back(each, next_reply_ticket_++);
+    reply_memory_.add(each.size());
+  }
+}
+
+std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes) {
+  const auto bytes_max = reply_memory_.limit();
+  const auto bound = reply_memory_.bound();
+  const bool is_ample = bytes_max == bound;
+  if (!is_ample || reply_memory_.bytes() + batch_bytes >= bytes_max) release_delivered_replies();
+  const auto held = reply_memory_.bytes() + batch_bytes;
+  if (is_ample && held < bytes_max) return SIZE_MAX;
+  return std::max({bytes_max - std::min(bytes_max, held), reply_reserve_.room(user, bytes_max),
+                   held < bytes_max + bound ? small_reply_bytes : tiny_reply_bytes});
+}
+
+void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
+  if (bytes > small_reply_bytes) reply_reserve_.add(user, bytes, next_reply_ticket_);
+}
+
+void memory_limit::release_delivered_replies() {
+  std::erase_if(replies_, [this](const auto& tracked) {
+    const auto& [each, ticket] = tracked;
+    if (each.is_shared()) return false;
+    reply_reserve_.release(ticket, ticket);
+    reply_memory_.remove(each.size());
+    return true;
+  });
+}
+
+}  // namespace understudy

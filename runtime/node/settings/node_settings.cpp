@@ -1,0 +1,95 @@
+#include "runtime/node/settings/node_settings.hpp"
+
+#include "runtime/config/shared_settings.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+/// Returns false for the keys of a service or singleton that the node does not run.
+bool is_used_by(const cluster_config& node, const std::string& key) {
+  const auto dot = key.find('.');
+  const auto name = key.substr(dot + 1, key.find('.', dot + 1) - dot - 1);
+  if (key.starts_with("service.")) return node.find_service(name) != nullptr;
+  return !key.starts_with("singleton.") || node.find_singleton(name) != nullptr;
+}
+
+}  // namespace
+
+bool needs_new_files(const service_config& started, const cluster_config& next) {
+  const auto* changed = next.find_service(started.name);
+  return changed != nullptr && started.replication != replication_pattern::none &&
+         !has_same_layout(started, *changed);
+}
+
+node_settings::node_settings(cluster_config started, understudy::repair repair,
+                             std::shared_ptr<user_directory> users, std::shared_ptr<log_sink> log)
+    : started_(std::move(started)),
+      repair_(std::move(repair)),
+      users_(std::move(users)),
+      log_(std::move(log)),
+      snapshot_rate_(started_.log.snapshot_rate),
+      move_rate_(started_.moves.bytes_per_second),
+      current_(
+          std::make_shared<const snapshot>(snapshot{{started_.shared_settings}, {}, started_})) {
+  // Until the node has a view, its own file decides who may run `init`. That file may be old, but
+  // the node serves no data meanwhile, and follow() cancels the requests whose rights have ended.
+  auto own = user_table::parse(started_.file_users, started_.users, anonymous_role_of(started_));
+  if (own && (started_.users.empty() || !started_.has_stored_settings))
+    users_->replace(std::move(*own));
+  else
+    users_->await_cluster(anonymous_role_of(started_));
+}
+
+std::shared_ptr<const node_settings::snapshot> node_settings::current() const {
+  const std::lock_guard lock{mutex_};
+  return current_;
+}
+
+void node_settings::follow(const cluster_view& view) {
+  if (view.version < followed_version_) return;
+  followed_version_ = view.version;
+  const auto shared = repair_.applied_to({.settings = view.settings, .users = view.users});
+  const auto previous = current();
+  if (has_followed_ && shared.settings == previous->settings && shared.users == previous->users)
+    return;
+  auto next = *previous;
+  next.settings = shared.settings;
+  next.users = shared.users;
+  adopt_settings(next);
+  has_followed_ = true;
+  auto table =
+      user_table::parse(next.users.text, "the cluster's users", anonymous_role_of(next.parsed));
+  if (table)
+    users_->adopt_from_cluster(std::move(*table));
+  else
+    log_->write(severity::error, "users_rejected", {{"reason", table.error().text}});
+  const std::lock_guard lock{mutex_};
+  current_ = std::make_shared<const snapshot>(std::move(next));
+}
+
+void node_settings::adopt_settings(snapshot& next) {
+  // The cluster may not have committed a service yet that this node is the first to run.
+  const auto text = with_removed_services(next.settings.text, started_.shared_settings);
+  auto differences = compare_settings(started_.shared_settings, text);
+  std::erase_if(differences, [this](const settings_difference& each) {
+    return each.is_live() || !is_used_by(started_, each.key);
+  });
+  next.restart_keys = keys_of(differences);
+  if (auto parsed = parse_shared_settings(text))
+    next.parsed = std::move(*parsed);
+  else
+    return log_->write(severity::error, "settings_rejected", {{"reason", parsed.error().text}});
+  snapshot_rate_.set(next.parsed.log.snapshot_rate);
+  move_rate_.set(next.parsed.moves.bytes_per_second);
+  next.needs_new_start |=
+      (!has_followed_ && !started_.has_stored_settings && !differences.empty()) ||
+      std::ranges::any_of(started_.services, [&next](const service_config& each) {
+        return needs_new_files(each, next.parsed);
+      });
+}
+
+}  // namespace understudy

@@ -1,0 +1,75 @@
+#pragma once
+/// The shared settings and users of one running node. Every node follows the cluster in this way,
+/// whether it has founded the cluster or has joined.
+///
+/// A node starts with one version of the settings. Of a later version, the rates, the access rules
+/// and the users take effect at once. The other keys wait for a restart, which the status requests.
+///
+/// The exception is a node that had to start from its own file, because it had no stored view and
+/// reached no other node. If the cluster then turns out to have other settings, the node must not
+/// continue: with `partitions = 1` beside nodes with 12, it would never find its groups.
+
+#include <understudy/config.hpp>
+
+#include "runtime/config/live_rate.hpp"
+#include "runtime/node/settings/repair.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+
+#include <functional>
+#include <memory>
+#include <mutex>
+
+namespace understudy {
+
+/// Only the event loop may call the functions that are not const, and use the rates.
+class node_settings {
+ public:
+  /// The settings and users that are in effect, including a pending repair.
+  struct snapshot {
+    versioned_text settings;
+    versioned_text users;
+    /// The newest settings that this version of the program can parse.
+    cluster_config parsed;
+    /// The keys that differ from the node's start, and take effect only at a start.
+    std::vector<std::string> restart_keys = {};
+    /// True if the node has started from its own file, and must not continue with those settings.
+    bool needs_new_start = false;
+  };
+
+  /// `started` is the configuration with which the node starts. `users` receives the users.
+  node_settings(cluster_config started, understudy::repair repair,
+                std::shared_ptr<user_directory> users, std::shared_ptr<log_sink> log);
+
+  /// Never returns null.
+  std::shared_ptr<const snapshot> current() const;
+  /// Adopts the settings and users of the committed `view`. Ignores an older view than before.
+  void follow(const cluster_view& view);
+
+  /// Returns the configuration that holds for the keys that take effect only at a start.
+  const cluster_config& started() const { return started_; }
+  const understudy::repair& repair() const { return repair_; }
+  const live_rate& snapshot_rate() const { return snapshot_rate_; }
+  const live_rate& move_rate() const { return move_rate_; }
+
+  /// Makes the process start again. Set before any actor starts. May be null.
+  std::function<void()> start_again;
+
+ private:
+  void adopt_settings(snapshot& next);
+
+  const cluster_config started_;
+  const understudy::repair repair_;
+  std::shared_ptr<user_directory> users_;
+  std::shared_ptr<log_sink> log_;
+  live_rate snapshot_rate_;
+  live_rate move_rate_;
+  bool has_followed_ = false;
+  std::uint64_t followed_version_ = 0;
+  mutable std::mutex mutex_;  ///< Guards `current_`.
+  std::shared_ptr<const snapshot> current_;
+};
+
+/// Returns true if the files that a replica has created under `started` are useless under `next`.
+bool needs_new_files(const service_config& started, const cluster_config& next);
+
+}  // namespace understudy

@@ -1,0 +1,171 @@
+#include "runtime/node/settings/received_config.hpp"
+
+#include "runtime/config/common_tables.hpp"
+#include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace understudy {
+
+namespace {
+
+const auto& received_file = *new std::string{"the cluster's settings"};
+
+toml::table own_node_table(const own_settings& own) {
+  toml::table table{{"name", own.name}};
+  for (const auto& [key, text] : own.keys) {
+    std::int64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if ((key == "weight" || key == "priority" || key == "memory_max" || key == "http_threads") &&
+        error == std::errc{} && *end == '\0')
+      table.insert_or_assign(key, number);
+    else
+      table.insert_or_assign(key, text);
+  }
+  return table;
+}
+
+/// Turns "FILE:LINE: node.KEY: problem" into "--KEY: problem", because the node has no such file.
+failure without_position(const config_error& error) {
+  std::string text = error.what();
+  text.erase(0, text.find(": ") + 2);
+  if (!text.starts_with("node."))
+    return {errc::invalid_config,
+            received_file + ": " + text + "; change the cluster's settings with `settings apply`"};
+  text.replace(0, 5, "--");
+  std::replace(text.begin(), std::ranges::find(text, ':'), '_', '-');
+  if (text.starts_with("--name:")) text.replace(0, 6, "--node");
+  return {errc::invalid_config, text};
+}
+
+/// Removes the tables `[KIND.NAME]` whose names are not in `names`.
+void keep_only_tables(toml::table& root, const char* kind, const std::vector<std::string>& names) {
+  auto* tables = root[kind].as_table();
+  if (tables == nullptr) return;
+  for (auto each = tables->begin(); each != tables->end();)
+    each = std::ranges::count(names, each->first.str()) > 0 ? std::next(each) : tables->erase(each);
+}
+
+status check_has_services(const toml::table& root, const config_schema& schema) {
+  for (const auto& name : schema.services)
+    if (!root["service"][name])
+      return failure{
+          errc::invalid_config,
+          "this program has the service \"" + name +
+              "\", but the cluster does not; run the same program as the other nodes, or "
+              "pass a file with the service's table to --config"};
+  return done{};
+}
+
+/// Returns the settings of `view`, with the tables of `file_settings` for the services and
+/// singletons that the cluster does not know yet.
+std::string with_new_groups(const cluster_view& view, const std::string& file_settings,
+                            const config_schema& schema) {
+  auto singletons = schema.singletons;  // A singleton's table is optional.
+  std::erase_if(singletons, [&view](const auto& name) { return view.placements.contains(name); });
+  return with_missing_tables(
+      with_missing_tables(view.settings.text, file_settings, "service", schema.services),
+      file_settings, "singleton", singletons);
+}
+
+std::vector<node_config> other_nodes_of(const cluster_view& view, const own_settings& own) {
+  std::vector<node_config> nodes;
+  for (const auto& each : view.nodes)
+    if (each.name != own.name) nodes.push_back(contact_of(each));
+  return nodes;
+}
+
+}  // namespace
+
+result<own_settings> complete_from_file(own_settings own, const std::string& file) {
+  return load_toml(file, [&own, &file](const toml_reader& root) {
+    const auto from = root.with_variables();
+    if (const auto cluster = from.table("cluster"); cluster && own.cluster.empty())
+      own.cluster = cluster->string_or("name", "");
+    own.file = file;
+    own.file_settings = shared_settings_of(from);
+    for (const auto& node : from.elements_of("node")) {
+      if (node.string("name") != own.name) continue;
+      for (const auto& key : node.keys())
+        if (key != "name" && !own.keys.contains(key)) own.keys[key] = node.scalar_text(key);
+    }
+    return own;
+  });
+}
+
+result<node_config> read_own_node(const own_settings& own, const config_schema& schema) {
+  try {
+    const auto table = own_node_table(own);
+    const toml_reader from{table, "node", received_file};
+    for (const auto* key : {"address", "data"})
+      if (!from.has(key)) from.fail(key, "missing; a node that joins needs --address and --data");
+    return read_node_table(
+        from, schema.frontend_keys,
+        {"priority", "memory_max", "zone", "host", "weight", "interface", "http_threads"}, {});
+  } catch (const config_error& error) {
+    return without_position(error);
+  }
+}
+
+result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
+                                       const config_schema& schema) {
+  if (schema.check_schemas)
+    if (const auto valid = schema.check_schemas(view.schemas.get()); !valid) return valid.error();
+  try {
+    const auto settings = with_new_groups(view, own.file_settings, schema);
+    auto table = toml::parse(settings);
+    table.insert_or_assign("node", toml::array{own_node_table(own)});
+    if (const auto known = check_has_services(table, schema); !known) return known.error();
+    auto any_table = schema;  // Another version of the program may have further tables.
+    for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
+    any_table.read_tables = nullptr;  // Called below, once `file_settings` are the node's own.
+    keep_only_tables(table, "service", schema.services);
+    keep_only_tables(table, "singleton", schema.singletons);
+    const toml_reader root{table, "", received_file};
+    auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
+    if (!own.file.empty()) config.file = own.file;
+    config.shared_settings = settings;
+    config.file_settings = own.file_settings;
+    config.has_stored_settings = true;
+    config.seeds = own.seeds;
+    config.nodes.front().is_witness = own.is_witness;
+    if (schema.read_tables) schema.read_tables(root, config);
+    if (own.cluster.empty() || own.cluster == config.name) return config;
+    return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
+                                             ", not " + own.cluster +
+                                             "; correct the name, or use another directory"};
+  } catch (const toml::parse_error&) {
+    return failure{errc::corrupted, received_file + " are not valid TOML"};
+  } catch (const config_error& error) {
+    return without_position(error);
+  }
+}
+
+result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
+  return received_config(
+      view,
+      {"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}, {"interface", "unused"}}},
+      schema);
+}
+
+result<cluster_config> check_nodes_could_start(cluster_view view, const std::string& settings,
+                                               bool uses_tls, const config_schema& schema) {
+  view.settings.text = settings;
+  for (const auto& each : view.nodes) {
+    own_settings own{each.name,
+                     {{"address", each.address}, {"data", "unused"}, {"interface", "unused"}}};
+    if (!each.admin.empty()) own.keys["admin"] = each.admin;
+    if (uses_tls) own.keys["tls"] = "unused";
+    if (const auto config = received_config(view, own, schema); !config)
+      return failure{
+          errc::invalid_config,
+          "node " + each.name + " could not start with this file: " + config.error().text};
+  }
+  return config_for_command(view, schema);
+}
+
+}  // namespace understudy

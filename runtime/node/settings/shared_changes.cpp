@@ -1,0 +1,78 @@
+#include "runtime/node/settings/shared_changes.hpp"
+
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/core/records/key_set.hpp"
+#include "runtime/core/users/user_table.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+user_table users_or_none(const std::string& text) {
+  auto parsed = user_table::parse(text, "the users");
+  return parsed ? std::move(*parsed) : user_table{};
+}
+
+/// Also escapes the separators, or the prefix "a,remove:bob" would read as two changes.
+std::string escape_value(const std::string& value) {
+  std::string text;
+  for (const char c : escape_key(value))
+    text += c == ',' ? "\\x2c" : c == '+' ? "\\x2b" : std::string{c};
+  return text;
+}
+
+std::string describe_rights(const user& entry) {
+  std::string text = name_of(entry.role);
+  for (const auto& each : entry.prefixes) text += "+prefix:" + escape_value(each);
+  for (const auto& each : entry.groups) text += "+group:" + escape_value(each);
+  return entry.may_impersonate ? text + "+impersonate" : text;
+}
+
+bool has_all_secrets(const user& owner, const user& of) {
+  return std::ranges::all_of(of.secret_hashes, [&owner](const auto& hash) {
+    return std::ranges::count(owner.secret_hashes, hash) > 0;
+  });
+}
+
+std::string join_changes(const std::vector<std::string>& words) {
+  return words.empty() ? "unchanged" : fmt::format("{}", fmt::join(words, ","));
+}
+
+}  // namespace
+
+std::string describe_users_change(const std::string& before_text, const std::string& after_text) {
+  const auto before = users_or_none(before_text), after = users_or_none(after_text);
+  std::vector<std::string> words;
+  for (const auto& [name, entry] : before.users())
+    if (!after.users().contains(name)) words.push_back("remove:" + name);
+  for (const auto& [name, entry] : after.users()) {
+    const auto* known = before.find({name});
+    if (known == nullptr || known->role != entry.role || known->prefixes != entry.prefixes ||
+        known->groups != entry.groups || known->may_impersonate != entry.may_impersonate)
+      words.push_back((known == nullptr ? "add:" : "set:") + name + ":" + describe_rights(entry));
+    if (known == nullptr) continue;
+    if (!has_all_secrets(*known, entry)) words.push_back("rotate:" + name);
+    if (!has_all_secrets(entry, *known)) words.push_back("retire:" + name);
+  }
+  for (const auto& [name, time_ms] : after.revocations()) {
+    const auto known = before.revocations().find(name);
+    const bool is_removal = before.users().contains(name) && !after.users().contains(name);
+    if (!is_removal && (known == before.revocations().end() || known->second < time_ms))
+      words.push_back(fmt::format("revoke_certificates:{}:{}", name, time_ms));
+  }
+  return join_changes(words);
+}
+
+std::string describe_settings_change(const std::string& before, const std::string& after) {
+  std::vector<std::string> words;
+  for (const auto& each : compare_settings(before, with_removed_services(after, before)))
+    words.push_back(escape_key(each.key + ":" + each.after));
+  return join_changes(words);
+}
+
+}  // namespace understudy

@@ -1,0 +1,73 @@
+#include "runtime/node/telemetry/tracer.hpp"
+
+#include "runtime/core/mutants.hpp"
+#include "runtime/node/application_observer.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy {
+
+span_clock::span_clock(const node_context& node) : clock_(node.ports.clock) {
+  offset_ns_ = node.cluster_time_ms() * 1'000'000 - now_ns();
+}
+
+tracer::tracer(const node_context& node, double sample, span_hook hook)
+    : node_(node),
+      sample_(sample),
+      hook_(std::move(hook)),
+      reported_(node.metrics->make_counter("understudy_spans_total", "Spans that have ended")) {
+  for (auto counter = dropped_.begin();
+       const auto* reason :
+       {"sampling_limit", "no_commit", "hook_failed", "queue_full", "export_failed"})
+    *counter++ = node.metrics->make_counter("understudy_spans_dropped_total",
+                                            "Spans that have not reached the collector or the hook",
+                                            {{"reason", reason}});
+}
+
+bool tracer::draw_sample() {
+  return std::ldexp(static_cast<double>(node_.ports.random->next() >> 11), -53) < sample_;
+}
+
+bool tracer::take_token() {
+  constexpr duration burst = std::chrono::seconds{1};
+  const auto now = node_.ports.clock->now();
+  const auto full_at = std::max(bucket_full_at_, now) + burst / forced_per_second_max;
+  if (full_at > now + burst && !mutant(bug::forced_sampling_unbounded)) return false;
+  bucket_full_at_ = full_at;
+  return true;
+}
+
+trace_context tracer::sample_call(std::string_view traceparent) {
+  const auto parent = parse_traceparent(traceparent);
+  if (!parent) return sample_new_trace();
+  if (!parent->is_sampled) return {};
+  if (draw_sample() || take_token()) return parent->context;
+  count_dropped(span_loss::sampling_limit);
+  return {};
+}
+
+trace_context tracer::sample_new_trace() {
+  if (!draw_sample()) return {};
+  return {node_.ports.random->next() | 1, node_.ports.random->next()};
+}
+
+trace_context tracer::start_span(const trace_context& parent) {
+  return parent ? parent.child(std::to_string(node_.ports.random->next())) : trace_context{};
+}
+
+void tracer::report(const span& finished) try {
+  reported_.add();
+  hook_(finished);
+} catch (...) {
+  count_dropped(span_loss::hook_failed);
+  if (node_.observer)
+    node_.observer->on_exception("the hook on_span", rejection_from_exception().text);
+}
+
+void tracer::count_dropped(span_loss reason, std::size_t count) {
+  dropped_[static_cast<std::size_t>(reason)].add(static_cast<double>(count));
+}
+
+}  // namespace understudy

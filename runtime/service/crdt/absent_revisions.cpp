@@ -1,0 +1,24 @@
+#include "runtime/service/crdt/absent_revisions.hpp"
+
+namespace understudy::crdt {
+
+std::uint64_t hash_combine(std::uint64_t hash, const dot& id) {
+  for (const auto value : {id.origin.value, id.number}) {
+    hash = (hash ^ value) * 0x9e3779b97f4a7c15u;
+    hash ^= hash >> 32;
+  }
+  return hash;
+}
+
+std::uint64_t absent_revisions::revision(std::string_view key, const version_vector& applied) {
+  constexpr std::size_t keys_max = 100'000;
+  const auto hashed_key = hash_(key);
+  if (const auto known = by_key_hash_.find(hashed_key); known != by_key_hash_.end())
+    return known->second;
+  if (by_key_hash_.size() >= keys_max) by_key_hash_.clear();
+  std::uint64_t hash = 2;
+  for (const auto& each : applied.dots()) hash = hash_combine(hash, each);
+  return by_key_hash_[hashed_key] = hash | 1;
+}
+
+}  // namespace understudy::crdt

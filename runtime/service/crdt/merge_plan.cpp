@@ -1,0 +1,258 @@
+#include "runtime/service/crdt/merge_plan.hpp"
+
+#include "runtime/service/import_records.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy::crdt {
+namespace {
+
+using field = capnp::StructSchema::Field;
+
+bool can_be_key(capnp::Type type) {
+  return type.isText() || type.isData() || type.isInt64() || type.isInt32() || type.isInt16() ||
+         type.isInt8() || type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
+}
+
+failure annotation_error(field annotated, const std::string& reason) {
+  return {errc::invalid_input,
+          std::string{annotated.getContainingStruct().getShortDisplayName().cStr()} + "." +
+              annotated.getProto().getName().cStr() + ": " + reason};
+}
+
+/// Returns the merge annotations of a field or a struct.
+template <class Declaration>
+std::vector<capnp::schema::Annotation::Reader> merge_annotations_of(Declaration declared) {
+  std::vector<capnp::schema::Annotation::Reader> found;
+  for (const auto each : declared.getProto().getAnnotations())
+    for (const auto id : {annotation_counter, annotation_set, annotation_map, annotation_fields,
+                          annotation_expires})
+      if (each.getId() == id) found.push_back(each);
+  return found;
+}
+
+/// Checks the rules that hold for every field that has a merge annotation.
+status check_annotated_field(field annotated) {
+  if (merge_annotations_of(annotated).size() > 1)
+    return annotation_error(annotated, "a field can have only one merge annotation");
+  if (is_in_union(annotated))
+    return annotation_error(annotated, "a union member cannot have a merge annotation");
+  return done{};
+}
+
+/// Searches a value that merges as a whole for annotations, which would be ignored there.
+class nested_annotation_search {
+ public:
+  /// Fails if `type`, or a type within it, has an annotation. `path` says where the record has
+  /// that type, as in "Poll.owner".
+  status check(capnp::Type type, std::string path) {
+    for (; type.isList(); type = type.asList().getElementType()) path += "[]";
+    if (!type.isStruct() || std::ranges::count(visited_, type) > 0) return done{};
+    visited_.push_back(type);
+    if (auto plain = check_struct_annotation(type.asStruct(), path); !plain) return plain;
+    for (const auto each : type.asStruct().getFields())
+      if (auto plain = check_field(each, path); !plain) return plain;
+    return done{};
+  }
+
+  status check_field(field nested, const std::string& owner_path) {
+    const auto path = owner_path + "." + nested.getProto().getName().cStr();
+    if (merge_annotations_of(nested).empty()) return check(nested.getType(), path);
+    return annotation_error(
+        nested,
+        "the merge annotation would have no effect at " + path +
+            "; annotate only a record's own fields, or counters in the entries of its maps");
+  }
+
+  static status check_struct_annotation(capnp::StructSchema nested, const std::string& path) {
+    if (merge_annotations_of(nested).empty()) return done{};
+    return failure{
+        errc::invalid_input,
+        fmt::format("{}: $Merge.fields would have no effect at {}; annotate the record's "
+                    "own struct, and move the fields into it",
+                    nested.getShortDisplayName().cStr(), path)};
+  }
+
+ private:
+  std::vector<capnp::Type> visited_;  ///< Types may be recursive.
+};
+
+std::string path_of(field of_record) {
+  return fmt::format("{}.{}", of_record.getContainingStruct().getShortDisplayName().cStr(),
+                     of_record.getProto().getName().cStr());
+}
+
+/// Adds the counters of a map's entries to `map`. Fails if the entries have any other annotation.
+status plan_entries(merge_plan::merged_field& map) {
+  const auto entry = map.key->getContainingStruct();
+  const auto path = path_of(map.field) + "[]";
+  nested_annotation_search search;
+  if (auto plain = search.check_struct_annotation(entry, path); !plain) return plain;
+  for (const auto each : entry.getFields()) {
+    const auto annotations = merge_annotations_of(each);
+    if (annotations.empty() || annotations.front().getId() != annotation_counter) {
+      if (auto plain = search.check_field(each, path); !plain) return plain;
+      continue;
+    }
+    if (auto valid = check_annotated_field(each); !valid) return valid;
+    if (each == *map.key) return annotation_error(each, "the key of a map cannot be a counter");
+    if (!each.getType().isInt64())
+      return annotation_error(each, "$Merge.counter requires an Int64 in the entries of a map");
+    map.counters.push_back(each);
+  }
+  return done{};
+}
+
+result<merge_plan::merged_field> plan_counter(field annotated) {
+  const auto type = annotated.getType();
+  if (!type.isInt64() && !type.isText() && !type.isData())
+    return annotation_error(
+        annotated, "$Merge.counter requires an Int64, or a Text or Data that holds a number");
+  return merge_plan::merged_field{annotated, merge_kind::counter};
+}
+
+result<merge_plan::merged_field> plan_set(field annotated) {
+  if (!annotated.getType().isList() || !can_be_key(annotated.getType().asList().getElementType()))
+    return annotation_error(annotated, "$Merge.set requires a List of Text, Data or integers");
+  return merge_plan::merged_field{annotated, merge_kind::set};
+}
+
+result<merge_plan::merged_field> plan_map(field annotated, const char* key) {
+  if (!annotated.getType().isList() || !annotated.getType().asList().getElementType().isStruct())
+    return annotation_error(annotated, "$Merge.map requires a List of structs");
+  merge_plan::merged_field built{annotated, merge_kind::map};
+  KJ_IF_MAYBE (named, annotated.getType().asList().getStructElementType().findFieldByName(key))
+    built.key = *named;
+  if (!built.key || !can_be_key(built.key->getType()))
+    return annotation_error(annotated,
+                            "$Merge.map requires a key field of type Text, Data or integer, but "
+                            "the list's struct has no such field named \"" +
+                                std::string{key} + "\"");
+  if (is_in_union(*built.key))
+    return annotation_error(*built.key, "the key of a map cannot be a union member");
+  if (auto planned = plan_entries(built); !planned) return planned.error();
+  return built;
+}
+
+status plan_expiry(field annotated, merge_plan& plan) {
+  if (!annotated.getType().isInt64())
+    return annotation_error(annotated, "$Merge.expires requires an Int64");
+  if (plan.expiry_field)
+    return annotation_error(annotated, "a record can have only one field with $Merge.expires");
+  plan.expiry_field = annotated;
+  return done{};
+}
+
+/// Adds a field to the merge plan according to the field's annotation. Fails if an annotation is
+/// invalid.
+status add_field(field schema_field, merge_plan& plan) {
+  const auto annotations = merge_annotations_of(schema_field);
+  if (annotations.empty()) {
+    plan.lww_fields.push_back(schema_field);
+    return nested_annotation_search{}.check(schema_field.getType(), path_of(schema_field));
+  }
+  if (auto valid = check_annotated_field(schema_field); !valid) return valid;
+  const auto annotation = annotations.front();
+  if (annotation.getId() == annotation_expires) return plan_expiry(schema_field, plan);
+  auto merged = annotation.getId() == annotation_counter ? plan_counter(schema_field)
+                : annotation.getId() == annotation_set
+                    ? plan_set(schema_field)
+                    : plan_map(schema_field, annotation.getValue().getText().cStr());
+  if (!merged) return merged.error();
+  plan.merged_fields.push_back(std::move(*merged));
+  return done{};
+}
+
+/// Returns the plan of `kind`, which is one of `all`.
+result<merge_plan> plan_kind(const record_kinds::kind& kind,
+                             const std::vector<record_kinds::kind>& all) {
+  auto plan = merge_plan::from_schema(kind.type);
+  if (!plan) return plan;
+  plan->custom_merge = kind.merge;
+  if (plan->custom_merge && (plan->uses_cells || plan->is_counter_record))
+    return failure{
+        errc::invalid_input,
+        kind.display_name() +
+            " has both merge annotations (understudy/merge.capnp) and a merge() function, which "
+            "would never be called; remove the annotations or the function"};
+  // A replica finds a record's plan by the prefix of the key.
+  if (!plan->is_trivial() && kind.name.empty() &&
+      std::ranges::count(all, "", &record_kinds::kind::name) > 1)
+    return failure{errc::invalid_input,
+                   fmt::format("{0} has merge rules, but shares its keys with another record type; "
+                               "give it its own key namespace with kind<{0}>(\"a name\")",
+                               kind.display_name())};
+  return plan;
+}
+
+/// Rows never merge, because tables need a single leader. Their annotations must still be valid,
+/// like those of a record under that pattern.
+status check_rows(const service& definition) {
+  for (const auto& receiver : definition.receivers())
+    for (const auto& table : receiver.tables)
+      if (const auto plan = merge_plan::from_schema(table.row); !plan) return plan.error();
+  return done{};
+}
+
+}  // namespace
+
+bool is_in_union(capnp::StructSchema::Field field) {
+  return field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
+}
+
+result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
+  merge_plan built{type};
+  for (const auto field : type.getFields())
+    if (auto added = add_field(field, built); !added) return added.error();
+  const bool merges_per_field = !merge_annotations_of(type).empty();
+  const auto is_counter = [](const merge_plan::merged_field& merged) {
+    return merged.kind == merge_kind::counter;
+  };
+  built.is_counter_record = !built.merged_fields.empty() &&
+                            std::ranges::all_of(built.merged_fields, is_counter) &&
+                            built.lww_fields.empty() && !merges_per_field;
+  built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
+  if (!built.uses_cells) return built;
+  if (built.expiry_field)
+    return annotation_error(
+        *built.expiry_field,
+        "$Merge.expires requires a record that merges as a single value, not field by field");
+  for (const auto& merged : built.merged_fields)
+    if (is_counter(merged) && !merged.field.getType().isInt64())
+      return annotation_error(
+          merged.field, "$Merge.counter requires an Int64 in a record that merges field by field");
+  return built;
+}
+
+result<merge_plans> merge_plans::from_service(const service& definition, conflict_policy policy) {
+  if (auto valid = check_rows(definition); !valid) return valid.error();
+  merge_plans built;
+  built.policy_ = policy;
+  std::vector<prefixed_plan> plans;
+  bool trivial = true;
+  for (const auto& kind : definition.kinds().all()) {
+    auto plan = plan_kind(kind, definition.kinds().all());
+    if (!plan) return plan.error();
+    trivial = trivial && plan->is_trivial();
+    plans.push_back({kind.prefix(), std::move(*plan)});
+  }
+  if (trivial) return built;
+  std::ranges::sort(plans, std::greater{},
+                    [](const prefixed_plan& each) { return each.prefix.size(); });
+  built.plans_ = std::make_shared<const std::vector<prefixed_plan>>(std::move(plans));
+  return built;
+}
+
+const merge_plan* merge_plans::find(std::string_view key) const {
+  if (plans_ == nullptr || key == restore_marker_key) return nullptr;
+  // A key namespace without a plan, such as that of the timers, is no part of the unnamed kind.
+  const bool has_namespace = plans_->size() > 1 && key.starts_with('\0');
+  for (const auto& each : *plans_)
+    if (each.prefix.empty() ? !has_namespace : key.starts_with(each.prefix))
+      return each.plan.is_trivial() ? nullptr : &each.plan;
+  return nullptr;
+}
+
+}  // namespace understudy::crdt

@@ -1,0 +1,609 @@
+#include "runtime/service/crdt/records.hpp"
+
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/mutants.hpp"
+#include "runtime/service/crdt/varint.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <span>
+
+namespace understudy::crdt {
+namespace {
+
+conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
+  if (record_change.kind == change_kind::clear) return conflict_kind::cleared_updated;
+  if (!has_sibling && unseen_clear) return conflict_kind::cleared_updated;
+  if (record_change.kind == change_kind::erase || !has_sibling)
+    return conflict_kind::erased_updated;
+  return record_change.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
+}
+
+constexpr char chunk_format_version = 1;
+
+struct chunk_origin {
+  dot last_dot;
+  std::string_view node;
+};
+
+void put_dot(const dot& id, std::string& out) {
+  put_fixed64(id.origin.value, out);
+  put_varint(id.number, out);
+}
+dot read_dot(varint_reader& in) {
+  const origin_id origin{in.fixed64()};
+  return {origin, in.varint()};
+}
+
+}  // namespace
+
+record_store::winner record_store::winner_of(const sibling_store::record_summary& found) const {
+  if (found.form == record_form::cells) return {std::nullopt, {}, found.form};
+  return {found.newest.value, siblings_.dot_of(found.newest.tag), found.form};
+}
+
+record_store::winner record_store::get(std::string_view key) const {
+  const auto found = siblings_.find(key);
+  if (!found) return {std::nullopt, {}};
+  return winner_of(*found);
+}
+
+std::vector<version> record_store::siblings_of(std::string_view key) const {
+  std::vector<version> versions;
+  if (get(key).form == record_form::cells) return versions;
+  std::vector<sibling> found;
+  siblings_.read(key, found);
+  for (const auto& each : found)
+    versions.push_back({siblings_.dot_of(each.tag), each.timestamp,
+                        siblings_.writer_of(each.tag).node, std::string{each.value}});
+  return versions;
+}
+
+std::string record_store::fingerprint(std::string_view key) const {
+  std::string text;
+  const auto add = [&](std::uint64_t tag, std::uint64_t number, std::string_view value) {
+    const auto& writer = siblings_.writer_of(tag);
+    put_text(writer.node, text);
+    for (const auto each : {writer.origin.value, siblings_.dot_of(tag).number, number})
+      put_fixed64(each, text);
+    put_text(value, text);
+  };
+  auto record_cells = siblings_.read_cells(key);
+  for (auto& each : record_cells.items()) {
+    put_text(each.id, text);
+    for (const auto& version : each.siblings)
+      add(version.tag, version.timestamp.value, version.value);
+    std::ranges::sort(each.contributions, {}, [&](const contribution& contributed) {
+      return siblings_.dot_of(contributed.tag);
+    });
+    for (const auto& contributed : each.contributions)
+      add(contributed.tag, static_cast<std::uint64_t>(contributed.net_value()),
+          std::to_string(contributed.expires_at_ms));
+  }
+  return text;
+}
+
+result<apply_outcome> record_store::apply(const entry& incoming, std::vector<conflict>* conflicts) {
+  if (incoming.id.none() || incoming.id.origin.none() || incoming.id.number > dot_number_max ||
+      incoming.context[incoming.id.origin] != incoming.id.number - 1)
+    return failure{errc::corrupted, "entry has an invalid origin or sequence number"};
+  if (applied_.covers(incoming.id) && !mutant(bug::echo_applied)) return apply_outcome::duplicate;
+  if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
+    return failure{errc::corrupted, "entry refers to a base vector that this replica has evicted"};
+  const bool dependencies_applied =
+      applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
+  if (!incoming.missing_base.none() || !dependencies_applied)
+    return apply_outcome::missing_dependencies;
+  return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
+}
+
+/// Applies an entry that is new and whose causal dependencies are applied. `context_covers_all` is
+/// true if the entry has observed every applied entry, so that no write is concurrent.
+result<apply_outcome> record_store::apply_changes(const entry& incoming, bool context_covers_all,
+                                                  std::vector<conflict>* conflicts) {
+  if (auto decoded = decode_merges(incoming); !decoded) return decoded.error();
+  const auto tag = siblings_.make_tag(incoming.id, incoming.node);
+  if (!tag)
+    return failure{errc::corrupted, "entry from node " + std::string{incoming.node} +
+                                        " uses an origin that belongs to another node, or the "
+                                        "partition has reached the limit of origins"};
+  const bool no_concurrent_writes = is_consistent() && context_covers_all;
+  const auto conflicts_before = conflicts == nullptr ? 0 : conflicts->size();
+  auto merge = deltas_.begin();
+  for (const auto& each : incoming.changes) {
+    if (each.kind == change_kind::merge)
+      apply_to_cells(incoming, each, &*merge++, *tag, conflicts);
+    else if (each.kind == change_kind::clear)
+      apply_clear(incoming, no_concurrent_writes, conflicts);
+    else if (each.kind == change_kind::base_vector)
+      continue;
+    else if (no_concurrent_writes && each.kind == change_kind::put)
+      siblings_.write(each.key, {incoming.timestamp, *tag, each.value});
+    else
+      change_value(incoming, each, *tag, conflicts);
+  }
+  applied_.advance_to(incoming.id);
+  reset_log_.on_entry_applied(incoming);
+  if (conflicts != nullptr && conflicts->size() > conflicts_before &&
+      !incoming.context.covers(stable_))
+    for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.is_late = true;
+  if (incoming.is_base_vector()) add_base_vector(incoming);
+  latest_timestamp_ = std::max(latest_timestamp_, incoming.timestamp);
+  if (!is_consistent()) finish_merge_if_complete();
+  return apply_outcome::applied;
+}
+
+/// Within a batch, the entries of one origin share their node and base vector, and the last entry
+/// has the largest context. Checking the last entry is therefore enough.
+bool record_store::can_apply_rest(std::span<const entry> batch) const {
+  const auto is_merge = [](const change& record_change) {
+    return record_change.kind == change_kind::merge;
+  };
+  auto id = batch.front().id;
+  if (!is_consistent()) return false;
+  for (const auto& each : batch.subspan(1)) {
+    ++id.number;
+    if (each.id != id || std::ranges::any_of(each.changes, is_merge)) return false;
+  }
+  auto projected = applied_;
+  projected.advance_to(id);
+  return projected.covers(batch.back().context);
+}
+
+/// Decodes all cell changes before any record is modified, so that a malformed entry has no effect.
+status record_store::decode_merges(const entry& incoming) {
+  deltas_.clear();
+  for (const auto& each : incoming.changes) {
+    if (each.kind != change_kind::merge) continue;
+    auto decoded = cell_delta::decode(each.value);
+    if (!decoded) return failure{errc::corrupted, "entry contains a malformed cell delta"};
+    deltas_.push_back(std::move(*decoded));
+  }
+  return done{};
+}
+
+/// Applies a change to a record of cells. `delta` is null for a put or an erase of the whole
+/// record.
+void record_store::apply_to_cells(const entry& writer_entry, const change& record_change,
+                                  const cell_delta* delta, std::uint64_t tag,
+                                  std::vector<conflict>* conflicts) {
+  if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
+  auto record_cells = siblings_.read_cells(record_change.key);
+  if (delta != nullptr) {
+    record_cells.apply(*delta, writer_entry, tag, tag_resolver());
+    record_resets(writer_entry, record_change.key, *delta);
+  } else {
+    record_cells.remove_superseded(writer_entry, tag_resolver());
+    if (record_change.kind == change_kind::put)
+      record_cells.get_or_insert({}).siblings.push_back(
+          {writer_entry.timestamp, tag, record_change.value});
+  }
+  siblings_.write(record_change.key, record_cells);
+  if (conflicts == nullptr || !is_consistent()) return;
+  if (std::ranges::all_of(record_cells.items(),
+                          [](const cell& each) { return each.siblings.empty(); }))
+    return;
+  // The write has freed the bytes that the cells refer to.
+  record_cells = siblings_.read_cells(record_change.key);
+  if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
+    concurrent->key = record_change.key;
+    conflicts->push_back(std::move(*concurrent));
+  }
+}
+
+/// Returns a conflict if the entry wrote a version that now has a concurrent sibling. Set elements
+/// and renewals have no value and never conflict.
+std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_cells,
+                                                         const entry& writer_entry,
+                                                         std::uint64_t tag) const {
+  for (const auto& each : record_cells.items()) {
+    const auto written = std::ranges::find(each.siblings, tag, &sibling::tag);
+    if (written == each.siblings.end() || each.id == renewal_cell_id) continue;
+    if (each.siblings.size() < 2) continue;
+    if (written->value.empty() && !each.id.empty()) continue;
+    const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];
+    return conflict{conflict_kind::updated_both,
+                    {},
+                    writer_entry.id,
+                    siblings_.dot_of(concurrent.tag),
+                    siblings_.dot_of(each.siblings.front().tag)};
+  }
+  return std::nullopt;
+}
+
+void record_store::record_resets(const entry& writer_entry, std::string_view key,
+                                 const cell_delta& delta) {
+  for (const auto& each : delta.changes)
+    for (const auto& sum : each.observed_totals)
+      reset_log_.add({state::slot_of(key), std::string{key}, std::string{each.id}, sum.origin},
+                     {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
+}
+
+void record_store::add_base_vector(const entry& writer_entry) {
+  auto covered = writer_entry.context;
+  covered.advance_to(writer_entry.id);
+  bases_.add(std::make_shared<base_vector>(base_vector{writer_entry.id, covered.dots()}));
+  applied_.rebase(bases_.preferred());
+}
+
+void record_store::set_stable_vector(const version_vector& stable_vector) {
+  stable_ = stable_vector;
+  if (!clears_.empty()) clears_ = clears_.difference(stable_vector);
+  reset_log_.collect_garbage(stable_vector);
+}
+
+void record_store::change_value(const entry& writer_entry, const change& record_change,
+                                std::uint64_t tag, std::vector<conflict>* conflicts) {
+  if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
+  if (get(record_change.key).form == record_form::cells)
+    return apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+  siblings_.read(record_change.key, scratch_siblings_);
+  bool has_base = record_change.base.none() || record_change.base == writer_entry.id;
+  dot concurrent;
+  const auto removed_begin =
+      std::remove_if(scratch_siblings_.begin(), scratch_siblings_.end(), [&](const sibling& each) {
+        const auto id = siblings_.dot_of(each.tag);
+        has_base = has_base || id == record_change.base;
+        if (writer_entry.supersedes(id)) return true;
+        if (concurrent.none()) concurrent = id;
+        return false;
+      });
+  const bool superseded_any = removed_begin != scratch_siblings_.end();
+  scratch_siblings_.erase(removed_begin, scratch_siblings_.end());
+  if (record_change.kind == change_kind::put)
+    scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
+  if (superseded_any || record_change.kind == change_kind::put)
+    siblings_.write(record_change.key, scratch_siblings_);
+  // Two concurrent erases do not conflict.
+  const bool conflict_free =
+      concurrent.none() && (has_base || record_change.kind != change_kind::put);
+  if (conflicts == nullptr || !is_consistent() || conflict_free) return;
+  const bool cleared = std::ranges::any_of(clears_.dots(), [&](const dot& each) {
+    return each != writer_entry.id && !writer_entry.context.covers(each);
+  });
+  conflicts->push_back(
+      {classify_conflict(record_change, !concurrent.none(), cleared),
+       std::string{record_change.key}, writer_entry.id, concurrent,
+       scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
+}
+
+/// Removes from every record the versions that the entry has observed. `context_covers_all` is true
+/// if the entry has observed every version.
+void record_store::apply_clear(const entry& writer_entry, bool context_covers_all,
+                               std::vector<conflict>* conflicts) {
+  clears_.advance_to(writer_entry.id);
+  if (context_covers_all) return siblings_.clear();
+  std::vector<std::string> keys;
+  scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
+  siblings_.scan(0, unlimited, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
+  const change erase{change_kind::clear, {}, {}, {}};
+  for (const auto& key : keys) {
+    auto keyed_erase = erase;
+    keyed_erase.key = key;
+    change_value(writer_entry, keyed_erase, 0, conflicts);
+  }
+}
+
+// -- snapshot chunks
+//
+// Encoding of a chunk:
+//
+// - The format version (1 byte), the first slot, and the slot after the last.
+// - The version vector of the records, and the highest timestamp.
+// - The origins that the versions refer to, each with its node name.
+// - The count of records. Each record has its key and its count of versions. Each version has the
+//   position of its origin in the list above, its number, its timestamp and its value. A count of 0
+//   marks a record of cells. The encoded cells follow, with positions and numbers as tags.
+// - The count of recent counter resets. Each reset has the record's key, the resetting write, the
+//   cell, the origin, the origin's last entry that the reset covers, and the running total.
+// - The base vectors, only in the chunk that begins at slot 0.
+
+struct record_store::decoded_chunk {
+  std::uint32_t begin_slot = 0;
+  std::uint32_t end_slot = 0;
+  version_vector context = {};
+  hlc_timestamp latest_timestamp = {};
+  std::vector<chunk_origin> writers = {};
+  std::unordered_map<std::string_view, cell_map, keyed_hash> cells_by_key = {};
+  std::vector<std::pair<reset_log::location, reset_log::counter_reset>> resets = {};
+  crdt::base_vector_set bases = {};
+
+  bool contains(std::string_view key) const {
+    const auto slot = state::slot_of(key);
+    return slot >= begin_slot && slot < end_slot;
+  }
+};
+
+std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max,
+                                        scan_budget& budget, std::string& out) {
+  ensure(is_consistent() && first_slot < state::slot_count, first_slot);
+  std::string body{std::move(chunk_buffer_)};
+  body.clear();
+  std::uint64_t count = 0;
+  std::vector<sibling> siblings;
+  siblings_.begin_chunk(first_slot);
+  const auto next_slot =
+      siblings_.scan(first_slot, budget, [&](std::string_view key, const auto& summary) {
+        ++count;
+        put_text(key, body);
+        siblings.clear();
+        if (summary.form == record_form::single) siblings.push_back(summary.newest);
+        if (summary.form == record_form::siblings) siblings_.read(key, siblings);
+        put_varint(siblings.size(), body);
+        for (const auto& each : siblings) {
+          siblings_.mark_referenced(each.tag);
+          put_varint(each.tag >> 48, body);
+          put_varint(each.tag & dot_number_max, body);
+          put_fixed64(each.timestamp.value, body);
+          put_text(each.value, body);
+        }
+        if (siblings.empty()) {
+          put_text(summary.newest.value, body);
+          siblings_.read_cells(key).for_each_tag(
+              [this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
+        }
+        if (body.size() >= bytes_max) budget.exhaust();
+      });
+  siblings_.end_chunk(first_slot, next_slot);
+  out.reserve(out.size() + body.size() + body.size() / 64);
+  out.push_back(chunk_format_version);
+  put_varint(first_slot, out);
+  put_varint(next_slot == 0 ? state::slot_count : next_slot, out);
+  applied_.encode(out);
+  put_fixed64(latest_timestamp_.value, out);
+  put_varint(siblings_.writers().size(), out);
+  for (const auto& each : siblings_.writers()) {
+    put_fixed64(each.origin.value, out);
+    put_text(each.node, out);
+  }
+  put_varint(count, out);
+  out.append(body);
+  encode_resets(first_slot, next_slot == 0 ? state::slot_count : next_slot, out);
+  if (first_slot == 0) bases_.encode(out);
+  if (next_slot != 0) chunk_buffer_ = std::move(body);
+  return next_slot;
+}
+
+void record_store::encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const {
+  std::uint64_t count = 0;
+  std::string body;
+  reset_log_.for_each_in_slots(
+      begin, end, [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
+        ++count;
+        put_text(location.key, body);
+        put_dot(reset.reset_by, body);
+        put_text(location.cell, body);
+        put_dot({location.origin, reset.until}, body);
+        put_signed_varint(reset.total, body);
+      });
+  put_varint(count, out);
+  out.append(body);
+}
+
+void record_store::decode_reset(varint_reader& in, decoded_chunk& chunk) {
+  const auto key = in.text();
+  const auto reset_by = read_dot(in);
+  const auto cell = in.text();
+  const auto until = read_dot(in);
+  const auto sum = in.signed_varint();
+  in.require(chunk.contains(key) && chunk.context.covers(reset_by));
+  chunk.resets.push_back({{state::slot_of(key), std::string{key}, std::string{cell}, until.origin},
+                          {reset_by, until.number, sum}});
+}
+
+/// Returns the local tag of a version that the chunk identifies by its writer's position and its
+/// number. Returns 0 if the chunk is malformed.
+std::uint64_t record_store::local_tag(const decoded_chunk& from, std::uint64_t writer_index,
+                                      std::uint64_t number) {
+  if (writer_index >= from.writers.size() || number == 0 ||
+      number > from.writers[writer_index].last_dot.number)
+    return 0;
+  const auto& writer = from.writers[writer_index];
+  return siblings_.make_tag({writer.last_dot.origin, number}, writer.node).value_or(0);
+}
+
+void record_store::read_record(varint_reader& in, decoded_chunk& chunk) {
+  const auto key = in.text();
+  const auto count = in.varint();
+  in.require(chunk.contains(key) && !chunk.cells_by_key.contains(key));
+  auto& record = chunk.cells_by_key[key];
+  if (count == 0) {
+    auto cells_of = cell_map::decode(in.text());
+    in.require(cells_of && !cells_of->items().empty());
+    if (!in.ok()) return;
+    record = std::move(*cells_of);
+    record.for_each_tag([&](std::uint64_t& tag) {
+      tag = local_tag(chunk, tag >> 48, tag & dot_number_max);
+      in.require(tag != 0);
+    });
+  }
+  for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
+    const auto writer_index = in.varint();
+    const auto tag = local_tag(chunk, writer_index, in.varint());
+    const hlc_timestamp timestamp{in.fixed64()};
+    in.require(tag != 0);
+    record.get_or_insert({}).siblings.push_back({timestamp, tag, in.text()});
+  }
+}
+
+std::pair<std::uint64_t, std::uint64_t> slots_of_chunk(std::string_view chunk) {
+  varint_reader in{chunk};
+  (void)in.byte();
+  const auto begin = in.varint();
+  return {begin, in.varint()};
+}
+
+result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view bytes) {
+  const failure malformed{errc::corrupted, "snapshot chunk is malformed"};
+  varint_reader in{bytes};
+  const auto format = in.byte();
+  if (in.ok() && format != chunk_format_version)
+    return failure{errc::newer_format, "snapshot chunk has unsupported format version " +
+                                           std::to_string(format) + "; upgrade this program"};
+  const auto begin = in.varint();
+  const auto end = in.varint();
+  auto context = version_vector::decode(bytes);
+  if (!context || begin >= end || end > state::slot_count) return malformed;
+  decoded_chunk decoded{static_cast<std::uint32_t>(begin),
+                        static_cast<std::uint32_t>(end),
+                        std::move(*context),
+                        {in.fixed64()}};
+  const auto writers = in.varint();
+  for (std::uint64_t i = 0; i < writers && in.ok(); ++i) {
+    const origin_id origin{in.fixed64()};
+    decoded.writers.push_back({{origin, decoded.context[origin]}, in.text()});
+  }
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) read_record(in, decoded);
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) decode_reset(in, decoded);
+  if (begin == 0 && in.ok()) {
+    auto bases = crdt::base_vector_set::decode(bytes);
+    if (!bases) return malformed;
+    decoded.bases = std::move(*bases);
+  }
+  if (!in.ok() || !in.at_end()) return malformed;
+  return decoded;
+}
+
+std::optional<version_vector> vector_of_chunk(std::string_view chunk) {
+  varint_reader in{chunk};
+  if (in.byte() != chunk_format_version) return std::nullopt;
+  (void)in.varint();  // The first slot.
+  (void)in.varint();  // The end of the slots.
+  return in.ok() ? version_vector::decode(chunk) : std::nullopt;
+}
+
+status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* conflicts) {
+  auto decoded = decode_chunk(bytes);
+  if (!decoded) return decoded.error();
+  latest_timestamp_ = std::max(latest_timestamp_, decoded->latest_timestamp);
+  bases_.merge(decoded->bases);
+  if (applied_.covers(decoded->context)) return done{};
+  for (auto& [location, reset] : decoded->resets)
+    reset_log_.add(std::move(location), reset, stable_);
+  std::vector<std::string> local_only_keys;
+  for (auto slot = decoded->begin_slot; slot < decoded->end_slot;) {
+    scan_budget budget;
+    const auto next_slot = siblings_.scan(slot, budget, [&](std::string_view key, const auto&) {
+      if (state::slot_of(key) < decoded->end_slot && !decoded->cells_by_key.contains(key))
+        local_only_keys.emplace_back(key);
+    });
+    slot = next_slot == 0 ? state::slot_count : next_slot;
+  }
+  for (const auto& key : local_only_keys) {
+    cell_map none;
+    merge_record(key, none, decoded->context, conflicts);
+  }
+  for (auto& [key, remote] : decoded->cells_by_key)
+    merge_record(key, remote, decoded->context, conflicts);
+  advance_slots(*decoded);
+  return done{};
+}
+
+/// Appends a conflict for each version of the record, or of one of its cells, that is concurrent
+/// with the winner. Set elements have no value and never conflict.
+void record_store::append_sibling_conflicts(std::string_view key,
+                                            std::vector<conflict>& out) const {
+  const auto record_cells = siblings_.read_cells(key);
+  for (const auto& each : record_cells.items())
+    for (std::size_t i = 1; i < each.siblings.size(); ++i) {
+      if (each.siblings[i].value.empty() && !each.id.empty()) continue;
+      const auto newest = siblings_.dot_of(each.siblings.front().tag);
+      out.push_back({conflict_kind::updated_both, std::string{key}, newest,
+                     siblings_.dot_of(each.siblings[i].tag), newest});
+    }
+}
+
+void record_store::merge_record(std::string_view key, cell_map& remote,
+                                const version_vector& remote_seen,
+                                std::vector<conflict>* conflicts) {
+  auto local = siblings_.read_cells(key);
+  const auto dot_of = tag_resolver();
+  reset_log_.for_each_of_key(
+      state::slot_of(key), key,
+      [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
+        for (auto* side : {&local, &remote})
+          reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until},
+                             reset.total, dot_of);
+      });
+  local.insert_missing(ids_of(remote.items()));
+  for (auto& each : local.items()) {
+    const auto* remote_cell = remote.find(each.id);
+    merge_cell(key, each, remote_cell == nullptr ? cell{each.id} : *remote_cell, remote_seen);
+  }
+  siblings_.write(key, local);
+  const auto has_siblings = [](const cell& each) { return each.siblings.size() > 1; };
+  if (conflicts != nullptr && std::ranges::any_of(local.items(), has_siblings))
+    append_sibling_conflicts(key, *conflicts);
+}
+
+/// Merges one cell. A version that only one side holds survives unless the other side has seen, and
+/// therefore replaced, that version.
+void record_store::merge_cell(std::string_view key, cell& local, const cell& remote,
+                              const version_vector& remote_seen) const {
+  std::erase_if(local.siblings, [&](const sibling& each) {
+    return remote_seen.covers(siblings_.dot_of(each.tag)) &&
+           std::ranges::find(remote.siblings, each.tag, &sibling::tag) == remote.siblings.end();
+  });
+  for (const auto& each : remote.siblings)
+    if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
+  const auto origin = [this](const contribution& contributed) {
+    return siblings_.dot_of(contributed.tag).origin;
+  };
+  std::erase_if(local.contributions, [&](const contribution& each) {
+    return remote_seen.covers(siblings_.dot_of(each.tag)) &&
+           std::ranges::find(remote.contributions, origin(each), origin) ==
+               remote.contributions.end();
+  });
+  for (const auto& each : remote.contributions) {
+    const auto written = std::ranges::find(local.contributions, origin(each), origin);
+    if (written != local.contributions.end())
+      written->merge(each);
+    else if (!slot_covers(key, siblings_.dot_of(each.tag)))
+      local.contributions.push_back(each);
+  }
+}
+
+bool record_store::slot_covers(std::string_view key, const dot& id) const {
+  if (applied_.covers(id)) return true;
+  const auto* slot_context = is_consistent() ? nullptr : slot_contexts_[state::slot_of(key)].get();
+  return slot_context != nullptr && slot_context->covers(id);
+}
+
+/// Adds the chunk's version vector to each slot of the chunk. Then advances applied_ to the entries
+/// that every slot has seen.
+void record_store::advance_slots(const decoded_chunk& merged) {
+  if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.context);
+  siblings_.absent_keys().on_cleared();  // The chunk may hide a record's creation and removal.
+  if (is_consistent()) slot_contexts_.resize(state::slot_count);
+  ahead_union_.merge(merged.context);
+  std::shared_ptr<const version_vector> before;
+  std::shared_ptr<const version_vector> after = std::make_shared<version_vector>(merged.context);
+  for (auto slot = merged.begin_slot; slot < merged.end_slot; ++slot) {
+    if (slot_contexts_[slot] != before) {
+      before = slot_contexts_[slot];
+      auto combined = merged.context;
+      if (before != nullptr) combined.merge(*before);
+      after = std::make_shared<version_vector>(std::move(combined));
+    }
+    slot_contexts_[slot] = after;
+  }
+  auto intersection = ahead_union_;
+  before = nullptr;
+  for (const auto& each : slot_contexts_) {
+    if (each == nullptr) return;
+    if (each != before) intersection.intersect(*each);
+    before = each;
+  }
+  applied_.merge(intersection);
+  applied_.rebase(bases_.preferred());
+  finish_merge_if_complete();
+}
+
+void record_store::finish_merge_if_complete() {
+  if (!applied_.covers(ahead_union_)) return;
+  slot_contexts_.clear();
+  ahead_union_ = {};
+}
+
+}  // namespace understudy::crdt

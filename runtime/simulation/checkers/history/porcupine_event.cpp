@@ -1,0 +1,156 @@
+// Parses one line of a Porcupine history into an event. Supports the subset of EDN that such
+// histories use: maps, keywords, integers, strings, nil and vectors.
+#include "runtime/simulation/checkers/history/event_format.hpp"
+
+#include <charconv>
+#include <map>
+#include <string_view>
+
+namespace understudy::checkers {
+
+namespace {
+
+failure edn_error(std::string text) {
+  return {errc::invalid_input, std::move(text)};
+}
+
+/// A cursor over one line of EDN. Each read function advances the cursor past the parsed token and
+/// returns false on a syntax error.
+class edn_parser {
+ public:
+  explicit edn_parser(std::string_view text) : rest_(text) {}
+
+  bool consume(char c) {
+    skip_space();
+    if (rest_.empty() || rest_.front() != c) return false;
+    rest_.remove_prefix(1);
+    return true;
+  }
+  bool at_end() {
+    skip_space();
+    return rest_.empty();
+  }
+  bool read_keyword(std::string& out) {
+    if (!consume(':')) return false;
+    out = std::string{read_word()};
+    return !out.empty();
+  }
+  bool read_value(history_value& out) {
+    skip_space();
+    if (rest_.starts_with('"')) return read_string(out);
+    if (rest_.starts_with(':')) {
+      std::string name;
+      if (!read_keyword(name)) return false;
+      out = ":" + name;
+      return true;
+    }
+    return parse_atom(read_word(), out);
+  }
+
+ private:
+  void skip_space() {  // EDN treats commas as whitespace.
+    rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t\r,"), rest_.size()));
+  }
+  std::string_view read_word() {
+    const auto end = std::min(rest_.find_first_of(" \t\r,}]\"[{:"), rest_.size());
+    const auto found = rest_.substr(0, end);
+    rest_.remove_prefix(end);
+    return found;
+  }
+  static bool parse_atom(std::string_view word, history_value& out) {
+    if (word == "nil") return out = history_value{}, true;
+    std::int64_t number = 0;
+    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+    out = number;
+    return error == std::errc{} && end == word.data() + word.size() && !word.empty();
+  }
+  bool read_string(history_value& out) {
+    std::string found;
+    for (std::size_t i = 1; i < rest_.size(); ++i) {
+      if (rest_[i] == '"') {
+        rest_.remove_prefix(i + 1);
+        out = std::move(found);
+        return true;
+      }
+      if (rest_[i] != '\\') {
+        found += rest_[i];
+        continue;
+      }
+      if (++i == rest_.size()) return false;
+      const auto escape = rest_[i];
+      found += escape == 'n' ? '\n' : escape == 't' ? '\t' : escape == 'r' ? '\r' : escape;
+    }
+    return false;
+  }
+
+  std::string_view rest_;
+};
+
+struct edn_field {
+  std::vector<history_value> items;
+  bool is_list = false;
+};
+using edn_map = std::map<std::string, edn_field>;
+
+bool read_field(edn_parser& line, edn_field& out) {
+  out.is_list = line.consume('[');
+  while (!(out.is_list && line.consume(']'))) {
+    if (out.items.size() == 3) return false;
+    if (!line.read_value(out.items.emplace_back())) return false;
+    if (!out.is_list) break;
+  }
+  return true;
+}
+
+bool read_map(edn_parser& line, edn_map& out) {
+  if (!line.consume('{')) return false;
+  while (!line.consume('}')) {
+    std::string name;
+    if (!line.read_keyword(name) || !read_field(line, out[name])) return false;
+  }
+  return line.at_end();
+}
+
+template <class T>
+const T* find_scalar(const edn_map& map, const char* name) {
+  const auto found = map.find(name);
+  if (found == map.end() || found->second.is_list || found->second.items.size() != 1)
+    return nullptr;
+  return std::get_if<T>(&found->second.items[0]);
+}
+
+/// Returns the keyword stored in `field`, without the leading colon. Returns an empty string if the
+/// field is missing or is not a keyword.
+std::string keyword_name(const edn_map& map, const char* field) {
+  const auto* text = find_scalar<std::string>(map, field);
+  return text != nullptr && text->starts_with(':') ? text->substr(1) : "";
+}
+
+}  // namespace
+
+result<history_event> parse_porcupine_event(const std::string& text) {
+  edn_parser line{text};
+  edn_map map;
+  if (!read_map(line, map))
+    return edn_error("is not an EDN map of keywords, integers, strings and nil");
+  history_event e;
+  const auto* process_id = find_scalar<std::int64_t>(map, "process");
+  if (process_id == nullptr) return edn_error(":process: must be an integer");
+  e.process = *process_id;
+  const auto type = parse_event_type(keyword_name(map, "type"));
+  if (!type) return edn_error(":type: must be :invoke, :ok, :fail or :info");
+  e.type = *type;
+  e.f = keyword_name(map, "f");
+  if (e.f.empty()) return edn_error(":f: must be a keyword, the operation's name");
+  if (const auto* key = find_scalar<std::string>(map, "key"))
+    e.key = *key;
+  else if (map.contains("key"))
+    return edn_error(":key: must be a string");
+  const auto value = map.find("value");
+  if (value == map.end()) return e;
+  e.value = value->second.items;
+  e.is_pair = value->second.is_list;
+  return e;
+}
+
+}  // namespace understudy::checkers

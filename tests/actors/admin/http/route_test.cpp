@@ -1,0 +1,140 @@
+// Walks the route table. The rows are the real ones, but each handler only responds with the index
+// of its row.
+#include "actors/admin/http/openapi.hpp"
+#include "runtime/core/config/toml_file.hpp"
+#include "runtime/core/net/entity_path.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "tests/actors/admin/http/admin_fixture.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+#include <sstream>
+
+namespace understudy::test {
+namespace {
+
+struct Routes : AdminApi {
+  void SetUp() override {
+    std::const_pointer_cast<node_context>(node)->users =
+        std::make_shared<user_directory>(node->ports.clock, node->ports.log, node->metrics);
+    add_users();
+    api.add_page(std::string{openapi_path}, {200, "{}"});
+    rows = api.routes();
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      rows[i].handler = [this, i](const routed_request& call) {
+        if (removes_users) node->users->replace(user_table{});
+        call.reply.send({200, std::to_string(i)});
+      };
+    server = std::move(*http_server::bind({"127.0.0.1", 0}));
+    server_address.port = server->port();
+    server->serve([this](http_request request, const http_reply& reply) {
+      request.client.user = request.headers["Test-User"];
+      serve_route(rows, node, std::move(request), reply);
+    });
+  }
+
+  void add_users() {
+    user_table table;
+    for (const auto& each : users) ASSERT_TRUE(each.name.empty() || table.add(each));
+    node->users->replace(std::move(table));
+  }
+
+  /// Sends a valid request of an operator for `row`, after `edit` has changed it.
+  http_response send(const route& row, const std::function<void(http_request&)>& edit) {
+    http_request request{std::string{row.method}, row.path, "", {}, {{"Test-User", "ann"}}};
+    if (row.has(route::event_stream)) request.headers["Accept"] = "text/event-stream";
+    edit(request);
+    if (row.has(route::by_first_parameter))
+      if (const std::string first{row.parameters[0].name}; !request.query.contains(first))
+        request.query.emplace(first, "1");
+    return send_request(request);
+  }
+
+  const std::vector<user> users{{},
+                                {"reader", user_role::read},
+                                {"writer", user_role::write},
+                                {"shop", user_role::write, {"shop:"}},
+                                {"ann", user_role::operate, {}, {}, {}, true}};
+  std::vector<route> rows;
+  std::atomic<bool> removes_users = false;
+};
+
+TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
+  for (int index = 0; const auto& row : rows) {
+    SCOPED_TRACE(row.path);
+    EXPECT_EQ(send(row, [](auto&) {}).body, std::to_string(index++))
+        << "another row hides this one";
+    for (const auto& each : users) {
+      const bool is_allowed =
+          row.role == user_role::none ||
+          (row.has(route::some_keys) ? each.role >= row.role : each.allows(row.role));
+      EXPECT_EQ(send(row, [&](auto& out) { out.headers["Test-User"] = each.name; }).status,
+                is_allowed          ? 200
+                : each.name.empty() ? 401
+                                    : 403)
+          << each.name;
+    }
+    const bool has_callers = row.path.find("{key}") != row.path.npos ||
+                             row.path == "/api/v1/services" || row.path == openapi_path;
+    EXPECT_EQ(send(row, [](auto& out) { out.headers[caller_header] = "eve"; }).status,
+              has_callers ? 200 : 400);
+    EXPECT_EQ(is_open_to_all({std::string{row.method}, row.path, ""}), row.role == user_role::none);
+  }
+}
+
+TEST_F(Routes, RefuseAllInputThatTheyDoNotDeclare) {
+  for (const auto& row : rows) {
+    SCOPED_TRACE(row.path);
+    const auto expect_refusal = [&](const std::multimap<std::string, std::string>& query) {
+      const auto response = send(row, [&](auto& out) { out.query = query; });
+      EXPECT_EQ(response.status, 400);
+      EXPECT_THAT(response.body, HasSubstr(query.begin()->first + ": "));
+    };
+    if (row.path != "/healthz" && row.path != "/readyz") expect_refusal({{"dry_run", "true"}});
+    for (const auto& each : row.parameters) {
+      const std::string name{each.name};
+      expect_refusal({{name, ""}});
+      expect_refusal({{name, "1"}, {name, "1"}});
+      if (each.type != query_parameter::kind::text)
+        expect_refusal({{name, std::to_string(each.max + 1)}});
+    }
+    EXPECT_EQ(send(row, [](auto& out) { out.body = R"({"key":"o1"})"; }).status,
+              std::holds_alternative<opaque_body>(row.body) ? 200 : 400);
+  }
+}
+
+TEST_F(Routes, CheckTheRightsAgainBeforeTheResponse) {
+  removes_users = true;
+  for (const auto& row : rows) {
+    // tests/system/operator/rules_test.py covers the handlers that authorize keys.
+    if (row.role == user_role::none || row.has(route::some_keys)) continue;
+    add_users();
+    EXPECT_EQ(send(row, [](auto&) {}).status, row.has(route::changes_rights) ? 200 : 403)
+        << row.path;
+  }
+}
+
+TEST_F(Routes, AreThoseOfTheReference) {
+  std::multiset<std::string> declared, documented;
+  for (const auto& row : rows) {
+    std::string names;
+    for (const auto& each : row.parameters)
+      names += fmt::format("{}`{}`", names.empty() ? " " : ", ", each.name);
+    if (!row.path.starts_with("/api/dashboard/"))
+      declared.insert(
+          fmt::format("| `{} {}` | {} |{} |", row.method, row.path, name_of(row.role), names));
+  }
+  const char* root = std::getenv("UNDERSTUDY_SOURCE_DIR");
+  std::istringstream page{
+      *load_text(std::string{root ? root : "."} + "/docs/reference/commands.md")};
+  for (std::string line; std::getline(page, line);)
+    if (line.starts_with("| `GET ") || line.starts_with("| `POST ") ||
+        line.starts_with("| `DELETE "))
+      documented.insert(line.substr(0, line.rfind('|', line.size() - 2) + 1));
+  EXPECT_THAT(documented, testing::ContainerEq(declared));
+}
+
+}  // namespace
+}  // namespace understudy::test

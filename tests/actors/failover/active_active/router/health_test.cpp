@@ -1,0 +1,160 @@
+// Unit tests for the router's resilience rules: health checks, outlier ejection, panic threshold,
+// slow start, retry budget and hedge delay.
+#include "actors/failover/active_active/router/health.hpp"
+#include "actors/failover/active_active/router/hedging.hpp"
+#include "actors/failover/active_active/router/retry_budget.hpp"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr time_point start{1h};
+
+TEST(Health, IsDownAfterMissedChecks) {
+  target_health health;
+  for (int i = 0; i < 3; ++i) EXPECT_FALSE(health.on_check_sent());
+  EXPECT_FALSE(health.is_down());
+  EXPECT_TRUE(health.on_check_sent())
+      << "the first three checks are unanswered when the fourth is due";
+  EXPECT_TRUE(health.is_down());
+  EXPECT_FALSE(health.on_check_sent()) << "the target was already down";
+  health.on_check_reply(start);
+  EXPECT_FALSE(health.is_down());
+}
+
+TEST(Health, SuspectedTargetIsDownUntilCheckSucceeds) {
+  target_health health;
+  EXPECT_TRUE(health.suspect());
+  EXPECT_FALSE(health.suspect());
+  EXPECT_TRUE(health.is_down());
+  health.on_check_reply(start);
+  EXPECT_FALSE(health.is_down());
+}
+
+TEST(Health, CountsOnlyConsecutiveFailures) {
+  target_health health;
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(health.record_failure());
+  health.record_success();
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(health.record_failure());
+  EXPECT_TRUE(health.record_failure());
+}
+
+TEST(Health, EjectionTimeGrowsUpToMaximum) {
+  target_health health;
+  auto now = start;
+  for (auto uncapped = 1s; uncapped < 33s; ++uncapped) {
+    const auto expected = std::min(uncapped, 30s);
+    health.eject(now);
+    EXPECT_TRUE(health.is_ejected(now + expected - 1ms));
+    EXPECT_FALSE(health.is_ejected(now + expected));
+    now += expected;
+  }
+}
+
+TEST(Health, EjectionTimeDecaysWhileInService) {
+  target_health health;
+  health.eject(start);
+  health.eject(start + 1s);  // The target is ejected until start + 3 s.
+  health.eject(start + 64s);
+  EXPECT_FALSE(health.is_ejected(start + 65s));
+}
+
+TEST(Ejection, RespectsMaximumShareAndSparesLastTarget) {
+  EXPECT_FALSE(can_eject(0, 1));
+  EXPECT_FALSE(can_eject(0, 0));
+  EXPECT_TRUE(can_eject(0, 2));
+  EXPECT_FALSE(can_eject(1, 2));
+  EXPECT_TRUE(can_eject(0, 3));
+  EXPECT_FALSE(can_eject(1, 3));
+  EXPECT_TRUE(can_eject(4, 10));
+  EXPECT_FALSE(can_eject(5, 10));
+}
+
+TEST(Panic, StartsWhenTooFewTargetsAreHealthy) {
+  EXPECT_TRUE(should_panic(0, 3));
+  EXPECT_FALSE(should_panic(1, 3));
+  EXPECT_TRUE(should_panic(2, 10));
+  EXPECT_FALSE(should_panic(3, 10));
+}
+
+TEST(SlowStart, RampsWeightUpLinearly) {
+  EXPECT_DOUBLE_EQ(slow_start_weight(0ms), 0.1);
+  EXPECT_DOUBLE_EQ(slow_start_weight(500ms), 0.5);
+  EXPECT_DOUBLE_EQ(slow_start_weight(1s), 1);
+  EXPECT_DOUBLE_EQ(slow_start_weight(2s), 1);
+}
+
+TEST(SlowStart, AppliesAfterRecoveryAndEjectionButNotAtStart) {
+  target_health health;
+  health.on_check_reply(start);
+  EXPECT_DOUBLE_EQ(health.weight(start), 1);
+  health.suspect();
+  health.on_check_reply(start);
+  EXPECT_DOUBLE_EQ(health.weight(start + 500ms), 0.5);
+  health.eject(start + 5s);
+  EXPECT_DOUBLE_EQ(health.weight(start + 6s), 0.1);
+  EXPECT_DOUBLE_EQ(health.weight(start + 7s), 1);
+}
+
+/// Withdraws all tokens that `budget` has at the time `now`, and returns their number.
+int withdraw_all(retry_budget& budget, time_point now) {
+  int count = 0;
+  while (budget.try_withdraw(now)) ++count;
+  return count;
+}
+
+TEST(RetryBudget, AllowsOneRetryForFiveRequests) {
+  retry_budget budget{start};
+  (void)withdraw_all(budget, start);
+  for (int i = 0; i < 14; ++i) budget.deposit();
+  EXPECT_EQ(withdraw_all(budget, start), 2);
+}
+
+TEST(RetryBudget, AllowsTenRetriesPerSecondWithoutRequests) {
+  retry_budget budget{start};
+  EXPECT_EQ(withdraw_all(budget, start), 10);
+  EXPECT_EQ(withdraw_all(budget, start + 550ms), 5);
+}
+
+TEST(RetryBudget, CapsSavingsAndDebtAtMaximumTokens) {
+  retry_budget budget{start};
+  for (int i = 0; i < 1000; ++i) budget.deposit();
+  EXPECT_DOUBLE_EQ(budget.tokens(start), retry_budget::tokens_max);
+  for (int i = 0; i < 1000; ++i) budget.force_withdraw(start);
+  EXPECT_DOUBLE_EQ(budget.tokens(start), -retry_budget::tokens_max);
+  EXPECT_FALSE(budget.try_withdraw(start));
+}
+
+TEST(Latencies, HaveNoEstimateBeforeEnoughSamples) {
+  latency_window window;
+  for (std::size_t i = 0; i + 1 < latency_window::refresh_period; ++i) window.add(1ms);
+  EXPECT_EQ(window.estimate(), 0ms);
+  window.add(1ms);
+  EXPECT_EQ(window.estimate(), 1ms);
+}
+
+TEST(Latencies, EstimateThe95thPercentile) {
+  latency_window window;
+  for (int i = 0; i < 256; ++i) window.add(std::chrono::milliseconds{i < 12 ? 1000 : 1 + i % 4});
+  EXPECT_EQ(window.estimate(), 4ms) << "12 of 256 samples are slower, which is less than 5 %";
+  for (int i = 0; i < 256; ++i) window.add(7ms);
+  EXPECT_EQ(window.estimate(), 7ms) << "old samples must be evicted";
+}
+
+TEST(Hedging, DelayIsLatencyEstimateWithinBounds) {
+  latency_window window;
+  EXPECT_EQ(hedge_delay(window, 200ms), 100ms) << "there is no latency estimate yet";
+  for (int i = 0; i < 64; ++i) window.add(10us);
+  EXPECT_EQ(hedge_delay(window, 200ms), 2ms);
+  for (int i = 0; i < 256; ++i) window.add(30ms);
+  EXPECT_EQ(hedge_delay(window, 200ms), 30ms);
+  EXPECT_EQ(hedge_delay(window, 40ms), 20ms);
+}
+
+}  // namespace
+}  // namespace understudy

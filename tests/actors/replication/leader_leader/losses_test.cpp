@@ -1,0 +1,376 @@
+// Tests the loss journal under leader-leader replication. The notation {a} | {b, c} describes a
+// network partition.
+#include "runtime/node/loss_journal/conflict_list.hpp"
+#include "runtime/node/loss_journal/loss_files.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+#include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
+
+#include "tests/runtime/service/crdt/merges.capnp.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Returns a counter service whose record has no merge annotation, so concurrent additions
+/// conflict.
+service plain_counter() {
+  service s{"counter"};
+  s.on<counter::Add, counter::Total>(
+      [](counter::Add::Reader add) { return add.getName(); },
+      [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder reply) {
+        kept.edit().setAmount(kept.read().getAmount() + add.getAmount());
+        reply.setValue(kept.read().getAmount());
+      });
+  s.on<counter::Get, counter::Total>(
+      [](counter::Get::Reader get) { return get.getName(); },
+      [](record<counter::Add>& kept, counter::Get::Reader, counter::Total::Builder reply) {
+        kept.read_only();
+        reply.setValue(kept.read().getAmount());
+      });
+  return s;
+}
+
+std::vector<loss> losses_at(simulated_cluster& cluster, const std::string& node) {
+  auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node(node).disk()));
+  std::vector<loss> all;
+  const auto read = read_loss_files(
+      *disk, "counter/leaders/losses",
+      {[&](loss item) { all.push_back(std::move(item)); }, [](const loss_update&) {}});
+  EXPECT_TRUE(read) << node;
+  return all;
+}
+
+/// Expects `count` losses in the journal of `node`, each with the node's original request for x.
+void expect_losses(simulated_cluster& cluster, const std::string& node, std::size_t count) {
+  const auto all = losses_at(cluster, node);
+  ASSERT_EQ(all.size(), count) << node;
+  for (const auto& each : all) {
+    EXPECT_EQ(each.origin_node, node);
+    ASSERT_FALSE(each.body.empty());
+    capnp::FlatArrayMessageReader body{as_words(each.body)};
+    EXPECT_EQ(body.getRoot<counter::Add>().getName(), "x");
+  }
+}
+
+// {a} | {b, c}, and both sides add to x. Node a wrote earlier, so a journals each of its additions
+// once, even across a restart.
+TEST(LeaderLeaderLosses, EachLostRequestIsListedOnce) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x", 100);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  cluster.advance(1s);
+  for (int i = 0; i < 3; ++i) add_now(cluster, "a", "x", 1);
+  cluster.advance(1s);
+  for (int i = 0; i < 2; ++i) add_now(cluster, "b", "x", 10);
+  cluster.advance(3s);
+  expect_losses(cluster, "a", 0);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  EXPECT_EQ(value_at(cluster, "c", "x"), 120) << "b wrote last";
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 3);
+  expect_losses(cluster, "b", 0);
+  cluster.node("a").restart();
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 3);
+}
+
+// Concurrent additions to a CRDT counter are summed, so no write is lost.
+TEST(LeaderLeaderLosses, ACounterLosesNothing) {
+  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x", 100);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  cluster.advance(1s);
+  for (int i = 0; i < 3; ++i) add_now(cluster, "a", "x", 1);
+  for (int i = 0; i < 2; ++i) add_now(cluster, "b", "x", 10);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, node, "x"), 123);
+  cluster.advance(5s);
+  for (const auto* node : {"a", "b", "c"}) expect_losses(cluster, node, 0);
+}
+
+// {a} | {b}, and c is down. The conflict cannot be decided, because c may have unknown writes.
+TEST(LeaderLeaderLosses, AConflictIsUnresolvedWhileANodeIsDown) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  const auto listed = [&] {
+    auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node("a").disk()));
+    return *read_conflict_list(*disk, "counter/leaders/losses");
+  };
+  cluster.node("c").crash();
+  cluster.network().split({"a"}, {"b"});
+  for (const auto* node : {"a", "b"}) add_now(cluster, node, "x");
+  cluster.network().heal();
+  cluster.advance(10s);
+  EXPECT_EQ(listed().unresolved_count, 1u);
+  ASSERT_EQ(listed().records.size(), 1u);
+  EXPECT_TRUE(listed().records[0].unresolved);
+  cluster.node("c").start();
+  cluster.advance(10s);
+  EXPECT_EQ(listed().unresolved_count, 0u);
+  ASSERT_EQ(listed().records.size(), 1u);
+  EXPECT_FALSE(listed().records[0].unresolved);
+  for (const auto* node : {"c", "a"}) cluster.node(node).crash();
+  cluster.node("a").start();
+  cluster.advance(10s);
+  EXPECT_EQ(listed().unresolved_count, 0u) << "it was decided before the restart";
+  cluster.node("a").restart();
+  cluster.advance(10s);
+  EXPECT_EQ(listed().unresolved_count, 0u);
+}
+
+// {a, b} | {c}. Node a writes more than the log retains, so c needs a snapshot. Node c loses three
+// writes to x. Node a loses a write to y, which is compacted and remains only as a sibling.
+TEST(LeaderLeaderLosses, LossesAreListedAfterLogCompaction) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"c"});
+  cluster.advance(1s);
+  for (int i = 0; i < 3; ++i) add_now(cluster, "c", "x");
+  add_now(cluster, "a", "y");
+  cluster.advance(1s);
+  add_now(cluster, "a", "x");
+  add_now(cluster, "c", "y");
+  for (int i = 0; i < 400; ++i) add_now(cluster, "a", std::to_string(i) + std::string(2000, '.'));
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster, 20s));
+  cluster.advance(5s);
+  expect_losses(cluster, "c", 3);
+  expect_losses(cluster, "b", 0);
+  const auto of_a = losses_at(cluster, "a");
+  ASSERT_EQ(of_a.size(), 1u);
+  EXPECT_TRUE(of_a[0].keys.at(0).ends_with("y"));
+  EXPECT_TRUE(of_a[0].body.empty());
+}
+
+/// Writes more at `node` than a log retains.
+void overflow_log(simulated_cluster& cluster, const std::string& node) {
+  for (int i = 0; i < 100; ++i) {
+    add_now(cluster, node, "filler" + std::string(8000, '.'));
+    cluster.advance(10ms);
+  }
+}
+
+// Node a returns after a long absence and writes x. Node b builds on that write before a has
+// installed a snapshot, so a never receives b's write as an entry of its own log.
+TEST(LeaderLeaderLosses, AWriteThatASnapshotBuildsOnIsNotListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  overflow_log(cluster, "b");
+  add_now(cluster, "a", "x", 1);
+  cluster.network().heal();
+  while (value_at(cluster, "b", "x") == 0) cluster.advance(5ms);
+  add_now(cluster, "b", "x", 10);
+  ASSERT_TRUE(agree(cluster, 20s));
+  cluster.advance(5s);
+  EXPECT_EQ(value_at(cluster, "a", "x"), 11);
+  expect_losses(cluster, "a", 0);
+}
+
+// As above, but b's next write builds on b's own newer version. The snapshot has no trace of a's
+// writes.
+TEST(LeaderLeaderLosses, WritesThatASnapshotHasDiscardedAreListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto* name : {"x", "x", "marker"}) add_now(cluster, "a", name);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 10);
+  overflow_log(cluster, "b");
+  cluster.network().heal();
+  while (value_at(cluster, "b", "marker") == 0) cluster.advance(5ms);
+  add_now(cluster, "b", "x", 10);
+  ASSERT_TRUE(agree(cluster, 20s));
+  cluster.advance(5s);
+  EXPECT_EQ(value_at(cluster, "a", "x"), 20);
+  expect_losses(cluster, "a", 2);
+}
+
+// The conflict stays unresolved while c is down. Meanwhile, the log is compacted.
+TEST(LeaderLeaderLosses, AnUnresolvedConflictSurvivesCompactionAndRestart) {
+  for (const bool overwritten : {false, true})
+    for (const bool restarted : {false, true}) {
+      SCOPED_TRACE(testing::Message{} << "overwritten " << overwritten << ", restarted "
+                                      << restarted);
+      simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+      ASSERT_TRUE(all_lead(cluster));
+      cluster.node("c").crash();
+      cluster.network().split({"a"}, {"b"});
+      add_now(cluster, "a", "x", 1);
+      cluster.advance(1s);
+      add_now(cluster, "b", "x", 10);
+      cluster.network().heal();
+      cluster.advance(2s);
+      for (int i = 0; overwritten && i < 3; ++i) add_now(cluster, "b", "x", 10);
+      overflow_log(cluster, "b");
+      cluster.advance(1s);
+      if (restarted) cluster.node("a").restart();
+      cluster.advance(2s);
+      cluster.node("c").start();
+      cluster.advance(10s);
+      expect_losses(cluster, "a", 1);
+      expect_losses(cluster, "b", 0);
+    }
+}
+
+/// Adds to x at the isolated node c, then corrupts c's log and heals the network.
+void damage_unreplicated_entries(simulated_cluster& cluster, int additions) {
+  for (int i = 0; i < additions; ++i) add_now(cluster, "c", "x");
+  cluster.node("c").crash();
+  damage_log(cluster, "c");
+  cluster.network().heal();
+}
+
+// Some of the first additions are unreadable, and all later additions depend on the unreadable
+// entries.
+TEST(LeaderLeaderLosses, WritesThatDependOnADamagedEntryAreListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"c"});
+  damage_unreplicated_entries(cluster, 20);
+  cluster.node("b").crash();
+  cluster.node("c").start();
+  cluster.advance(5s);
+  expect_losses(cluster, "c", 0);
+  cluster.node("b").start();
+  cluster.advance(5s);
+  const auto listed = losses_at(cluster, "c").size();
+  EXPECT_GT(listed, 10u);
+  EXPECT_LT(listed, 20u);
+  cluster.node("c").restart();
+  cluster.advance(5s);
+  expect_losses(cluster, "c", listed);
+  EXPECT_LT(value_at(cluster, "a", "x"), 5) << "only the entries before the damage survive";
+}
+
+// The salvage cannot journal the losses while c's disk is full, and retries later.
+TEST(LeaderLeaderLosses, AFailedJournalWriteIsRetried) {
+  simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"c"});
+  damage_unreplicated_entries(cluster, 20);
+  cluster.node("b").crash();
+  cluster.node("c").start();
+  cluster.advance(5s);
+  auto& disk = cluster.node("c").disk();
+  disk.capacity(disk.used_bytes());
+  cluster.node("b").start();
+  cluster.advance(5s);
+  expect_losses(cluster, "c", 0);
+  disk.heal();
+  cluster.advance(15s);
+  EXPECT_GT(losses_at(cluster, "c").size(), 10u);
+}
+
+// The salvage recovers c's additions long after a's additions became stable. The later writer wins,
+// and the other writer journals each request once.
+TEST(LeaderLeaderLosses, SalvagedWritesConflictWithStableWrites) {
+  for (const bool c_is_newer : {false, true}) {
+    simulated_cluster cluster{leaders(3, test_seed()), plain_counter};
+    ASSERT_TRUE(all_lead(cluster));
+    for (int i = 0; i < 20; ++i) add_now(cluster, "c", std::to_string(i));
+    ASSERT_TRUE(agree(cluster));
+    cluster.network().isolate({"c"});
+    cluster.advance(1s);
+    const auto a_writes = [&] {
+      for (int i = 0; i < 3; ++i) add_now(cluster, "a", "x", 10);
+      cluster.advance(1s);
+    };
+    if (c_is_newer) a_writes();
+    damage_unreplicated_entries(cluster, 2);
+    cluster.advance(1s);
+    if (!c_is_newer) a_writes();
+    cluster.node("c").start();
+    ASSERT_TRUE(all_lead(cluster));
+    cluster.advance(5s);
+    EXPECT_EQ(value_at(cluster, "b", "x"), c_is_newer ? 2 : 30);
+    expect_losses(cluster, "a", c_is_newer ? 3 : 0);
+    expect_losses(cluster, "b", 0);
+    expect_losses(cluster, "c", c_is_newer ? 0 : 2);
+  }
+}
+
+/// Returns a service in which each request changes two records.
+service pairs() {
+  service s{"counter"};
+  s.on<counter::Add, counter::Total>(
+      [](records<counter::Add>& all, counter::Add::Reader add, counter::Total::Builder) {
+        for (const auto* key : {"one", "other"}) all[key].edit().setAmount(add.getAmount());
+      });
+  return s;
+}
+
+// {a} | {b, c}. One request of node a loses both of its records.
+TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAllKeys) {
+  simulated_cluster cluster{leaders(3, test_seed()), pairs};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  cluster.advance(1s);
+  add_now(cluster, "a", "x", 1);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 2);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  const auto all = losses_at(cluster, "a");
+  ASSERT_EQ(all.size(), 1u);
+  EXPECT_EQ(all[0].keys.size(), 2u);
+}
+
+/// Returns a service that sets the title of an article, or the author if the amount is negative. An
+/// amount of 0 sets both fields.
+service articles() {
+  service s{"counter"};
+  s.on<counter::Add, counter::Total>(
+      [](counter::Add::Reader add) { return add.getName(); },
+      [](record<merges::Article>& kept, counter::Add::Reader add, counter::Total::Builder) {
+        const auto text = std::to_string(add.getAmount());
+        if (add.getAmount() <= 0) kept.edit().setAuthor(text);
+        if (add.getAmount() >= 0) kept.edit().setTitle(text);
+      });
+  return s;
+}
+
+// {a} | {b, c}. Both sides set the title. Only node a sets the author, so that write survives.
+TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), articles};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x", 1);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  cluster.advance(1s);
+  add_now(cluster, "a", "x", 2);
+  add_now(cluster, "a", "x", -2);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 3);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 1);
+  expect_losses(cluster, "b", 0);
+}
+
+TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), articles};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x", 1);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  add_now(cluster, "a", "x", 0);
+  cluster.advance(1s);
+  add_now(cluster, "b", "x", 3);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 1);
+}
+
+}  // namespace
+}  // namespace understudy

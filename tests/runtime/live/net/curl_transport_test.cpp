@@ -1,0 +1,176 @@
+// Tests the HTTP client of effects against a server on a loopback port.
+#include <understudy/service.hpp>
+
+#include "runtime/core/net/socket.hpp"
+#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/live/net/free_ports.hpp"
+#include "runtime/live/net/http/curl_transport.hpp"
+#include "runtime/live/net/http/http_server.hpp"
+#include "tests/support/scoped_variable.hpp"
+#include "tests/support/test_authority.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <arpa/inet.h>
+#include <future>
+#include <thread>
+
+namespace understudy {
+namespace {
+
+using testing::HasSubstr;
+
+/// Accepts one connection, and passes the connection to a function on another thread.
+class one_connection_server {
+ public:
+  explicit one_connection_server(std::function<void(int socket)> serve) {
+    sockaddr_in at{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+    socklen_t size = sizeof at;
+    auto* generic = reinterpret_cast<sockaddr*>(&at);
+    if (::bind(listener_.get(), generic, size) != 0 || ::listen(listener_.get(), 1) != 0 ||
+        ::getsockname(listener_.get(), generic, &size) != 0)
+      throw std::runtime_error{"cannot listen"};
+    address = "127.0.0.1:" + std::to_string(ntohs(at.sin_port));
+    thread_ = std::jthread{[this, serve = std::move(serve)] {
+      const owned_socket peer{::accept(listener_.get(), nullptr, nullptr)};
+      if (peer.get() >= 0) serve(peer.get());
+    }};
+  }
+  ~one_connection_server() { ::shutdown(listener_.get(), SHUT_RDWR); }
+
+  /// Returns the next bytes, or an empty string at the end of the connection.
+  static std::string receive(int socket) {
+    std::string bytes(4096, '\0');
+    const auto count = ::recv(socket, bytes.data(), bytes.size(), 0);
+    return bytes.substr(0, static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
+  }
+  static bool send(int socket, std::string_view bytes) {
+    return ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL) >= 0;
+  }
+
+  std::string address;
+
+ private:
+  owned_socket listener_{::socket(AF_INET, SOCK_STREAM, 0)};
+  std::jthread thread_;
+};
+
+struct EffectHttp : testing::Test {
+  /// Responds with the status in the path, and with a description of the request as the body.
+  void SetUp() override {
+    server->serve([](http_request request, const http_reply& reply) {
+      auto& headers = request.headers;
+      reply.send({std::stoi(request.path.substr(1)),
+                  request.method + " " + headers["Idempotency-Key"] + " " +
+                      headers["Content-Type"] + " " + headers["X-Extra"] + " " + request.body,
+                  "text/plain",
+                  {{"Location", "/200"}}});
+    });
+  }
+
+  /// Returns the text of the retryable error that `request` causes.
+  std::string error_of(const http::request& request) const try {
+    return "status " + std::to_string(client.send(request).status) + " was returned";
+  } catch (const rejected&) {
+    return "rejected";
+  } catch (const std::runtime_error& e) {
+    return e.what();
+  }
+
+  static constexpr std::chrono::hours no_timeout{1};
+  test::scoped_variable without_proxy{"no_proxy", "*"};
+  std::unique_ptr<http_server> server = test::value_or_throw(http_server::bind({"127.0.0.1", 0}));
+  std::string host = "127.0.0.1:" + std::to_string(server->port());
+  std::string base = "http://" + host + "/";
+  std::stop_source stop;
+  http::client client{std::make_shared<curl_transport>(), "id-1", stop.get_token()};
+};
+
+TEST_F(EffectHttp, SendsTheIdempotencyKeyTheHeadersAndTheBody) {
+  EXPECT_EQ(client.post(base + "200", "{}").body, "POST id-1 application/json  {}");
+  EXPECT_EQ(client.post(base + "200", "").body, "POST id-1   ");
+  EXPECT_EQ(client.get(base + "200").body, "GET id-1   ");
+  const std::string binary{"a\0b", 3};
+  EXPECT_EQ(
+      client
+          .send({"POST", base + "200", binary, "a/b", {{"idempotency-key", "k"}, {"X-Extra", "x"}}})
+          .body,
+      "POST k a/b x " + binary);
+  EXPECT_EQ(client.send({"HEAD", base + "200"}).body, "");
+  EXPECT_THAT(client.send({"PUT", base + "200", "{}"}).body,
+              HasSubstr("only GET, HEAD, POST and DELETE"));
+}
+
+TEST_F(EffectHttp, ThrowsOnlyForTheStatusesThatARetryMayCure) {
+  for (const int status : {201, 302, 400, 404, 409})  // The client does not follow the redirect.
+    EXPECT_EQ(client.get(base + std::to_string(status)).status, status);
+  for (const std::string status : {"408", "429", "500", "503"})
+    EXPECT_EQ(error_of({.url = "http://ann:secret@" + host + "/" + status + "?token=secret"}),
+              "GET to " + host + ": status " + status + ": GET id-1   ");
+  EXPECT_THAT(error_of({.url = "http://127.0.0.1:" + std::to_string(free_ports(1)[0])}),
+              HasSubstr("connect"));
+}
+
+TEST_F(EffectHttp, RejectsAnInvalidRequest) {
+  for (const auto* url : {"file:///etc/passwd", "ftp://127.0.0.1/", "127.0.0.1", "http:///200",
+                          "http://127.0.0.1/a b", "http://127.0.0.1:port/"})
+    EXPECT_EQ(error_of({.url = url}), "rejected") << url;
+  const auto url = base + "200";
+  EXPECT_EQ(error_of({.method = "GET / HTTP/1.1\r\n", .url = url}), "rejected");
+  EXPECT_EQ(error_of({.url = url, .body = "{}"}), "rejected");
+  EXPECT_EQ(error_of({.url = url, .headers = {{"A", "1\r\nB: 2"}}}), "rejected");
+  EXPECT_EQ(error_of({.url = url, .headers = {{"content-length", "7"}}}), "rejected");
+  EXPECT_EQ(error_of({.url = url, .timeout = std::chrono::seconds{0}}), "rejected");
+}
+
+TEST_F(EffectHttp, TimesOut) {
+  const one_connection_server silent{[](int socket) {
+    while (!one_connection_server::receive(socket).empty()) {
+    }
+  }};
+  EXPECT_THAT(
+      error_of({.url = "http://" + silent.address, .timeout = std::chrono::milliseconds{50}}),
+      testing::ContainsRegex("timed out|[Tt]imeout"));
+}
+
+TEST_F(EffectHttp, EndsAtAStopRequest) {
+  const one_connection_server silent{[this](int socket) {
+    while (!one_connection_server::receive(socket).empty()) stop.request_stop();
+  }};
+  EXPECT_THAT(error_of({.url = "http://" + silent.address, .timeout = no_timeout}),
+              HasSubstr("the effect was stopped"));
+}
+
+TEST_F(EffectHttp, StopsReadingAnEndlessResponse) {
+  const one_connection_server endless{[](int socket) {
+    one_connection_server::send(socket, "HTTP/1.1 200 OK\r\n\r\n");
+    while (one_connection_server::send(socket, std::string(4096, 'x'))) {
+    }
+  }};
+  EXPECT_THAT(error_of({.url = "http://" + endless.address, .timeout = no_timeout}),
+              HasSubstr("the response exceeds 8388608 bytes"));
+  EXPECT_TRUE(client.send({.url = base + "200", .response_bytes_max = 11}).ok());
+  EXPECT_THAT(error_of({.url = base + "200", .response_bytes_max = 10}), HasSubstr("exceeds"));
+}
+
+TEST_F(EffectHttp, RefusesACertificateOfAnUnknownAuthority) {
+  const test::test_authority authority;
+  const auto credentials = test::value_or_throw(
+      tls_credentials::for_node(test::value_or_throw(read_tls_files(authority.issue_node("a"))),
+                                node_certificate_name("test", "a")));
+  const one_connection_server untrusted{[&](int socket) {
+    tls_channel channel{credentials, client_certificate::optional};
+    for (std::string bytes; !(bytes = one_connection_server::receive(socket)).empty();) {
+      std::string plaintext, outgoing;
+      channel.receive(bytes, plaintext, outgoing);
+      EXPECT_EQ(plaintext, "");
+      one_connection_server::send(socket, outgoing);
+    }
+  }};
+  EXPECT_THAT(error_of({.url = "https://" + untrusted.address}),
+              HasSubstr("local issuer certificate"));
+}
+
+}  // namespace
+}  // namespace understudy

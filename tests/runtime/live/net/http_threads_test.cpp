@@ -1,0 +1,174 @@
+// Tests an HTTP server with four socket threads: how the threads share the connections, the worker
+// and the limits. client_limits_test.cpp has the limits of users and of memory.
+#include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/live/net/http/http_server.hpp"
+#include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/live/net/tls/tls_acceptor.hpp"
+#include "runtime/live/posix/thread_clocks.hpp"
+#include "runtime/node/context.hpp"
+#include "tests/runtime/live/net/raw_http.hpp"
+#include "tests/support/test_authority.hpp"
+#include "tests/support/waiting.hpp"
+
+#include <gmock/gmock.h>
+
+#include <atomic>
+#include <deque>
+#include <future>
+#include <mutex>
+
+namespace understudy {
+namespace {
+
+struct HttpThreads : testing::Test {
+  static constexpr unsigned threads = 4;
+  static constexpr std::size_t connections_max = 64;
+
+  HttpThreads() {
+    node->threads = std::make_shared<thread_clocks>();
+    set_process_descriptor_budget({.http_connections = connections_max, .http_streams = 10});
+    constexpr std::chrono::hours never{1};
+    server->serve(std::bind_front(&HttpThreads::handle, this), {never, never, never}, node,
+                  threads);
+  }
+  ~HttpThreads() override { set_process_descriptor_budget(usual_descriptors); }
+
+  /// Responds with the name of the calling thread, such as "{http_2}".
+  static void send_thread_name(const http_reply& reply) {
+    char name[16] = {};
+    ::pthread_getname_np(::pthread_self(), name, sizeof name);
+    reply.send({200, "{" + std::string{name} + "}"});
+  }
+
+  void handle(const http_request& request, const http_reply& reply) {
+    if (request.path == "/") return send_thread_name(reply);
+    if (request.path == "/worker") return reply.run_on_worker([reply] { send_thread_name(reply); });
+    if (request.path == "/back")
+      return reply.convert_on_worker(
+          1, [reply] { reply.run_on_socket_thread([reply] { send_thread_name(reply); }); });
+    if (request.path == "/stream" && !reply.start_stream({200, "{}"}, nullptr)) return;
+    {
+      const std::lock_guard lock{mutex};
+      held.push_back(reply);
+    }
+    if (request.path == "/block") is_released.wait_for(long_timeout);
+  }
+
+  static std::string get(const raw_http& client, const std::string& path = "/") {
+    client.send("GET " + path + " HTTP/1.1\r\n\r\n");
+    const auto response = client.read_until("}");
+    return response.substr(std::min(response.find('{'), response.size()));
+  }
+  const raw_http& connect() { return clients.emplace_back(server->port()); }
+  std::vector<http_reply> wait_until_held(std::size_t count) {
+    std::vector<http_reply> copy;
+    EXPECT_TRUE(test::eventually([&] {
+      const std::lock_guard lock{mutex};
+      return (copy = held).size() >= count;
+    }));
+    return copy;
+  }
+
+  const descriptor_budget usual_descriptors = process_descriptor_budget();
+  std::shared_ptr<node_context> node = std::make_shared<node_context>();
+  std::promise<void> release;
+  std::shared_future<void> is_released = release.get_future().share();
+  std::mutex mutex;
+  std::vector<http_reply> held;
+  std::unique_ptr<http_server> server = std::move(*http_server::bind({"127.0.0.1", 0}));
+  std::deque<raw_http> clients;
+};
+
+TEST_F(HttpThreads, TakeTheConnectionsInTurnAndShareOneWorker) {
+  for (unsigned i = 0; i < 2 * threads; ++i) {
+    const auto& client = connect();
+    const auto own = "{http_" + std::to_string(i % threads) + "}";
+    EXPECT_EQ(get(client), own);
+    EXPECT_EQ(get(client, "/worker"), "{http_worker}");
+    EXPECT_EQ(get(client, "/back"), own);
+  }
+  using testing::Key;
+  EXPECT_THAT(node->threads->read(),
+              testing::ElementsAre(Key("http_0"), Key("http_1"), Key("http_2"), Key("http_3"),
+                                   Key("http_worker")));
+}
+
+TEST_F(HttpThreads, AFloodWaitsInTheBacklogWhileOneThreadIsStuck) {
+  EXPECT_EQ(get(connect()), "{http_0}");
+  connect().send("GET /block HTTP/1.1\r\n\r\n");
+  wait_until_held(1);
+  const auto before = open_descriptor_count();
+  constexpr std::size_t flood = 320;
+  for (std::size_t i = 0; i < flood; ++i) {
+    connect();
+    EXPECT_EQ(get(clients[0]), "{http_0}") << "the other threads serve on";
+  }
+  EXPECT_LE(open_descriptor_count() - before - flood,
+            connections_max + threads * http_pending_sockets_max);
+  release.set_value();
+  EXPECT_THAT(get(clients.back()), testing::StartsWith("{http_"));
+}
+
+TEST_F(HttpThreads, AFurtherConnectionDisplacesTheOldestOneOfAnotherThread) {
+  for (std::size_t i = 0; i < connections_max; ++i) (void)get(connect());
+  for (std::size_t i = 0; i < connections_max; ++i)
+    if (i != 2) (void)get(clients[i]);
+  EXPECT_EQ(get(connect()), "{http_0}");
+  EXPECT_EQ(clients[2].read_until_closed(), "");
+  EXPECT_EQ(get(clients[0]), "{http_0}");
+}
+
+TEST_F(HttpThreads, ConcurrentStreamsDoNotExceedTheLimit) {
+  for (int i = 0; i < 40; ++i) connect();
+  for (const auto& each : clients) each.send("GET /stream HTTP/1.0\r\n\r\n");
+  EXPECT_EQ(std::ranges::count_if(clients,
+                                  [](const raw_http& each) {
+                                    return each.read_until("}").starts_with("HTTP/1.1 200");
+                                  }),
+            10);
+}
+
+TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {
+  const auto& idle = connect();
+  (void)get(idle);
+  for (unsigned i = 0; i < threads; ++i) connect().send("GET /hold HTTP/1.1\r\n\r\n");
+  for (const auto& each : wait_until_held(threads)) each.send({200, "{late}"});
+  server.reset();
+  EXPECT_EQ(idle.read_until_closed(), "");
+  for (unsigned i = 1; i <= threads; ++i)
+    EXPECT_THAT(clients[i].read_until_closed(), testing::EndsWith("{late}"));
+}
+
+TEST(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
+  struct steady_time final : clock {
+    time_point now() const override { return std::chrono::steady_clock::now(); }
+    std::int64_t wall_ms() const override { return 0; }
+    void after(duration, caf::actor, task) override {}
+  };
+  const test::test_authority authority;
+  const auto node = std::make_shared<node_context>();
+  node->ports.clock = std::make_shared<steady_time>();
+  node->metrics = std::make_shared<metrics>();
+  node->certificates =
+      test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
+  auto listeners = test::value_or_throw(listen_on_all({"127.0.0.1", 0}, "admin"));
+  const auto port = bound_port(listeners.front());
+  std::atomic<bool> is_behind{true};
+  std::atomic<int> checks{0};
+  const tls_acceptor acceptor{
+      node,
+      std::move(listeners),
+      {"http", "", 8, [](auto) {}, [&] { return ++checks, is_behind.load(); }}};
+
+  std::string hello;
+  const tls_channel channel{authority.anonymous_credentials(), "127.0.0.1", hello};
+  const raw_http client{port};
+  client.send(hello);
+  ASSERT_TRUE(test::eventually([&] { return checks > 10; }));
+  EXPECT_FALSE(client.has_input());
+  is_behind = false;
+  EXPECT_TRUE(test::eventually([&] { return client.has_input(); }));
+}
+
+}  // namespace
+}  // namespace understudy

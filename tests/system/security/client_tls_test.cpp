@@ -91,11 +91,13 @@ TEST(ClientTls, AnswersPipelinesOfEverySizeAroundOneRecord) {
   const auto client = cluster.redis("writer");
   tls_client http{cluster.admin_port("a"), cluster.anonymous};
   log_in_over_http(cluster, http);
+  const auto probe = [](std::size_t padding) {
+    return "GET /healthz HTTP/1.1\r\nX-Padding: " + std::string(padding, 'x') + "\r\n\r\n";
+  };
   for (std::size_t size = 16384 - 100; size < 16384 + 20; ++size) {
     client->send(set_command("k", size) + "PING\r\n");
     ASSERT_EQ(client->read_until("PONG\r\n"), "+OK\r\n+PONG\r\n") << size;
-    http.send("GET /healthz HTTP/1.1\r\nContent-Length: " + std::to_string(size) + "\r\n\r\n" +
-              std::string(size, ' ') + "GET /healthz HTTP/1.1\r\n\r\n");
+    http.send(probe(size / 2) + probe(size - size / 2));
     for (int i = 0; i < 2; ++i) ASSERT_THAT(http.read_until("}"), HasSubstr("HTTP/1.1")) << size;
   }
   // The node stops reading while 256 KiB wait behind a WATCH, which ends each batch.

@@ -47,7 +47,7 @@ std::optional<http_request> local_exchange::parse(local_request input) {
   const auto parser = request_parser::create();
   if (auto refusal = parse_head(input, *parser)) return refuse(std::move(*refusal));
   auto request = std::move(parser->request);
-  request.body = request.method == "POST" || input.body.empty() ? std::move(input.body) : "...";
+  request.body = std::move(input.body);
   request.peer = "program";
   request.is_from_program = true;
   request.headers.erase("Authorization");

@@ -15,8 +15,11 @@ namespace {
 namespace beast = boost::beast::http;
 
 constexpr std::size_t head_max = 16u << 10;
-/// A parsed header takes more than 100 bytes, however short its line is.
+/// A parsed header or query parameter takes more than 100 bytes, however short its text is.
 constexpr unsigned headers_max = 100;
+constexpr unsigned parameters_max = 100;
+/// The request stores the position of each %2F. Only a key may contain any, and has at most 1 KiB.
+constexpr std::size_t encoded_slashes_max = 1024;
 /// The limit on the repetitions of all `single_headers`. Any repetition ends the connection.
 constexpr unsigned repeated_headers_max = 4;
 constexpr std::array single_headers{
@@ -28,6 +31,11 @@ bool is_valid_target(std::string_view target) {
   return (target.starts_with('/') || target.starts_with("http://")) &&
          (target.find('%') == target.npos ||
           !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors);
+}
+
+bool has_too_many_parameters(std::string_view target) {
+  target.remove_prefix(std::min(target.find('?'), target.size()));
+  return std::ranges::count(target, '&') >= parameters_max;
 }
 
 /// Returns true if decode_target() would drop a segment of the path. A proxy that allows
@@ -93,7 +101,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     const bool has_cr = line.ends_with('\r');
     if (has_cr) line.remove_suffix(1);
     // Do not wait for the end of the line, because a TLS client sends no line and waits.
-    if (target_.empty() && !line.empty() && static_cast<unsigned char>(line.front()) <= ' ')
+    if (!has_request_line_ && !line.empty() && static_cast<unsigned char>(line.front()) <= ' ')
       return reject(400, "the request line is not valid HTTP/1.1");
     if ((line_bytes_ += size) > head_max)
       return reject(431, "the request line and the headers exceed 16 KiB");
@@ -103,7 +111,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (!has_cr && has_head) return reject(400, "a line of a chunked body does not end with CRLF");
     if (line.starts_with(' ') || line.starts_with('\t'))
       return reject(400, "a header is malformed");
-    if (line.empty() && target_.empty()) return lines_.clear();
+    if (line.empty() && !has_request_line_) return lines_.clear();
     const bool is_empty = line.empty();
     // Also drops blanks, with which some clients pad the size of a chunk.
     const auto kept = has_head ? line.find_last_not_of(" \t") + 1 : line.size();
@@ -115,22 +123,23 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   void end_line(bool is_empty) {
     if (std::exchange(is_after_chunk_, false))
       return is_empty ? void() : reject(400, "a chunk is longer than its declared size");
-    if (!is_empty && !target_.empty() && ++line_count_ > headers_max)
+    if (!is_empty && has_request_line_ && ++line_count_ > headers_max)
       return reject(431, "the request has more than 100 headers");
     const bool is_in_body = has_head;
-    if (!is_in_body && !is_empty && !target_.empty()) return;
+    if (!is_in_body && !is_empty && has_request_line_) return;
     const auto used = pass(lines_);
-    if (target_.empty()) return reject_request_line();
+    if (!has_request_line_) return reject_request_line();
     // Beast would look for the closing quote of a chunk extension in the following lines.
     if (is_empty && is_in_body && !is_done()) reject(400, "a chunk extension is malformed");
     lines_.erase(0, used);
+    if (!is_in_body) lines_.shrink_to_fit();
   }
 
   /// Passes `bytes` to Beast, and returns how many of them Beast has used.
   std::size_t pass(std::string_view bytes) {
     error_code error;
     const auto used = put(boost::asio::const_buffer{bytes.data(), bytes.size()}, error);
-    if (error && error != beast::error::need_more && !target_.empty())
+    if (error && error != beast::error::need_more && has_request_line_)
       reject_for(error, bytes.substr(used));
     return used;
   }
@@ -166,6 +175,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   void on_request_impl(beast::verb method, text name, text target, int version,
                        error_code&) override {
     using enum beast::verb;
+    has_request_line_ = true;
     target_.assign(target.data(), target.size());
     is_head = method == head;
     is_http_1_0 = version == 10;
@@ -176,6 +186,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
       reject(400, "the URL is malformed");
     else if (has_vanishing_segment(target_))
       reject(400, "the path has an empty or a dot segment; pass such a key as -?key=KEY");
+    else if (has_too_many_parameters(target_))
+      reject(431, "the URL has more than 100 parameters");
   }
 
   void on_field_impl(beast::field id, text name, text field_value, error_code&) override {
@@ -209,16 +221,18 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     allows_keep_alive = keep_alive() && !is_http_1_0 && repeated_headers_ == 0;
     missing_data_ = content_length().value_or(0);
     line_bytes_ = line_count_ = 0;
+    if (request.method != "POST" && (chunked() || missing_data_ > 0))
+      reject(400, "this method takes no body; only POST does");
     if (!rejection && !decode_target(target_.c_str(), request)) reject(400, "the URL is malformed");
+    if (request.encoded_slashes.size() > encoded_slashes_max)
+      reject(431, "the path has more than 1,024 encoded slashes");
+    std::string{}.swap(target_);
     is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
                accepts_event_stream(request);
   }
 
   std::size_t on_body_impl(text data, error_code&) override {
-    if (request.method != "POST")
-      request.body = "...";
-    else if (!discards_body)
-      request.body.append(data.data(), data.size());
+    if (!discards_body) request.body.append(data.data(), data.size());
     awaits_continue = false;
     missing_data_ -= data.size();
     line_bytes_ = line_count_ = 0;
@@ -239,15 +253,16 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code&) override {}
   void on_finish_impl(error_code&) override {}
 
-  std::string target_;          ///< Empty until the request line is complete.
+  std::string target_;          ///< Kept from the request line to the end of the head.
   std::string lines_;           ///< The lines that Beast has yet to use.
   std::size_t line_start_ = 0;  ///< The position of the incomplete line in `lines_`.
   std::size_t line_bytes_ = 0;  ///< Counts the lines since the head's end or the last body data.
   unsigned line_count_ = 0;     ///< Likewise, without the request line and empty lines.
   unsigned repeated_headers_ = 0;
   std::uint64_t missing_data_ = 0;  ///< The bytes still expected for the body or the chunk.
-  bool has_length_ = false;         ///< True after Content-Length or Transfer-Encoding.
-  bool is_after_chunk_ = false;     ///< True if the next line is the CRLF after a chunk's data.
+  bool has_request_line_ = false;
+  bool has_length_ = false;      ///< True after Content-Length or Transfer-Encoding.
+  bool is_after_chunk_ = false;  ///< True if the next line is the CRLF after a chunk's data.
 };
 
 }  // namespace

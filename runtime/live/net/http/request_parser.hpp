@@ -3,8 +3,14 @@
 /// does not depend on how the input is split into reads.
 ///
 /// The module adds the limits: 16 KiB for the request line and at most 100 headers, and
-/// http_body_max for the body. It also rejects what Beast 1.74 accepts although a proxy may read it
-/// differently (request smuggling; RFC 9112, 11.2): folded lines, a repeated Content-Length, any
+/// http_body_max for the body. An unfinished request must hold little more than the bytes that it
+/// has sent, so whatever grows by decoding is limited in number, such as the query parameters.
+///
+/// Only POST may have a body. A probe needs no login, and could otherwise keep its connection open
+/// by sending a body slowly.
+///
+/// The module also rejects what Beast 1.74 accepts although a proxy may read it differently
+/// (request smuggling; RFC 9112, 11.2): folded lines, a repeated Content-Length, any
 /// Transfer-Encoding except "chunked", chunks in HTTP/1.0, and a bare LF in a chunk extension.
 
 #include "runtime/core/net/message.hpp"
@@ -25,8 +31,7 @@ struct request_parser {
   /// Like parse_head(), up to the end of the request. Pipelined requests remain in `input`.
   virtual bool parse_body(std::string_view& input) = 0;
 
-  /// HEAD becomes GET. Such a request may come without a login, so the body of any method except
-  /// POST becomes "...". Chunk extensions and trailers are dropped.
+  /// HEAD becomes GET. Chunk extensions and trailers are dropped.
   http_request request;
   bool has_head = false;
   bool is_head = false;

@@ -199,6 +199,7 @@ TEST_P(HttpCases, HaveTheSameStatusBodyAndHeaders) {
       {get("till/k/../../../../status"), 400, "dot segment"},
       {get("till/%zz"), 400, "malformed"},
       {{"GET", get("till/k").target, {}, "text"}, 400, "takes no body"},
+      {get("till/k?" + std::string(100, '&')), 431, "100 parameters"},
       {get("desk/k/Ask?id=nothing"), 404, "has no request with the id"},
       {{"PUT", get("till/k").target}, 405, "only GET, HEAD"},
       {post("till/k/Item", std::string((1u << 20) + 1, ' ')), 413, "1 MiB"},

@@ -125,6 +125,30 @@ TEST_F(RequestParsing, RejectsOversizedHeadersAndBodies) {
             413);
 }
 
+// Decoded, the 8,000 parameters that fit into a request line would take almost 1 MB.
+TEST_F(RequestParsing, LimitsTheParameters) {
+  std::string line = "GET /a&b?a";
+  for (int i = 1; i < 100; ++i) line += "&a";
+  EXPECT_EQ(read(line + " HTTP/1.1\r\n\r\n").query.size(), 100u);
+  EXPECT_EQ(rejection_status(line + "&a HTTP/1.1\r\nConnection: close\r\n\r\n"), 431);
+}
+
+TEST_F(RequestParsing, LimitsTheEncodedSlashesToThoseOfTheLongestKey) {
+  std::string line = "GET /";
+  for (int i = 0; i < 1024; ++i) line += "%2F";
+  EXPECT_EQ(read(line + " HTTP/1.1\r\n\r\n").encoded_slashes.size(), 1024u);
+  EXPECT_EQ(rejection_status(line + "%2f HTTP/1.1\r\nConnection: close\r\n\r\n"), 431);
+}
+
+// A probe needs no login, so a trickling body would keep its connection open for weeks.
+TEST_F(RequestParsing, RejectsABodyOfAnyMethodButPostBeforeItArrives) {
+  for (const std::string method : {"GET", "HEAD", "DELETE", "OPTIONS"})
+    for (const std::string length : {"Content-Length: 1000", "Transfer-Encoding: chunked"})
+      ASSERT_EQ(rejection_status(method + " /healthz HTTP/1.1\r\n" + length + "\r\n\r\n"), 400)
+          << method << ", " << length;
+  EXPECT_EQ(read("GET /healthz HTTP/1.1\r\nContent-Length: 0\r\n\r\n").body, "");
+}
+
 TEST_F(RequestParsing, RejectsAmbiguousFraming) {
   const std::string post = "POST / HTTP/1.1\r\n";
   EXPECT_EQ(rejection_status(post + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"),

@@ -2,7 +2,7 @@
 /// The interface through which a node measures its memory and returns free memory to the operating
 /// system. runtime/node/limits/memory_limit.hpp decides what follows from the measurements.
 ///
-/// Call all functions on the event loop.
+/// Call all functions except release_free_memory() on the event loop.
 
 #include <cstdint>
 
@@ -26,8 +26,8 @@ class memory_probe {
   /// Tells the allocator whether memory is scarce. While memory is scarce, calls return the free
   /// memory to the operating system. The probe limits the time that this work takes.
   virtual void set_scarce(bool /*is_scarce*/) {}
-  /// Returns the free memory to the operating system now. Call before a background job allocates
-  /// many records.
+  /// Returns the calling thread's free memory to the operating system. Any thread may call, for
+  /// example before a background job allocates many records.
   virtual void release_free_memory() {}
 };
 

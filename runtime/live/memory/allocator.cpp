@@ -12,6 +12,8 @@
 #include <mimalloc.h>
 // The symbols are weak because the application, not this library, chooses the allocator.
 #pragma weak mi_collect
+#pragma weak mi_free
+#pragma weak mi_malloc
 #pragma weak mi_option_set
 #pragma weak mi_reserve_os_memory
 #endif
@@ -59,6 +61,17 @@ void trim_allocator() {
 #endif
 #ifdef __GLIBC__
   (void)::malloc_trim(0);
+#endif
+}
+
+void trim_idle_thread() {
+  trim_allocator();
+#if defined(MI_MALLOC_VERSION) && MI_MALLOC_VERSION <= 210
+  // mimalloc 2.0 notices that the delay of a segment's free pages has passed only when it allocates
+  // or frees another page there, even in mi_collect(). So leave an empty page for the next call to
+  // free. mimalloc keeps the last empty page of each block size up to 128 KiB.
+  constexpr std::size_t rare_block_bytes = 100u << 10;
+  if (mi_malloc != nullptr) mi_free(mi_malloc(rare_block_bytes));
 #endif
 }
 

@@ -20,6 +20,11 @@ void reserve_retained_memory(std::uint64_t limit);
 /// Returns the free memory of the calling thread and of ended threads to the operating system.
 void trim_allocator();
 
+/// Like trim_allocator(), for a thread that may do nothing else between two calls. The memory may
+/// return only with a later call. Leave more than 25 ms between the calls, because each call can
+/// restart the delay of retain_freed_memory().
+void trim_idle_thread();
+
 /// Calls trim_allocator() unless the process retains freed memory. Trimming visits every page of
 /// the thread's heap, so the function skips calls to take at most a fiftieth of the thread's time.
 /// Each thread that allocates much should call the function regularly, because mimalloc releases

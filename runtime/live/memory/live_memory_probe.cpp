@@ -47,7 +47,7 @@ class live_memory_probe final : public memory_probe {
     }
   }
 
-  void release_free_memory() override { trim_allocator(); }
+  void release_free_memory() override { trim_idle_thread(); }
 
  private:
   /// Reads the second number of /proc/self/statm. Returns 0 if /proc is not mounted.

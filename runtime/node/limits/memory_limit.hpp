@@ -9,8 +9,8 @@
 /// later deletes. Only the executing node can therefore protect a peer. Each heartbeat carries a
 /// memory_report, and the executing node rejects a write for which any replica lacks memory.
 ///
-/// account(), status(), buffer_bytes() and request_bytes() are thread-safe. Call all other
-/// functions on the event loop.
+/// account(), status(), buffer_bytes(), request_bytes() and release_free_memory() are thread-safe.
+/// Call all other functions on the event loop.
 
 #include "messages/frame.hpp"
 #include "messages/ids.hpp"

@@ -1,6 +1,7 @@
 #include "runtime/live/net/http/http_exchange.hpp"
 
 #include "runtime/live/net/http/http_connection_table.hpp"
+#include "runtime/live/net/memory_trim.hpp"
 
 #include <sys/eventfd.h>
 
@@ -58,6 +59,10 @@ void http_mailbox::run_worker() {
     lock.unlock();
     next();
   }
+}
+
+void http_mailbox::trim_threads_if_due(const node_context* node) {
+  if (trim_thread_if_due(node)) post_to_worker([node] { trim_thread_if_due(node); });
 }
 
 void http_mailbox::close() {

@@ -40,6 +40,9 @@ class http_mailbox {
   void post_conversion(std::size_t bytes, job next);
   /// Runs the worker's jobs on the calling thread until close() is called.
   void run_worker();
+  /// Calls trim_thread_if_due() on the calling thread and on the worker. `node` may be null, and
+  /// must otherwise outlive the worker.
+  void trim_threads_if_due(const node_context* node);
   void close();
 
  private:

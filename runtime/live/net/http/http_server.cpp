@@ -6,8 +6,8 @@
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/origin_check.hpp"
 #include "runtime/live/net/http/request_parser.hpp"
+#include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/tls_acceptor.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 
@@ -589,6 +589,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       auto forever = accept_forever(each.get(), *backlog);
       accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
     }
+    const auto trimming = trim_forever().eagerlyEvaluate(nullptr);
     while (!server_.stopping) {
       auto woken = wakeup.whenBecomesReadable();
       mailbox_->run_posted();
@@ -617,6 +618,13 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       io_.unixEventPort.poll();
       kj::evalLast([] {}).exclusiveJoin(timer_.atTime(deadline)).wait(io_.waitScope);
     }
+  }
+
+  kj::Promise<void> trim_forever() {
+    return timer_.afterDelay(memory_trim_interval.count() * kj::MILLISECONDS).then([this] {
+      mailbox_->trim_threads_if_due(server_.node.get());
+      return trim_forever();
+    });
   }
 
   kj::Promise<void> accept_forever(int listener, observer& backlog) {

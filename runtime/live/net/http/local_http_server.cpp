@@ -1,10 +1,10 @@
 #include "runtime/live/net/http/local_http_server.hpp"
 
 #include "runtime/core/net/entity_path.hpp"
-#include "runtime/core/net/quiet_thread.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/origin_check.hpp"
+#include "runtime/live/net/memory_trim.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
@@ -153,7 +153,8 @@ struct local_http_server::loop {
       mailbox->run_posted();
       while (!due.empty() && due.begin()->first <= now()) update(due.begin()->second);
       if (ends_at && (entries.empty() || now() >= *ends_at)) break;
-      sleep_until(std::min(ends_at.value_or(time_point::max()),
+      mailbox->trim_threads_if_due(node.get());
+      sleep_until(std::min(ends_at.value_or(now() + memory_trim_interval),
                            due.empty() ? time_point::max() : due.begin()->first));
     }
     while (!entries.empty()) update(entries.begin()->first, /*is_last=*/true);

@@ -1,10 +1,10 @@
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 
 #include "runtime/live/net/log_limiter.hpp"
+#include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -90,6 +90,7 @@ class tls_acceptor::worker {
       expire(waiting_, turn_timeout);
       expire(begun_, client_timeout);
       memory_.set(begun_.size() * tls_channel::handshake_memory_bytes);
+      trim_thread_if_due(node_.get());
     }
   }
 
@@ -103,7 +104,7 @@ class tls_acceptor::worker {
   int wait_ms() const {
     if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max())) {
       if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
-      return size() > 0 ? 250 : -1;
+      return size() > 0 ? 250 : static_cast<int>(memory_trim_interval.count());
     }
     if (is_server_behind()) return static_cast<int>(retry_interval.count());
     return static_cast<int>(std::chrono::ceil<milliseconds>(budget_.delay(now())).count());

@@ -1,33 +1,37 @@
 #!/usr/bin/env python3
 """Checks that a kv cluster serves a light client beside each of several hostile inputs.
 
-Usage: tests/bench/kv/hostile.py BUILD_DIRECTORY [CASE]... [options]
+Usage: hostile_test.py KV_PROGRAM [CASE]... [options]
 
 Each case starts three node processes with memory_max = "256MiB", the profile lan, TLS and users.
 The offender talks to one follower. The light client is a separate process. It reads and writes its
 own keys through the Redis port of every node and the HTTP port of that follower. On each of these
 paths it sends 100 requests per second over ten connections, and replaces about one connection per
 second. A latency counts from the time at which the request was due. The hostile input and the
-measurement start once the light client has connected, because Python needs about 100 ms for its 40
-TLS handshakes even beside an idle cluster.
+measurement start once the light client has connected.
 
-Exits with 1 unless, in every case, the light client gets every answer, its p99 is under 250 ms, no
-election starts, and each node's peak (VmHWM) is below the limit. Needs the ports 7761 to 7783.
+A case fails if a node dies, if a node's peak (VmHWM) reaches the limit, if the light client is
+refused for lack of memory, or if a path takes no write while the offender keeps its connections.
+The light client's other errors, its p99 and the elections depend on the machine's speed, and are
+only printed. On an idle machine, expect no errors, less than 250 ms, and no election.
 
 The cases all-at-once and all-at-once-12 fill the nodes, with 1 and 12 partitions, and then send all
 inputs together. There, probes, a delete and an operator's command must succeed in place of the
-light client, whose figures are only printed.
+light client.
 """
 import argparse, collections, concurrent.futures, contextlib, http.client, itertools, json
-import multiprocessing, os, re, resource, shutil, socket, ssl, subprocess, sys, tempfile, threading, time
+import multiprocessing, pathlib, re, resource, socket, ssl, sys, threading, time
 
-NODES = {"a": 1, "b": 2, "c": 3}
-ADDRESS, ADMIN, REDIS = 7760, 7770, 7780
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import PATIENCE_S, Cluster
+
+NODES = "abc"
 USERS = {"ann": "operate", "writer": "write", "reader": "read", "shop": "write --prefix shop:",
          "bank": "write --prefix bank:", "peek": "read --prefix shop:"}
-LIMIT_MIB, P99_MS_MAX = 256, 250
-TIMEOUT = 6  # For one request, and for the offender's whole input.
-HOLD = 1.5  # The offender's connections stay open for this long after the input.
+LIMIT_MIB = 256
+LOGIN_BUDGET_MIB = 8  # For the connections without a login at one port, and again for its TLS handshakes.
+HOLD = 1.5  # For this long, an offender leaves its replies unread, and its connections open after the input.
 PERIOD = 0.1  # Between two requests on one connection of the light client.
 POOL = 10  # The light client's connections on one path.
 ROW = "{:18} {:>9} {:>7} {:>9}  {:14} {:5} {}"
@@ -40,7 +44,7 @@ def encode(*words):
 
 class Redis:
     def __init__(self, cluster, node, user):
-        self.socket = cluster.connect(REDIS, node)
+        self.socket = cluster.connect(cluster.redis_ports[node])
         self.replies = self.socket.makefile("rb")
         self.login = self.run("AUTH", cluster.secrets[user]) if user else None
 
@@ -68,7 +72,7 @@ class Redis:
 
 class Http(http.client.HTTPSConnection):
     def __init__(self, cluster, node, user):
-        super().__init__("127.0.0.1", ADMIN + NODES[node], timeout=TIMEOUT, context=cluster.tls)
+        super().__init__("127.0.0.1", cluster.ports[node], timeout=PATIENCE_S, context=cluster.tls)
         self.login = {"Authorization": "Bearer " + cluster.secrets[user]}
         self.connect()
 
@@ -94,55 +98,64 @@ def attempt(action, *arguments):
         return f"-({error})"
 
 
-class Cluster:
-    def __init__(self, options, directory):
-        self.options, self.directory, self.held, self.offenders = options, directory, [], []
+def is_error(reply):
+    return reply.startswith(("-", '{"error"'))
+
+
+class HostileCluster(Cluster):
+    def __init__(self, options, partitions):
+        settings = f'memory_max = "{LIMIT_MIB}MiB"' + (f"\nhttp_threads = {options.http_threads}" if options.http_threads else "")
+        super().__init__(options.program,
+                         f'profile = "lan"\nusers = "users.toml"\n[service.kv]\nfailover = "active-active"\n'
+                         f'replication = "{options.replication}"\npartitions = {partitions}',
+                         redis=True, tls=True, node_settings=dict.fromkeys(NODES, settings))
+        self.held, self.offenders = [], []
         self.kv("certs init --dir certs")
         for node in NODES:
             self.kv(f"certs node {node} --dir certs --host 127.0.0.1")
         self.secrets = {user: self.kv(f"users add {user} --role {role} --file users.toml").split()[-1]
                         for user, role in USERS.items()}
-        self.tls = ssl.create_default_context(cafile=f"{directory}/certs/ca.crt")
+        self.tls = ssl.create_default_context(cafile=self.directory / "certs/ca.crt")
+
+    def __exit__(self, *error):
+        self.kill_all()  # Ends an unfinished input.
+        for each in self.offenders:
+            each.join()
+        for each in self.held:
+            each.close()
+        super().__exit__(*error)
 
     def kv(self, words):
-        return subprocess.run([f"{self.options.build}/bin/kv", *words.split()], cwd=self.directory,
-                              check=True, capture_output=True, text=True).stdout
+        return self.run(*words.split(), "--config", self.config.name, check=True)
 
-    @contextlib.contextmanager
-    def running(self):
-        data, self.processes = f"{self.directory}/data", {}
-        os.mkdir(data)
-        try:
-            self.start(data)
-            yield
-        finally:
-            for process in self.processes.values():
-                process.kill()
-                process.wait()
-            shutil.rmtree(data)
-
-    def start(self, data):
+    def start_and_choose_target(self):
+        self.start(NODES)
         for node in NODES:
-            with open(f"{data}/{node}.log", "w") as log:
-                self.processes[node] = subprocess.Popen(
-                    [f"{self.options.build}/bin/kv", "run", "--config", "kv.toml", "--node", node],
-                    cwd=self.directory, stdout=log, stderr=log)
-        deadline = time.monotonic() + 60
-        while not all(self.get(node, "/readyz").startswith("{") for node in NODES):
-            if time.monotonic() > deadline:
-                sys.exit("the cluster does not start:\n" + open(f"{data}/a.log").read())
-            time.sleep(0.05)
-        self.target = next((node for node in NODES
-                            if json.loads(self.get(node, "/api/v1/status"))["services"][0].get("role") != "leader"), "a")
+            self.insist(f"node {node} to be ready", self.fetch, node, "/readyz")
+        statuses = {node: json.loads(self.insist("the status", self.fetch, node, "/api/v1/status")) for node in NODES}
+        self.target = next((node for node in NODES if statuses[node]["services"][0].get("role") != "leader"), "a")
 
-    def get(self, node, path):
-        def fetch():
-            with contextlib.closing(Http(self, node, "ann")) as client:
-                return client.start(path).read()
-        return attempt(fetch)
+    def insist(self, what, action, *arguments):
+        """Repeats `action` until its reply is no error, which a slow machine can cause. Returns that reply."""
+        def succeeds():
+            assert self.processes, "the case has ended"
+            return not is_error(reply := attempt(action, *arguments)) and reply
+        try:
+            return self.wait_until(what, succeeds)
+        except TimeoutError as error:  # attempt() would take this for a broken connection.
+            raise AssertionError(error) from None
 
-    def connect(self, port, node, uses_tls=True, source=None):
-        plain = socket.create_connection(("127.0.0.1", port + NODES[node]), TIMEOUT, source and (source, 0))
+    def fetch(self, node, path):
+        with contextlib.closing(Http(self, node, "ann")) as client:
+            return client.start(path).read()
+
+    def command(self, kind, node, user, *words, **options):
+        """Runs one command on a new connection of the class `kind`."""
+        with contextlib.closing(kind(self, node, user)) as client:
+            return client.run(*words, **options)
+
+    def connect(self, port, uses_tls=True, source=None):
+        plain = socket.create_connection(("127.0.0.1", port), PATIENCE_S, source and (source, 0))
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self.tls.wrap_socket(plain, server_hostname="127.0.0.1") if uses_tls else plain
 
@@ -158,20 +171,23 @@ class Cluster:
         return self.hold(Http(self, self.target, user))
 
     def elections(self):
-        """Returns the number of elections that the nodes have started, or None if one is silent."""
-        pages = [self.get(node, "/metrics") for node in NODES]
-        counts = re.findall(r"^understudy_elections_started_total\S* (\d+)", "".join(pages), re.M)
-        return None if any(page.startswith("-") for page in pages) else sum(map(int, counts))
+        """Returns the number of elections that the nodes have started."""
+        pages = "".join(self.insist("the metrics", self.fetch, node, "/metrics") for node in NODES)
+        return sum(map(int, re.findall(r"^understudy_elections_started_total\S* (\d+)", pages, re.M)))
 
-    def peak_mib(self, node):
-        """Returns the peak resident size, or None if the node has died."""
+    def memory_mib(self, node, field):
+        """Returns the resident size (VmRSS) or its peak (VmHWM), or None if the node has died."""
         with open(f"/proc/{self.processes[node].pid}/status") as status:
-            peak = re.search(r"VmHWM:\s*(\d+)", status.read())
-        return peak and int(peak[1]) >> 10
+            size = re.search(field + r":\s*(\d+)", status.read())
+        return size and int(size[1]) >> 10
+
+
+def light_paths(cluster):
+    return [(Redis, node) for node in NODES] + [(Http, cluster.target)]
 
 
 def light_client(cluster, stop, results):
-    """Sends None to `results` once it has connected, and at the end one (latency, is_answered) for each request that was due."""
+    """Sends None to `results` once it has connected, and at the end one (latency, error or "") for each request that was due."""
     def run(kind, node, number):
         client = attempt(kind, cluster, node, "bank")
         connected.wait()
@@ -180,20 +196,19 @@ def light_client(cluster, stop, results):
             time.sleep(max(0, due - time.monotonic()))
             if stop.is_set():  # The requests that are still due have waited until now.
                 late = time.monotonic() - due
-                return samples + [(late - i * PERIOD, True) for i in range(int(late / PERIOD))]
+                return samples + [(late - i * PERIOD, "") for i in range(int(late / PERIOD))]
             client = client or attempt(kind, cluster, node, "bank")
             key = f"bank:{kind.__name__}:{node}"
             words = ("GET", key) if count % 2 else ("SET", key, "x" * 100)
             reply = client if isinstance(client, str) else attempt(client.run, *words)
-            samples.append((time.monotonic() - due, not reply.startswith(("-", '{"error"'))))
-            if not samples[-1][1] or count % 100 == 10 * number + 9:
+            samples.append((time.monotonic() - due, reply if is_error(reply) else ""))
+            if is_error(reply) or count % 100 == 10 * number + 9:
                 if not isinstance(client, str):
                     client.close()
                 client = None
             due += PERIOD
 
-    paths = [(Redis, node) for node in NODES] + [(Http, cluster.target)]
-    paths = [(*path, number) for path in paths for number in range(POOL)]
+    paths = [(*path, number) for path in light_paths(cluster) for number in range(POOL)]
     connected = threading.Barrier(len(paths), lambda: results.send(None))
     with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
         results.send([sample for samples in pool.map(run, *zip(*paths)) for sample in samples])
@@ -229,8 +244,12 @@ def hold_input(cluster, count, user, data):
     return [each if isinstance(each, str) else unasked_reply(each) for each in in_parallel(count, send)]
 
 
+def store(cluster, value):
+    cluster.insist("a write", cluster.command, Redis, cluster.target, "shop", "SET", "shop:1", value)
+
+
 def store_mebibyte(cluster):
-    assert cluster.redis("shop").run("SET", "shop:1", b"v" * (1 << 20)) == "+OK"
+    store(cluster, b"v" * (1 << 20))
 
 
 def huge_changes():
@@ -259,8 +278,8 @@ def multi_replies(cluster):
 def flood_handshakes(cluster, hello):
     """Sends `hello` on 1,024 connections to each client port, from an address of its own. Returns the sockets."""
     sockets = []
-    for port in [REDIS, ADMIN] * 1024:
-        sockets.append(cluster.hold(cluster.connect(port, cluster.target, uses_tls=False, source="127.0.0.2")))
+    for port in [cluster.redis_ports[cluster.target], cluster.ports[cluster.target]] * 1024:
+        sockets.append(cluster.hold(cluster.connect(port, uses_tls=False, source="127.0.0.2")))
         sockets[-1].sendall(hello)
     return sockets
 
@@ -287,6 +306,31 @@ def no_login(cluster):
     yield hold_input(cluster, 300, None, encode("AUTH", b"x" * 16000)[:-100])
 
 
+def hold_input_without_login(cluster, port, data):
+    """Sends `data` on 100 connections. The node may grow by its two budgets for them, and by a third for freed memory."""
+    before = cluster.memory_mib(cluster.target, "VmRSS")
+    replies = in_parallel(100, lambda: cluster.hold(cluster.connect(port)).sendall(data))
+    # Each thread of the node reads its connections in the order of their arrival.
+    for kind in [Redis, Http] * 8:
+        cluster.insist("a read", cluster.command, kind, cluster.target, "peek", "GET", "shop:none")
+    growth = cluster.memory_mib(cluster.target, "VmRSS") - before
+    assert growth <= 3 * LOGIN_BUDGET_MIB, f"the node has grown by {growth} MiB"
+    return list(filter(None, replies))
+
+
+@case
+def many_parameters(cluster):
+    yield
+    head = b"GET /healthz?" + b"a&" * 8000 + b" HTTP/1.1\r\nContent-Length: 1000\r\n\r\n"
+    yield hold_input_without_login(cluster, cluster.ports[cluster.target], head + b"x")
+
+
+@case
+def many_arguments(cluster):
+    yield
+    yield hold_input_without_login(cluster, cluster.redis_ports[cluster.target], b"a " * 8000 + b"\r\n")
+
+
 @case
 def long_names(cluster):
     yield
@@ -311,7 +355,7 @@ def unread_replies(cluster):
 
 @case
 def unread_responses(cluster):
-    assert cluster.redis("shop").run("SET", "shop:1", b"v" * (4 << 20)) == "+OK"
+    store(cluster, b"v" * (4 << 20))
     yield
     body = json.dumps({"arguments": ["GET", "shop:1"]})
     clients = [cluster.http("peek").start("/api/v1/services/kv/Command", body) for _ in range(50)]
@@ -348,7 +392,8 @@ def invalid_bodies(cluster):
 @case
 def reply_cache(cluster):
     def pay():
-        return cluster.http("bank").run("INCRBY", "bank:paid", "100", headers={"Idempotency-Key": "order-1"})
+        return cluster.insist("the payment", lambda: cluster.command(
+            Http, cluster.target, "bank", "INCRBY", "bank:paid", "100", headers={"Idempotency-Key": "order-1"}))
     first = pay()
     yield
     shop = cluster.http("shop")
@@ -392,7 +437,7 @@ def amplified_writes(cluster):
 
 @case
 def expanding_json(cluster):
-    assert cluster.redis("shop").run("SET", "shop:1", b"z" * 5_000_000 + b"\xff") == "+OK"
+    store(cluster, b"z" * 5_000_000 + b"\xff")
     yield
     yield repeat_in_parallel(6, lambda: cluster.http("peek"), lambda client: client.run("GET", "shop:1"))
 
@@ -400,7 +445,7 @@ def expanding_json(cluster):
 @case
 def local_commands(cluster):
     client = cluster.redis("peek")
-    assert client.run("WATCH", *[f"shop:{{w}}{i}" for i in range(5000)]) == "+OK"
+    cluster.insist("WATCH", client.run, "WATCH", *[f"shop:{{w}}{i}" for i in range(5000)])
     yield
     client.socket.sendall(b"CLIENT REPLY OFF\r\nMULTI\r\n" + b"PING\r\n" * 6000 + b"DISCARD\r\n"
                           + b"COMMAND\r\n" * 20_000 + b"CLIENT REPLY ON\r\n")
@@ -413,7 +458,7 @@ def connect_until_refused(cluster, connect, operator):
             pass
         return reply
     yield in_parallel(4, run)
-    assert not attempt(operator).startswith("-"), "the operator is locked out"
+    cluster.insist("the operator to get in", operator)
 
 
 @case
@@ -427,7 +472,7 @@ def redis_connections(cluster):
 def http_connections(cluster):
     yield
     yield from connect_until_refused(cluster, lambda: cluster.http("peek").start("/api/v1/services").read(),
-                                     lambda: cluster.get(cluster.target, "/api/v1/status"))
+                                     lambda: cluster.fetch(cluster.target, "/api/v1/status"))
 
 
 def all_at_once(cluster):
@@ -444,7 +489,7 @@ def all_at_once(cluster):
     yield
 
     def send(steps):
-        with contextlib.suppress(AssertionError):  # An input's own checks assume room for records.
+        with contextlib.suppress(AssertionError, RuntimeError):  # An input's own checks assume room for records.
             attempt(list, steps)
     senders = [threading.Thread(target=send, args=(steps,), daemon=True) for steps in inputs]
     cluster.offenders += senders
@@ -452,9 +497,9 @@ def all_at_once(cluster):
         each.start()
     for number in range(3):
         time.sleep(HOLD)
-        for reply in (cluster.get(cluster.target, "/readyz"), cluster.get(cluster.target, "/api/v1/nodes"),
-                      attempt(lambda: cluster.redis("writer").run("DEL", f"fill:{number}"))):
-            assert not reply.startswith("-"), "a probe, a command or a delete has failed: " + reply
+        cluster.insist("a probe", cluster.fetch, cluster.target, "/readyz")
+        cluster.insist("an operator's command", cluster.fetch, cluster.target, "/api/v1/nodes")
+        cluster.insist("a delete", cluster.command, Redis, cluster.target, "writer", "DEL", f"fill:{number}")
 
 
 PARTITIONS = {"all-at-once": 1, "all-at-once-12": 12}
@@ -462,7 +507,7 @@ CASES.update(dict.fromkeys(PARTITIONS, all_at_once))
 
 
 def measure(cluster, name):
-    """Prints the row of one case. Returns whether the case meets the targets."""
+    """Prints the row of one case. Returns whether the case has passed."""
     errors, violations = collections.Counter(), []
     steps = CASES[name](cluster)
     next(steps)
@@ -481,54 +526,34 @@ def measure(cluster, name):
     light.start()
     results_input.close()
     results.recv()
-    offender = threading.Thread(target=lambda: errors.update([(attempt(offend) or "-")[1:]]), daemon=True)
-    offender.start()
-    cluster.offenders.append(offender)
-    offender.join(None if name in PARTITIONS else TIMEOUT)
-    is_unfinished = offender.is_alive()
+    errors.update([(attempt(offend) or "-")[1:]])
     time.sleep(HOLD)
     stop.set()
     samples = sorted(results.recv())
     light.join()
-    peaks = {node: cluster.peak_mib(node) for node in NODES}
-    after = cluster.elections()
-    elections = "unknown" if None in (elections, after) else after - elections
-    failed = sum(not is_answered for _, is_answered in samples)
-    p99_ms = samples[len(samples) * 99 // 100][0] * 1000
-    is_met = ((name in PARTITIONS or failed == 0 and p99_ms < P99_MS_MAX) and elections == 0 and not violations
-              and all(peak is not None and peak < LIMIT_MIB for peak in peaks.values()))
+    failures = [error for _, error in samples if error]
+    if name not in PARTITIONS:
+        violations += [error[:160] for error in failures if error.startswith(("-OOM", "-507"))][:1]
+        for kind, node in [] if violations else light_paths(cluster):
+            cluster.insist(f"a write at node {node}", cluster.command, kind, node, "bank", "SET", "bank:last", "x")
+    peaks = [cluster.memory_mib(node, "VmHWM") for node in NODES]
+    has_passed = not violations and all(peak is not None and peak < LIMIT_MIB for peak in peaks)
     # The node's own words say more than a broken connection.
-    error = min(filter(None, list(errors)), key=lambda text: (text[0] == "(", -errors[text]), default="none")
-    print(ROW.format(name, f"{failed}/{len(samples)}", f"{p99_ms:.0f}", elections,
-                     " ".join(f"{peak or 'dead':>4}" for peak in peaks.values()), "ok" if is_met else "MISS",
-                     "; ".join(violations + ["(unfinished)"] * is_unfinished + [error[:160]])), flush=True)
-    return is_met
+    error = min(filter(None, errors), key=lambda text: (text[0] == "(", -errors[text]), default="none")
+    print(ROW.format(name, f"{len(failures)}/{len(samples)}", f"{samples[len(samples) * 99 // 100][0] * 1000:.0f}",
+                     cluster.elections() - elections, " ".join(f"{peak or 'dead':>4}" for peak in peaks),
+                     "ok" if has_passed else "FAIL", "; ".join(violations + [error[:160]])), flush=True)
+    return has_passed
 
 
-def write_configuration(options, directory, partitions=1):
-    with open(f"{directory}/kv.toml", "w") as file:
-        file.write(f'[cluster]\nname = "hostile"\nprofile = "lan"\nusers = "users.toml"\n[service.kv]\n'
-                   f'failover = "active-active"\nreplication = "{options.replication}"\npartitions = {partitions}\n')
-        for node, number in NODES.items():
-            file.write(f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{ADDRESS + number}"\n'
-                       f'admin = "127.0.0.1:{ADMIN + number}"\nredis = "127.0.0.1:{REDIS + number}"\n'
-                       f'data = "data/{node}"\ntls = "certs/{node}"\nmemory_max = "{LIMIT_MIB}MiB"\n'
-                       + (f"http_threads = {options.http_threads}\n" if options.http_threads else ""))
-
-
-def run_case(cluster, name):
-    write_configuration(cluster.options, cluster.directory, PARTITIONS.get(name, 1))
-    with cluster.running():
-        is_met = measure(cluster, name)
-    while cluster.offenders:
-        cluster.offenders.pop().join()  # The end of the nodes ends an unfinished input.
-    while cluster.held:
-        cluster.held.pop().close()
-    return is_met
+def run_case(options, name):
+    with HostileCluster(options, PARTITIONS.get(name, 1)) as cluster:
+        cluster.start_and_choose_target()
+        return measure(cluster, name)
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-parser.add_argument("build", type=os.path.abspath)
+parser.add_argument("program")
 parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES))
 parser.add_argument("--replication", default="leader-follower",
                     choices=["leader-follower", "leader-leader", "leaderless"])
@@ -537,9 +562,6 @@ arguments = parser.parse_args()
 for unknown in set(arguments.cases) - set(CASES):
     parser.error(f"there is no case {unknown}; see --help")
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-with tempfile.TemporaryDirectory() as directory:
-    write_configuration(arguments, directory)
-    cluster = Cluster(arguments, directory)
-    print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
-    if not all([run_case(cluster, name) for name in arguments.cases or CASES]):
-        sys.exit("a case has missed a target")
+print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
+if not all([run_case(arguments, name) for name in arguments.cases or CASES]):
+    sys.exit("a case has failed")

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Checks that no node of a kv cluster exceeds its memory limit, and prints the peak resident sizes.
 
-Usage: tests/bench/kv/memory_limit.py BUILD_DIRECTORY [--replication PATTERN]... [options]
+Usage: memory_limit_test.py KV_PROGRAM [--replication PATTERN]... [options]
 
 For each replication pattern, three processes go through these phases:
+  flood     Unfinished HTTP requests take the last room of a node. Once they have gone, writes must fit again.
   fill      Clients write new keys to all nodes, and keep writing after the first OOM errors.
   refill    Every second key is deleted, which leaves no page empty. New keys must fit again.
   catch-up  Node c is suspended while the keys are overwritten, and then needs a snapshot.
@@ -11,11 +12,11 @@ For each replication pattern, three processes go through these phases:
 
 Exits with 1 if a peak (VmHWM) exceeds the limit or a phase fails.
 """
-import argparse, concurrent.futures, itertools, json, pathlib, re, signal, socket, sys, time
+import argparse, concurrent.futures, contextlib, itertools, json, pathlib, re, signal, socket, sys, time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
-from cluster import Cluster
+from cluster import PATIENCE_S, Cluster
 
 NODES = "abc"
 PATTERNS = ["leader-follower", "leader-leader", "leaderless"]
@@ -24,7 +25,7 @@ PIPELINE_BYTES = 256 << 10
 
 class Client:
     def __init__(self, port):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
         self.replies = self.socket.makefile("rb")
 
     def run(self, commands):
@@ -38,7 +39,7 @@ class Client:
 class LimitedCluster(Cluster):
     def __init__(self, options, pattern):
         limits = {"a": options.limit_mib, "b": options.limit_mib, "c": options.limit_c_mib}
-        super().__init__(f"{options.build}/bin/kv",
+        super().__init__(options.program,
                          f'profile = "lan"\n[service.kv]\nfailover = "active-active"\nreplication = "{pattern}"\n'
                          f'partitions = {options.partitions}\n[log]\nsegment_bytes = {8 << 20}\n'
                          f'snapshot_bytes = {32 << 20}\nretain_bytes = 0', redis=True,
@@ -46,7 +47,7 @@ class LimitedCluster(Cluster):
         self.options, self.keys, self.numbers = options, [], itertools.count()
         self.value = b"v" * options.value_bytes
         self.pipeline = max(1, min(500, PIPELINE_BYTES // options.value_bytes))
-        self.exceeded = False
+        self.limits, self.exceeded = limits, False
 
     def client(self, node):
         return Client(self.redis_ports[node])
@@ -54,24 +55,52 @@ class LimitedCluster(Cluster):
     def snapshot_count(self, node):
         return self.output(node).count("a snapshot of")
 
+    def memory_bytes(self, node, field):
+        """Returns the resident size (VmRSS) or its peak (VmHWM)."""
+        with open(f"/proc/{self.processes[node].pid}/status") as status:
+            return int(re.search(field + r":\s*(\d+)", status.read())[1]) << 10
+
+    def room_bytes(self, node):
+        """Returns by how much `node` may grow until only the headroom is left."""
+        limit = self.limits[node] << 20
+        return limit - (48 << 20) - limit // 8 - self.memory_bytes(node, "VmRSS")
+
     def report(self, phase):
         peaks = []
-        for node, process in self.processes.items():
-            with open(f"/proc/{process.pid}/status") as status:
-                peak = int(re.search(r"VmHWM:\s*(\d+)", status.read())[1]) << 10
+        for node in self.processes:
+            peak = self.memory_bytes(node, "VmHWM")
             self.exceeded |= peak > json.loads(self.get(node, "/api/v1/status"))["memory"]["limit"]
             peaks.append(f"{node} {peak >> 20}")
         print(f"  {phase:9} {len(self.keys) * len(self.value) >> 20:4} MiB of values, "
               f"peak MiB: {', '.join(peaks)}", flush=True)
 
+    def write_new_keys(self, client):
+        """Sends one pipeline, and returns the replies."""
+        keys = [b"key:%012d" % next(self.numbers) for _ in range(self.pipeline)]
+        replies = client.run([[b"SET", key, self.value] for key in keys])
+        self.keys.extend([key for key, reply in zip(keys, replies) if reply == b"+OK\r\n"])
+        return replies
+
+    def flood(self):
+        client = self.client("a")
+        self.wait_until("a node to be nearly full", lambda: min(map(self.room_bytes, NODES)) < 6 << 20
+                        or self.write_new_keys(client)[0].startswith(b"-OOM"), interval_s=0)
+        node = min(NODES, key=self.room_bytes)
+        request = b"POST /api/v1/services/kv/Command HTTP/1.1\r\nX: %s\r\nContent-Length: 100000\r\n\r\n" % (b"x" * 15000)
+        with contextlib.ExitStack() as connections:
+            for _ in range(500):
+                with contextlib.suppress(ConnectionError):
+                    connection = connections.enter_context(socket.create_connection(("127.0.0.1", self.ports[node])))
+                    connection.sendall(request + b" " * 20000)
+            self.wait_until("the node to read the requests", lambda: self.get(node, "/healthz"))
+        self.wait_until(f"node {node} to release the memory of the flood", lambda: self.room_bytes(node) > 0)
+        self.wait_until("a write after the flood", lambda: b"+OK\r\n" in self.write_new_keys(client))
+
     def write_until_full(self, node):
         """Writes new keys until all writes have been rejected for two seconds."""
         client, last_success = self.client(node), time.monotonic()
         while True:
-            keys = [b"key:%012d" % next(self.numbers) for _ in range(self.pipeline)]
-            replies = client.run([[b"SET", key, self.value] for key in keys])
-            self.keys.extend([key for key, reply in zip(keys, replies) if reply == b"+OK\r\n"])
-            if not all(reply.startswith(b"-OOM") for reply in replies):
+            if not all(reply.startswith(b"-OOM") for reply in self.write_new_keys(client)):
                 last_success = time.monotonic()
             elif time.monotonic() - last_success > 2:
                 return
@@ -87,26 +116,26 @@ class LimitedCluster(Cluster):
         for first in range(0, len(keys), self.pipeline):
             commands = [command(key) for key in keys[first:first + self.pipeline]]
             self.wait_until(f"{commands[0][0].decode()} to succeed at the limit",
-                            lambda: not any(reply.startswith(b"-") for reply in client.run(commands)), limit_s=30)
+                            lambda: not any(reply.startswith(b"-") for reply in client.run(commands)))
 
     def refill(self):
         before = len(self.keys)
         self.for_all(self.keys[::2], lambda key: [b"DEL", key])
         del self.keys[::2]
-        self.fill()
-        if len(self.keys) < before * 3 // 4:
-            sys.exit(f"after deleting half of {before} keys, only {len(self.keys)} keys fit")
+        # A slow node may need more than one round to free the memory.
+        self.wait_until(f"three quarters of the former {before} keys to fit",
+                        lambda: self.fill() or len(self.keys) >= before * 3 // 4)
 
     def catch_up(self):
         before = self.snapshot_count("c")
         self.processes["c"].send_signal(signal.SIGSTOP)
         for _ in range(3):  # The log is compacted after it has grown by the size of a snapshot.
             self.for_all(self.keys, lambda key: [b"SET", key, self.value])
-        self.for_all(self.keys[:1], lambda key: [b"SET", key, b"last"])
+        marked = self.keys[:20 * self.options.partitions]  # Enough to reach each partition.
+        self.for_all(marked, lambda key: [b"SET", key, b"last"])
         self.processes["c"].send_signal(signal.SIGCONT)
         self.wait_until("c to install a snapshot", lambda: self.snapshot_count("c") > before)
-        self.wait_until("c to catch up", lambda: self.client("c").run([[b"STRLEN", self.keys[0]]]) == [b":4\r\n"])
-        time.sleep(3)  # Other partitions may still be catching up.
+        self.wait_until("c to catch up", lambda: set(self.client("c").run([[b"STRLEN", key] for key in marked])) == {b":4\r\n"})
 
 
 def measure(options, pattern):
@@ -115,6 +144,8 @@ def measure(options, pattern):
     with LimitedCluster(options, pattern) as cluster:
         cluster.start(NODES)
         cluster.wait_until_ready()
+        cluster.flood()
+        cluster.report("flood")
         cluster.fill()
         cluster.report("fill")
         cluster.refill()
@@ -131,7 +162,7 @@ def measure(options, pattern):
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-parser.add_argument("build")
+parser.add_argument("program")
 parser.add_argument("--replication", action="append", choices=PATTERNS)
 parser.add_argument("--limit-mib", type=int, default=256)
 parser.add_argument("--limit-c-mib", type=int, help="a different limit for node c")

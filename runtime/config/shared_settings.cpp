@@ -47,6 +47,25 @@ void flatten_settings(const toml::table& table, const std::string& path,
   }
 }
 
+/// Removes `command` from each table `check` in or below `node`.
+void erase_check_commands(toml::node& node) {
+  if (auto* array = node.as_array())
+    for (auto& each : *array) erase_check_commands(each);
+  if (auto* table = node.as_table()) {
+    if (auto* check = (*table)["check"].as_table()) check->erase("command");
+    for (auto&& [name, each] : *table) erase_check_commands(each);
+  }
+}
+
+/// Returns the values of the settings `text` that nodes take from the cluster, by their keys.
+std::map<std::string, std::string> shared_values_of(const std::string& text) {
+  auto table = parse_or_empty(text);
+  erase_check_commands(table);
+  std::map<std::string, std::string> values;
+  flatten_settings(table, "", values);
+  return values;
+}
+
 /// Returns the schema that allows exactly the tables of `text`.
 config_schema schema_of_tables(const std::string& text) {
   const auto table = parse_or_empty(text);
@@ -127,9 +146,8 @@ std::string settings_difference::describe() const {
 
 std::vector<settings_difference> compare_settings(const std::string& before,
                                                   const std::string& after) {
-  std::map<std::string, std::string> old_values, new_values;
-  flatten_settings(parse_or_empty(before), "", old_values);
-  flatten_settings(parse_or_empty(after), "", new_values);
+  auto old_values = shared_values_of(before);
+  auto new_values = shared_values_of(after);
   for (const auto& each : new_values) old_values.try_emplace(each.first);
   old_values.erase("cluster.existing");  // A removed key, which stored settings may still have.
   std::vector<settings_difference> differences;

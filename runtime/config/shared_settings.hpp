@@ -34,7 +34,8 @@ struct settings_difference {
 };
 
 /// Returns the differences in the order of their keys. A table without keys counts as a key. The
-/// path in `cluster.users` is local to each machine, so only its presence counts.
+/// path in `cluster.users` is local to each machine, so only its presence counts. The `command`
+/// of a health check does not count, because each node takes it from its own file (read_check()).
 std::vector<settings_difference> compare_settings(const std::string& before,
                                                   const std::string& after);
 

@@ -1,0 +1,23 @@
+// Tests the comparison of two versions of the shared settings.
+#include "runtime/config/shared_settings.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace understudy {
+namespace {
+
+// Each node runs the commands of its own file, so no node needs `settings apply` for them.
+TEST(SharedSettings, DoNotDifferInTheCommandsOfChecks) {
+  const auto settings = [](const std::string& program, int rise) {
+    const auto command = "command = ['" + program + "']\n";
+    return "[check]\nrise = " + std::to_string(rise) + "\n" + command +
+           "[[backend]]\nname = 'web'\n[backend.check]\n" + command;
+  };
+  EXPECT_THAT(compare_settings(settings("old", 2), settings("new", 2)), testing::IsEmpty());
+  EXPECT_THAT(keys_of(compare_settings(settings("old", 2), settings("new", 3))),
+              testing::ElementsAre("check.rise"));
+}
+
+}  // namespace
+}  // namespace understudy

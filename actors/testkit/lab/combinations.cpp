@@ -78,7 +78,7 @@ std::vector<combination> all_combinations() {
 }  // namespace
 
 const std::vector<combination>& combinations() {
-  static const auto all = all_combinations();
+  static const auto& all = *new auto(all_combinations());
   return all;
 }
 

@@ -15,6 +15,7 @@
 #include <iostream>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <stdexcept>
 #include <unistd.h>
 
@@ -109,6 +110,12 @@ void write_output(const std::string& file, const std::string& content) {
   if (!out) throw std::invalid_argument{file + ": cannot be written"};
 }
 
+/// Prints the lines of `text` to stderr, with the other control characters escaped.
+void print_error(const std::string& text) {
+  std::istringstream lines{text};
+  for (std::string line; std::getline(lines, line);) std::cerr << printable(line) << '\n';
+}
+
 int run_and_report(const command_options& args, const experiment& defaults) {
   auto spec = resolve_experiment(args, defaults);
   // Check early that the report file is writable. Append mode preserves an existing report until
@@ -183,10 +190,10 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
     try {
       exit_code = run_and_report(*args, spec);
     } catch (const std::invalid_argument& e) {
-      std::cerr << printable(e.what()) << '\n';
+      print_error(e.what());
       exit_code = exit_usage;
     } catch (const std::exception& e) {
-      std::cerr << printable(e.what()) << '\n';
+      print_error(e.what());
       exit_code = exit_failed;
     }
   });

@@ -45,9 +45,9 @@ bool is_node(const std::string& name, std::size_t nodes) {
 }  // namespace
 
 const std::vector<named_plan>& named_plans() {
-  static const auto plans =
-      load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way",
-                          "slow-leader", "two-die", "rolling-restart", "wrong-clock"});
+  static const auto& plans =
+      *new auto(load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way",
+                                    "slow-leader", "two-die", "rolling-restart", "wrong-clock"}));
   return plans;
 }
 

@@ -151,7 +151,7 @@ TEST_F(lab_compare, RejectsInvalidFaultsPlansAndFilters) {
   result = run("compare --only asink");
   EXPECT_EQ(result.exit_code, 2);
   EXPECT_THAT(result.errors, HasSubstr("no combination has \"asink\" in its name"));
-  EXPECT_THAT(result.errors, HasSubstr("leader-follower async"));
+  EXPECT_THAT(result.errors, HasSubstr("\n  leader-follower async"));
   const std::string crash = "[[fault]]\nat = \"1s\"\nkind = \"crash\"\n";
   for (const auto& [text, expected_error] :
        {std::pair{crash + "nodes = [\"cellar\"]\nlasts = \"1s\"\n", "there is no node cellar"},

@@ -3,7 +3,7 @@
 namespace understudy::compare {
 
 const std::vector<column_info>& column_descriptions() {
-  static const std::vector<column_info> all{
+  static const auto& all = *new std::vector<column_info>{
       {"answered", "share of requests that received a reply before the timeout (--timeout)"},
       {"<=100ms", "share of requests that received a reply within the latency target (--within)"},
       {"outage", "longest time for which a continuously sending client received no reply"},

@@ -20,17 +20,18 @@ const std::vector<banned>& banned_words() {
   static const std::vector<std::string_view> product{"messages/", "runtime/", "actors/"};
   static const std::vector<std::string_view> everything{"messages/", "runtime/", "actors/", "apps/",
                                                         "tests/"};
-  static const std::vector<std::string_view> live{"runtime/live/", "runtime/live/net/",
-                                                  "runtime/live/posix/"};
-  static const std::vector<std::string_view> real_time{
-      "runtime/live/", "runtime/live/net/", "runtime/live/posix/", "apps/", "tests/bench/"};
-  static const std::vector<std::string_view> may_sleep = [] {
-    auto paths = real_time;
-    paths.emplace_back("tests/support/waiting.hpp");
-    paths.emplace_back("tests/support/preload/failing_files.cpp");  // Imitates a slow disk.
+  const auto with = [](std::vector<std::string_view> paths, std::vector<std::string_view> further) {
+    paths.insert(paths.end(), further.begin(), further.end());
     return paths;
-  }();
-  static const std::vector<std::string_view> commands{"apps/cli/", "apps/guard/", "apps/balance/"};
+  };
+  constexpr std::string_view host = "actors/node/host/";
+  constexpr std::string_view lab = "actors/testkit/lab/";  // Runs simulations side by side.
+  static const auto live = with(live_folders, {host});
+  static const auto real_time = with(live, {"apps/", "tests/bench/"});
+  static const auto may_sleep =
+      with(real_time, {"tests/support/waiting.hpp", "tests/support/preload/failing_files.cpp"});
+  static const std::vector<std::string_view> commands{host, "apps/cli/", "apps/guard/",
+                                                      "apps/balance/"};
   constexpr auto escape = "use apps/cli/output.hpp, which escapes control characters";
   static const std::vector<banned> words{
       {"steady_clock::now", product, live, "use the clock port"},
@@ -46,8 +47,8 @@ const std::vector<banned>& banned_words() {
       {" rand(", everything, {}, "use the random port"},
       {"std::rand(", everything, {}, "use the random port"},
       {"random_device", everything, real_time, "use the random port"},
-      {"std::thread", {"messages/", "actors/"}, {}, "use an actor or the executor port"},
-      {"std::jthread", {"messages/", "actors/"}, {}, "use an actor or the executor port"},
+      {"std::thread", {"messages/", "actors/"}, {host}, "use an actor or the executor port"},
+      {"std::jthread", {"messages/", "actors/"}, {host, lab}, "use an actor or the executor port"},
       {"std::async", everything, {"tests/bench/"}, "use an actor or the executor port"},
       {"caf::execution_unit", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"caf::scheduler", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},

@@ -11,16 +11,13 @@
 namespace understudy::tidy {
 namespace {
 
-/// Folders whose code runs only on real machines: live ports, sockets and HTTP.
-constexpr std::array<std::string_view, 5> outside{"runtime/live/", "runtime/live/posix/",
-                                                  "runtime/live/net/", "actors/admin/http/",
-                                                  "actors/admin/status/"};
+/// The folders of actors/ whose code runs only on real machines.
+constexpr std::array<std::string_view, 2> outside{"actors/admin/", "actors/node/host/"};
 
 bool simulated(const source_file& file) {
   const auto in = [&](std::string_view folder) { return file.in(folder); };
-  const bool in_lab = in("actors/testkit/lab/") && !in("actors/testkit/lab/real/");
-  return file.cpp() && (in("messages/") || in("runtime/") || in("actors/") || in_lab) &&
-         std::ranges::none_of(outside, in);
+  return file.cpp() && (in("messages/") || in("runtime/") || in("actors/")) &&
+         !is_live(file.path) && std::ranges::none_of(outside, in);
 }
 
 std::size_t findings(const std::string& text) {

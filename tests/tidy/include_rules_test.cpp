@@ -1,90 +1,42 @@
 // Checks the include rules of the source tree. Dependencies point one way, messages <- runtime <-
-// actors <- apps, and tests may include every layer.
+// actors <- apps, and tests may include every layer. cmake/folders.txt orders the folders.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
-#include <map>
 #include <set>
 
 namespace understudy::tidy {
 namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
-/// Folders of actors/ that all patterns share.
-constexpr std::array<std::string_view, 4> shared_actors{"actors/client", "actors/heartbeat",
-                                                        "actors/replication/multi_writer",
-                                                        "actors/replication/replica"};
-/// Folders of actors/ that assemble a node, or that run beside its services. They may choose the
-/// port implementations. Every folder that is in neither list holds one pattern.
-constexpr std::array<std::string_view, 8> node_folders{
-    "actors/cluster/backup", "actors/cluster/metadata",   "actors/admin/http",   "actors/include",
-    "actors/node",           "actors/cluster/partitions", "actors/admin/status", "actors/testkit"};
 
-/// The folders of actors/ in order. A file includes only its own folder and those before it. The
-/// public headers are outside the order, because several folders implement them.
-constexpr std::array<std::string_view, 20> actors_order{
-    "replica",       "health",     "client",    "multi_writer", "leader_follower",
-    "leader_leader", "leaderless", "stateless", "router",       "active_passive",
-    "singleton",     "dns",        "entity",    "partitions",   "cluster",
-    "backup",        "status",     "http",      "node",         "testkit"};
+/// The folders that hold one pattern each.
+constexpr std::array<std::string_view, 7> patterns{
+    "actors/replication/leader_follower/",     "actors/replication/leader_leader/",
+    "actors/replication/leaderless/",          "actors/failover/active_passive/",
+    "actors/failover/active_active/dns/",      "actors/failover/active_active/router/",
+    "actors/failover/active_active/stateless/"};
 
-/// The folders of runtime/ in order. A file includes only its own folder and those before it. ""
-/// stands for the files directly in runtime/.
-constexpr std::array<std::string_view, 21> runtime_order{
-    "",       "caf",    "ports", "storage", "service",   "crdt",      "json",        "checkers",
-    "dns",    "config", "users", "cluster", "node",      "telemetry", "supervision", "loss_journal",
-    "entity", "posix",  "net",   "live",    "simulation"};
-
-/// The folder of runtime/ to which each public header belongs.
-const std::map<std::string_view, std::string_view> folders_of_public_headers{
-    {"actor.hpp", "node"},
-    {"caller.hpp", "entity"},
-    {"checkers.hpp", "checkers"},
-    {"client.hpp", "net"},
-    {"commit_hook.hpp", "service"},
-    {"config.hpp", "config"},
-    {"config_reader.hpp", "config"},
-    {"entity.hpp", "entity"},
-    {"error.hpp", ""},
-    {"lists.hpp", "entity"},
-    {"options.hpp", "service"},
-    {"record.hpp", "service"},
-    {"ref.hpp", "entity"},
-    {"service.hpp", "service"},
-    {"version.hpp", ""},
-    {"http.hpp", "ports"},
-    {"steps.hpp", "entity"},
-    {"table.hpp", "entity"},
-    {"json.hpp", "json"},
-    {"span.hpp", "telemetry"}};
-
-/// Includes against the order that would cost more to remove than they hurt.
-const std::set<std::pair<std::string_view, std::string_view>> order_exceptions{
-    {"runtime/ports/prober.hpp", "runtime/include/understudy/config.hpp"},  // For `endpoint`.
-    {"runtime/service/execute.cpp", "runtime/node/context.hpp"},  // Logs the bugs of handlers.
-};
-
-std::ptrdiff_t runtime_rank_of(std::string_view path) {
-  auto folder = folder_of(path, 2).substr(std::string_view{"runtime"}.size());
-  if (!folder.empty()) folder.remove_prefix(1);
-  if (folder == "include") folder = folders_of_public_headers.at(path.substr(path.rfind('/') + 1));
-  const auto found = std::ranges::find(runtime_order, folder);
-  EXPECT_NE(found, runtime_order.end()) << path << ": add its folder to runtime_order";
-  return found - runtime_order.begin();
+/// Returns the row that covers `path`, or null. Of nested folders, the innermost decides.
+const folder_row* row_of(std::string_view path) {
+  const folder_row* found = nullptr;
+  for (const auto& row : folder_table())
+    if (path.starts_with(row.folder) && (!found || row.folder.size() > found->folder.size()))
+      found = &row;
+  return found;
 }
 
-bool has_actors_rank(std::string_view path) {
-  return folder_of(path, 2).starts_with("actors/") && !is_public_header(path);
-}
-
-std::ptrdiff_t actors_rank_of(std::string_view path) {
-  const auto found = std::ranges::find(
-      actors_order, folder_of(path, 2).substr(std::string_view{"actors/"}.size()));
-  EXPECT_NE(found, actors_order.end()) << path << ": add its folder to actors_order";
-  return found - actors_order.begin();
+/// Adds the includes of `file` to `found`. A public header has no row, so it stands for the headers
+/// that it includes.
+void collect_includes(const source_file& file, std::set<std::string>& found) {
+  for (const auto& include : file.includes) {
+    if (!found.insert(include).second || !is_public_header(include)) continue;
+    const auto header = std::ranges::find(source_tree(), include, &source_file::path);
+    if (header != source_tree().end()) collect_includes(*header, found);
+  }
 }
 
 std::ptrdiff_t layer_of(std::string_view path) {
@@ -102,28 +54,25 @@ void expect_includes(std::string_view folder, Allowed allowed, const std::string
 
 /// Returns the name of the port implementation that `path` belongs to, or "" for portable code.
 std::string_view implementation_of(std::string_view path) {
-  if (path.starts_with("runtime/live/") || path.starts_with("runtime/live/net/") ||
-      path.starts_with("runtime/live/posix/"))
-    return "live";
+  if (is_live(path)) return "live";
+  if (path.starts_with("runtime/simulation/checkers/")) return "";
   if (path.starts_with("runtime/simulation/")) return "simulation";
   if (path.starts_with("runtime/storage/rocks/")) return "rocks";
   return "";
 }
 
+/// Returns the folder of the pattern that `path` belongs to, or "".
+std::string_view pattern_of(std::string_view path) {
+  const auto found =
+      std::ranges::find_if(patterns, [&](auto folder) { return path.starts_with(folder); });
+  return found == patterns.end() ? "" : *found;
+}
+
+/// Returns true for the parts of actors/ that assemble a node, or that run beside its services.
+/// They choose the patterns and the port implementations.
 bool assembles_nodes(std::string_view path) {
-  return std::ranges::find(node_folders, folder_of(path, 2)) != node_folders.end();
-}
-
-bool is_pattern(std::string_view path) {
-  return path.starts_with("actors/") && folder_of(path, 2) != "actors" && !assembles_nodes(path) &&
-         std::ranges::find(shared_actors, folder_of(path, 2)) == shared_actors.end();
-}
-
-/// Returns true for the one allowed dependency between patterns. A singleton is an active-passive
-/// group whose active node runs an actor instead of holding addresses.
-bool may_depend_on(std::string_view path, std::string_view other) {
-  return path.starts_with("actors/application/singleton/") &&
-         other.starts_with("actors/failover/active_passive/");
+  const auto* row = row_of(path);
+  return row == nullptr || (row->library != "actors" && pattern_of(path).empty());
 }
 
 TEST(Includes, UsePathsFromTheProjectRoot) {
@@ -149,25 +98,21 @@ TEST(Includes, GoOneWayThroughTheLayers) {
       "messages <- runtime <- actors <- apps");
 }
 
-TEST(Includes, FollowTheOrderOfTheRuntimeFolders) {
-  expect_includes(
-      "runtime/",
-      [](auto& file, std::string_view include) {
-        return !include.starts_with("runtime/") ||
-               runtime_rank_of(include) <= runtime_rank_of(file.path) ||
-               order_exceptions.contains({file.path, include});
-      },
-      "a folder of runtime/ includes only the folders before it in runtime_order");
-}
-
-TEST(Includes, FollowTheOrderOfTheActorsFolders) {
-  expect_includes(
-      "actors/",
-      [](auto& file, std::string_view include) {
-        return !has_actors_rank(file.path) || !has_actors_rank(include) ||
-               actors_rank_of(include) <= actors_rank_of(file.path);
-      },
-      "a folder of actors/ includes only the folders before it in actors_order");
+TEST(Includes, FollowTheOrderOfTheFolderTable) {
+  for (const auto& file : source_tree()) {
+    if (!file.cpp() || file.in("tests/") || file.is_public_header()) continue;
+    const auto* own = row_of(file.path);
+    ASSERT_NE(own, nullptr) << file.path << ": add its folder to cmake/folders.txt";
+    std::set<std::string> includes;
+    collect_includes(file, includes);
+    // The one exception: execute() logs the bugs of handlers through the node's context.
+    if (file.path == "runtime/service/execute.cpp") includes.erase("runtime/node/context.hpp");
+    for (const auto& include : includes) {
+      const auto* row = row_of(include);
+      EXPECT_TRUE(row == nullptr || row <= own)
+          << file.path << " includes " << include << ", which is below it in cmake/folders.txt";
+    }
+  }
 }
 
 TEST(Includes, KeepActorsIndependentOfPortImplementations) {
@@ -193,27 +138,24 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return !is_pattern(file.path) || !is_pattern(include) ||
-               folder_of(include, 2) == folder_of(file.path, 2) ||
-               may_depend_on(file.path, include);
+        // A singleton is an active-passive group whose active node runs an actor.
+        const auto own = file.in("actors/application/singleton/")
+                             ? "actors/failover/active_passive/"
+                             : pattern_of(file.path);
+        return assembles_nodes(file.path) || pattern_of(include).empty() ||
+               pattern_of(include) == own;
       },
-      "patterns do not build on each other");
+      "neither patterns nor shared code build on a pattern");
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const std::string sample :
-       {"apps/samples/auction/", "apps/balance/", "apps/samples/counter/", "apps/kv/",
-        "apps/samples/chat/", "apps/samples/embedded/", "apps/samples/orders/",
-        "apps/samples/starter/", "apps/samples/tags/", "apps/samples/throttle/",
-        "apps/samples/workers/"}) {
-    ASSERT_TRUE(
-        std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
-    expect_includes(
-        sample,
-        [&](auto&, std::string_view include) {
-          return include.starts_with(sample) || is_public_header(include);
-        },
-        "a sample includes only its own headers and <understudy/...>");
+  for (const auto& [folder, depth] :
+       {std::pair{"apps/samples/", 3}, {"apps/balance/", 2}, {"apps/kv/", 2}}) {
+    const auto may_include = [depth = depth](auto& file, std::string_view include) {
+      return folder_of(include, depth) == folder_of(file.path, depth) || is_public_header(include);
+    };
+    expect_includes(folder, may_include,
+                    "a sample includes only its own headers and <understudy/...>");
   }
 }
 

@@ -30,9 +30,8 @@ fs::path source_root() {
 
 /// Returns the path of the public header `name`, such as "understudy/app.hpp", from the root.
 std::string public_header_path(std::string_view name) {
-  for (const std::string folder : {"actors/include/", "actors/include/"})
-    if (fs::exists(source_root() / folder / name)) return folder + std::string{name};
-  return "runtime/include/" + std::string{name};
+  const auto of_actors = "actors/include/" + std::string{name};
+  return fs::exists(source_root() / of_actors) ? of_actors : "runtime/include/" + std::string{name};
 }
 
 std::vector<std::string> project_includes(std::string_view text) {
@@ -65,8 +64,7 @@ std::vector<source_file> load(const fs::path& root) {
       auto text = read_text(entry.path());
       auto code = blank_comments_and_literals(text);
       auto includes = project_includes(text);
-      if (path.starts_with(users_project) || path.starts_with("tests/system/package/") ||
-          path.starts_with("tests/bench/entity/race/"))
+      if (path.starts_with(users_project) || path.starts_with("tests/system/package/"))
         for (auto& include : includes)
           if (include.find('/') == std::string::npos) include.insert(0, users_project);
       files.push_back({std::move(path), std::move(text), std::move(code), std::move(includes)});
@@ -83,8 +81,25 @@ const std::vector<source_file>& source_tree() {
   return files;
 }
 
+const std::vector<folder_row>& folder_table() {
+  static const auto rows = [] {
+    std::vector<folder_row> found;
+    each_line(read_text(source_root() / "cmake/folders.txt"), [&](auto line, std::size_t) {
+      if (line.empty() || line.starts_with('#')) return;
+      found.push_back({std::string{line.substr(0, line.find(' '))} + "/",
+                       std::string{line.substr(line.rfind(' ') + 1)}});
+    });
+    return found;
+  }();
+  return rows;
+}
+
 bool is_public_header(std::string_view path) {
   return path.find("/include/understudy/") != std::string_view::npos;
+}
+
+bool is_live(std::string_view path) {
+  return std::ranges::any_of(live_folders, [&](auto folder) { return path.starts_with(folder); });
 }
 
 bool source_file::is_public_header() const {

@@ -28,9 +28,24 @@ struct source_file {
 /// Returns true if `path` is a header that users include as `<understudy/NAME.hpp>`.
 bool is_public_header(std::string_view path);
 
+/// The folders that implement the ports for a real machine, with its time, threads and sockets.
+inline const std::vector<std::string_view> live_folders{"runtime/core/net/", "runtime/client/",
+                                                        "runtime/live/", "runtime/dns/server/"};
+
+/// Returns true if `path` is in one of the live_folders.
+bool is_live(std::string_view path);
+
 /// Returns every .hpp, .cpp, .capnp, .cmake and CMakeLists.txt file below messages/, runtime/,
 /// actors/, apps/, tests/ and cmake/, sorted by path.
 const std::vector<source_file>& source_tree();
+
+struct folder_row {
+  std::string folder;  ///< Ends with a slash.
+  std::string library;
+};
+
+/// Returns the rows of cmake/folders.txt, from top to bottom.
+const std::vector<folder_row>& folder_table();
 
 /// Returns the first `depth` folders of `path`, or all folders if the path has fewer.
 std::string_view folder_of(std::string_view path, int depth);

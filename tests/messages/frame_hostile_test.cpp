@@ -5,6 +5,7 @@
 #include <capnp/any.h>
 #include <gtest/gtest.h>
 
+#include <cstring>
 #include <random>
 
 namespace understudy::test {
@@ -40,12 +41,12 @@ frame_error decoded(const bytes& payload, const frame_limits& limits = {}) {
   return frame::decode(payload, limits, f);
 }
 
-bytes bytes_of(const frame& f) {
+bytes wire_bytes_of(const frame& f) {
   return {f.payload().begin(), f.payload().end()};
 }
 
 TEST(HostileFrame, MustNotBeTruncated) {
-  const auto whole = bytes_of(hello_frame("a"));
+  const auto whole = wire_bytes_of(hello_frame("a"));
   EXPECT_EQ(decoded({}), frame_error::truncated);
   for (std::size_t cut = 1; cut < whole.size(); ++cut) {
     const bytes part{whole.begin(), whole.end() - static_cast<std::ptrdiff_t>(cut)};
@@ -54,15 +55,15 @@ TEST(HostileFrame, MustNotBeTruncated) {
 }
 
 TEST(HostileFrame, MustNotHaveTrailingBytes) {
-  auto longer = bytes_of(hello_frame("a"));
+  auto longer = wire_bytes_of(hello_frame("a"));
   longer.resize(longer.size() + 8);
   EXPECT_EQ(decoded(longer), frame_error::malformed);
 }
 
 TEST(HostileFrame, MustBeWithinTheSizeLimit) {
   const auto f = append_frame(1, 1000);
-  EXPECT_EQ(decoded(bytes_of(f), {.bytes_max = f.size()}), frame_error::none);
-  EXPECT_EQ(decoded(bytes_of(f), {.bytes_max = f.size() - 8}), frame_error::oversized);
+  EXPECT_EQ(decoded(wire_bytes_of(f), {.bytes_max = f.size()}), frame_error::none);
+  EXPECT_EQ(decoded(wire_bytes_of(f), {.bytes_max = f.size() - 8}), frame_error::oversized);
 }
 
 TEST(HostileFrame, MustHaveATypeAndABody) {
@@ -188,7 +189,7 @@ TEST(HostileFrame, OfRandomBytesIsRejectedOrHarmless) {
 }
 
 TEST(HostileFrame, WithAnyBitFlippedIsRejectedOrHarmless) {
-  const auto intact = bytes_of(append_frame(3, 40));
+  const auto intact = wire_bytes_of(append_frame(3, 40));
   for (std::size_t bit = 0; bit < intact.size() * 8; ++bit) {
     auto damaged = intact;
     damaged[bit / 8] ^= std::byte{1} << (bit % 8);

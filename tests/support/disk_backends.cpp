@@ -58,7 +58,7 @@ class live_disk_backend final : public disk_backend {
 
 }  // namespace
 
-std::string to_string(disk_kind kind) {
+std::string disk_kind_name(disk_kind kind) {
   return kind == disk_kind::live ? "Live" : "Simulated";
 }
 

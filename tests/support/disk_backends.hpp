@@ -18,7 +18,7 @@ class disk_backend {
 };
 
 enum class disk_kind { simulated, live };
-std::string to_string(disk_kind kind);
+std::string disk_kind_name(disk_kind kind);
 
 std::unique_ptr<disk_backend> make_disk(disk_kind kind);
 /// Creates a disk with a capacity of about `bytes`. Returns null and stores the reason in the last

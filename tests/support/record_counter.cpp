@@ -6,7 +6,7 @@ using counter::Add;
 using counter::Get;
 using counter::Total;
 
-understudy::service counter_service() {
+understudy::service record_counter_service() {
   understudy::service s{"counter"};
   s.on<Add, Total>([](Add::Reader add) { return add.getName(); },  // the record's key
                    [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {

@@ -5,4 +5,4 @@
 #include <understudy/service.hpp>
 
 /// Creates the counter service.
-understudy::service counter_service();
+understudy::service record_counter_service();

@@ -333,7 +333,7 @@ app make_application(const cluster_config& config, outside_world& outside) {
   if (config.find_service("shop")) made.services.push_back(make_shop(config, outside));
   if (config.find_service("depot")) made.services.emplace_back("depot").add<inbox>("inbox");
   if (config.find_service("echo")) made.services.push_back(make_echo(outside));
-  if (config.find_service("counter")) made.services.push_back(counter_service());
+  if (config.find_service("counter")) made.services.push_back(record_counter_service());
   if (config.find_singleton("desk")) made.actors = {on_one_node<desk>("desk", &outside)};
   if (config.tracing.sample)
     made.on_span = [&outside](const span& finished) { outside.spans.push_back(finished); };

@@ -4,7 +4,7 @@
 ///
 /// Every node runs a relay for each service with entities. A relay works on the partitions that its
 /// node leads. With leader-leader and leaderless replication, the first replica that serves
-/// and is not outdated (multi_writer/replication/work_gate.hpp) takes that part. This choice only
+/// and is not outdated (multi_writer/log_exchange/work_gate.hpp) takes that part. This choice only
 /// avoids wasted work: the relay keeps no durable state, and every step is an OutboxRequest that is
 /// safe to repeat and safe to send from a deposed leader.
 ///

@@ -11,7 +11,7 @@ namespace understudy {
 
 namespace {
 
-class no_records final : public committed_records {
+class deleted_records final : public committed_records {
  public:
   record_bytes get(std::string_view) const override { return std::nullopt; }
   std::uint32_t scan(std::uint32_t, scan_budget&, const record_callback&) const override {
@@ -24,7 +24,7 @@ class no_records final : public committed_records {
 void report_deletion(const node_context& node, std::string_view service, partition_id partition,
                      const commit_hook& hook) try {
   if (hook)
-    hook({node, service, partition, /*is_reset=*/true, {}, no_records{}, /*is_deleted=*/true});
+    hook({node, service, partition, /*is_reset=*/true, {}, deleted_records{}, /*is_deleted=*/true});
 } catch (...) {
   node.ports.log->write(
       severity::error, "commit_hook_failed",

@@ -1,6 +1,6 @@
 #pragma once
 /// The interface that the replicas of all replication patterns offer. The partition manager starts
-/// a replica (actors/node/replica_factory.hpp), and the replica registers under replica_key().
+/// a replica (replica_factory.hpp), and the replica registers under replica_key().
 ///
 /// - Submit: the replica answers message::SubmitBatch with message::ReplyBatch.
 /// - Status: the replica answers message::StatusRequest with message::ServiceStatus.

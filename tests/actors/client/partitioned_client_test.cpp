@@ -16,7 +16,7 @@
 namespace understudy::test {
 namespace {
 
-constexpr std::uint32_t partitions = 3;
+constexpr std::uint32_t partition_count = 3;
 
 /// A fake replica that opens sessions immediately and records the batches that it receives.
 class partition_replica final : public node_actor {
@@ -30,7 +30,7 @@ class partition_replica final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    register_as(replica_key("things", {partition_, partitions}));
+    register_as(replica_key("things", {partition_, partition_count}));
     return serve(dispatch_table{{
         on<message::OpenSession>(
             [this](message::OpenSession::Reader open, const understudy::sender& from) {
@@ -71,7 +71,7 @@ class partitioned_host final : public node_actor {
     const auto key = actor_key_of("partitioned_host");
     register_as(key);
     *client_ = partitioned_client::make(
-        shared_node(), handle(), key, {.service = "things", .pending_max = 10}, partitions,
+        shared_node(), handle(), key, {.service = "things", .pending_max = 10}, partition_count,
         [this](request_sequence s, const outcome& o) {
           EXPECT_TRUE(outcomes_
                           ->emplace(s.value, recorded_outcome{o.kind, o.reason, o.text,
@@ -90,7 +90,7 @@ class partitioned_host final : public node_actor {
 class PartitionedClient : public testing::Test {
  protected:
   PartitionedClient() {
-    for (std::uint32_t i = 0; i < partitions; ++i)
+    for (std::uint32_t i = 0; i < partition_count; ++i)
       actors_.push_back(test_node_.system().spawn<partition_replica>(test_node_.node(), i,
                                                                      &batches_[i], &watches_));
     actors_.push_back(
@@ -125,7 +125,7 @@ class PartitionedClient : public testing::Test {
   /// carries `text` as both error text and body.
   void reply_from(std::uint32_t partition, message::Outcome what, const std::string& text = {},
                   std::uint64_t index = 0) {
-    const auto replica = replica_key("things", {partition, partitions});
+    const auto replica = replica_key("things", {partition, partition_count});
     opened_frame opened{batches_.at(partition).back()};
     const auto batch = opened.body<message::SubmitBatch>();
     caf::anon_send(

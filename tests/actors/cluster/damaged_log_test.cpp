@@ -76,7 +76,7 @@ class cluster_with_small_segments : public simulated_cluster {
                                  config.log.segment_bytes = 16384;
                                  config.log.snapshot_bytes = snapshot_bytes;
                                }},
-                          counter_service) {
+                          record_counter_service) {
     advance(2s);
   }
 

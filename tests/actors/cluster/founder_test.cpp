@@ -56,7 +56,8 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
   config.shared_settings += further_settings;
-  const auto program = make_program({.name = "counter", .services = {counter_service()}}, config);
+  const auto program =
+      make_program({.name = "counter", .services = {record_counter_service()}}, config);
   cluster.node(node).set_next_program(
       [names, program](caf::actor_system& system, const node_ptr& context) {
         cluster_view listed;
@@ -72,7 +73,7 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
 class Init : public testing::TestWithParam<replication_pattern> {};
 
 TEST_P(Init, NodesWaitUntilTheCommand) {
-  simulated_cluster cluster{manual({.replication = GetParam()}), counter_service};
+  simulated_cluster cluster{manual({.replication = GetParam()}), record_counter_service};
   EXPECT_EQ(increment(cluster, "b"), -1);
   EXPECT_THAT(cluster.world().timeline().text(1000),
               HasSubstr("b has no data, and waits for a cluster; if the cluster is new"));
@@ -88,7 +89,7 @@ TEST_P(Init, NodesWaitUntilTheCommand) {
 }
 
 TEST_P(Init, AWipedDirectoryDoesNotCreateAGroupAgain) {
-  simulated_cluster cluster{{.replication = GetParam(), .replicas = 1}, counter_service};
+  simulated_cluster cluster{{.replication = GetParam(), .replicas = 1}, record_counter_service};
   ASSERT_EQ(increment(cluster, "a"), 1);
   cluster.advance(1s);
   auto& owner = cluster.node(cluster.leader());
@@ -110,7 +111,7 @@ INSTANTIATE_TEST_SUITE_P(Patterns, Init,
                                          replication_pattern::leaderless));
 
 TEST(RefusedInit, NamesTheObstacleAndHasNoLaterEffect) {
-  simulated_cluster cluster{manual(), counter_service};
+  simulated_cluster cluster{manual(), record_counter_service};
   cluster.node("a").crash();
   EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("no reply from a,"));
   cluster.node("a").start();
@@ -127,7 +128,7 @@ TEST(RefusedInit, NamesTheObstacleAndHasNoLaterEffect) {
 }
 
 TEST(AutoInit, NeedsTheSettingOnEveryNode) {
-  simulated_cluster cluster{{}, counter_service};
+  simulated_cluster cluster{{}, record_counter_service};
   restart_with_file(cluster, "c", {"a", "b", "c"}, /*auto_init=*/false);
   cluster.advance(4s);
   EXPECT_THAT(cluster.world().timeline().text(1000), HasSubstr("auto_init is off on c"));
@@ -136,7 +137,7 @@ TEST(AutoInit, NeedsTheSettingOnEveryNode) {
 
 // Node a's file would become the cluster's, which would then ask nobody to log in.
 TEST(AutoInit, RefusesFilesWithOtherSettings) {
-  simulated_cluster cluster{{}, counter_service};
+  simulated_cluster cluster{{}, record_counter_service};
   restart_with_file(cluster, "c", {"a", "b", "c"}, /*auto_init=*/true,
                     "[cluster]\nusers = 'users.toml'\n");
   cluster.advance(4s);
@@ -153,7 +154,7 @@ struct InterruptedInit : testing::Test {
   }
   cluster_id proposal() { return cluster.node("b").context()->identity->origin().proposed_id; }
 
-  simulated_cluster cluster{manual(), counter_service};
+  simulated_cluster cluster{manual(), record_counter_service};
 };
 
 TEST_F(InterruptedInit, KeepsItsIdAlthoughTheCoordinatorLosesItsDisk) {
@@ -170,7 +171,7 @@ TEST_F(InterruptedInit, BindsANodeWhoseFileChanges) {
 }
 
 TEST(RepeatedInit, SucceedsOnlyOnceTheMetadataGroupHasTheView) {
-  simulated_cluster cluster{manual(), counter_service};
+  simulated_cluster cluster{manual(), record_counter_service};
   start_init(cluster, "a");
   ASSERT_TRUE(cluster.advance_until([&] { return !id_of(cluster, "a").is_none(); }, 1s));
   for (const auto* each : {"b", "c"}) cluster.node(each).crash();
@@ -182,7 +183,7 @@ TEST(RepeatedInit, SucceedsOnlyOnceTheMetadataGroupHasTheView) {
 TEST(ConcurrentInit, GivesOneClusterDespiteFaults) {
   for (std::uint64_t seed = 1; seed <= test::soak_seeds(100); ++seed) {
     SCOPED_TRACE(seed);
-    simulated_cluster cluster{manual({.seed = seed}), counter_service};
+    simulated_cluster cluster{manual({.seed = seed}), record_counter_service};
     auto& random = cluster.world().random();
     std::set<cluster_id> ids;
     for (int step = 0; step < 40; ++step) {

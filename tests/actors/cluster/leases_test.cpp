@@ -443,10 +443,10 @@ class leased_cluster {
     const auto view = cluster.view();
     for (const auto& each : view->nodes) {
       auto& node = cluster.node(each.name);
-      node.set_next_program(has_leases
-                                ? make_node_program(3)
-                                : make_program({.name = "counter", .services = {counter_service()}},
-                                               simulated_config("counter", options_of(3, 0))));
+      node.set_next_program(
+          has_leases ? make_node_program(3)
+                     : make_program({.name = "counter", .services = {record_counter_service()}},
+                                    simulated_config("counter", options_of(3, 0))));
       node.upgrade();
       node.restart();
       cluster.advance(1s);
@@ -469,8 +469,9 @@ class leased_cluster {
     service.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
     service.addresses->drift_ppm = instance_history::settings().drift_ppm;
     config.singletons.push_back(instance_history::settings());
-    const app application{
-        .name = "counter", .services = {counter_service()}, .actors = {instances.definition()}};
+    const app application{.name = "counter",
+                          .services = {record_counter_service()},
+                          .actors = {instances.definition()}};
     return make_program(application, config, [this](const node_ptr& node, const std::string&) {
       return addresses.make_manager(node);
     });

@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 simulated_cluster stateless_elastic_cluster(std::size_t nodes = 3,
                                             std::uint64_t seed = test_seed()) {
   return {{.nodes = nodes, .seed = seed, .replication = replication_pattern::none},
-          counter_service};
+          record_counter_service};
 }
 
 std::uint64_t view_version_at(simulated_cluster& cluster, const std::string& node) {
@@ -107,7 +107,7 @@ TEST(MetadataGroup, RejectsTheWriteOfADeposedController) {
 TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   auto cluster = stateless_elastic_cluster(4);
   ASSERT_TRUE(cluster.wait_for_moves());
-  const auto upgraded = make_program({.name = "counter", .services = {counter_service()}},
+  const auto upgraded = make_program({.name = "counter", .services = {record_counter_service()}},
                                      simulated_config("counter", {.replicas = 3}));
   for (const auto& name : cluster.nodes()) {
     cluster.node(name).set_next_program(upgraded);

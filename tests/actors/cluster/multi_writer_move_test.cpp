@@ -124,7 +124,7 @@ class report_recorder final : public node_actor {
 class scripted_cluster {
  private:
   node_program recording_program(const cluster_options& options) {
-    const auto program = make_program({.name = "counter", .services = {counter_service()}},
+    const auto program = make_program({.name = "counter", .services = {record_counter_service()}},
                                       simulated_config("counter", options));
     return [this, program](caf::actor_system& system, const node_ptr& node) {
       auto root = program(system, node);
@@ -449,7 +449,7 @@ class MultiWriterResize : public testing::TestWithParam<service_shape> {};
 INSTANTIATE_TEST_SUITE_P(Shapes, MultiWriterResize, testing::ValuesIn(service_shapes), shape_name);
 
 TEST_P(MultiWriterResize, ThreeToSixToThreeNodesFailsNoRequest) {
-  simulated_cluster cluster{GetParam().options(3), counter_service};
+  simulated_cluster cluster{GetParam().options(3), record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_TRUE(cluster.wait_for_leader());
   checked_load load{cluster, 37ms, GetParam().pattern == leaderless};
@@ -471,7 +471,7 @@ TEST(MultiWriterBudget, LimitsTheSnapshotAndTheLogOfAJoiningReplica) {
       config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = log_bytes;
       config.moves.bytes_per_second = bytes_per_second;
     };
-    simulated_cluster cluster{options, counter_service};
+    simulated_cluster cluster{options, record_counter_service};
     EXPECT_TRUE(cluster.wait_for_moves());
     for (std::size_t i = 0; i < records; ++i)
       EXPECT_EQ(value_of(cluster, begin_add(cluster, "a",
@@ -499,7 +499,7 @@ TEST(MultiWriterBudget, CopiesALogInWhichTheWritersAlternate) {
       config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 64u << 20;
       config.moves.bytes_per_second = 64u << 10;
     };
-    simulated_cluster cluster{options, counter_service};
+    simulated_cluster cluster{options, record_counter_service};
     ASSERT_TRUE(cluster.wait_for_moves());
     // The log has about 3 MiB, which one node sends in 48 s.
     for (std::size_t i = 0; i < 384; ++i) {
@@ -519,7 +519,7 @@ TEST(MultiWriterBudget, CopiesALogInWhichTheWritersAlternate) {
 // Compare scylladb/scylladb#16527: a move must cope with a node that dies for good.
 TEST(MultiWriterRebuild, ReplacesAJoiningNodeThatDiesInAnyStep) {
   for (const auto step : {move_step::copying, move_step::switching}) {
-    simulated_cluster cluster{elastic_options(leaderless, 7, 3), counter_service};
+    simulated_cluster cluster{elastic_options(leaderless, 7, 3), record_counter_service};
     ASSERT_TRUE(cluster.wait_for_moves());
     ASSERT_EQ(value_of(cluster, begin_add(cluster, "a", "x")), 1);
     const auto source = name_in(cluster, first_assignment(cluster).replicas.front());
@@ -544,7 +544,7 @@ TEST(MultiWriterRebuild, ANodeThatReturnsAfterSeveralMovesHandsOverItsCompactedW
     config.moves.rebuild_after = 3s;
     config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 16u << 10;
   };
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_EQ(value_of(cluster, begin_add(cluster, "a", "x")), 1);
   const auto first = first_assignment(cluster).replicas;
@@ -605,7 +605,7 @@ TEST(MultiWriterDrain, TheLossJournalOfARetiredLeaderListsItsLastLostWrite) {
 }
 
 service ticking_counter() {
-  auto made = counter_service();
+  auto made = record_counter_service();
   made.every(100ms, [](records<counter::Total>& totals) {
     totals["ticks"].edit().setValue(totals["ticks"].read().getValue() + 1);
   });
@@ -629,7 +629,7 @@ TEST(MultiWriterDrain, PeriodicTasksContinueOnOneReplica) {
 }
 
 TEST(MultiWriterRebuild, AnIdlePartitionCausesNoTrafficAtProxiesAndQuiescesWithoutItsDeadNode) {
-  simulated_cluster cluster{elastic_options(leaderless, 6, 3), counter_service};
+  simulated_cluster cluster{elastic_options(leaderless, 6, 3), record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   for (const auto& name : cluster.nodes())
     ASSERT_GT(value_of(cluster, begin_add(cluster, name, "x")), 0);
@@ -649,13 +649,13 @@ TEST(MultiWriterRebuild, AnIdlePartitionCausesNoTrafficAtProxiesAndQuiescesWitho
 }
 
 TEST(MultiWriterFirstStart, ANodeThatIsMisconfiguredAsTheOnlyReplicaStartsNoSecondStore) {
-  simulated_cluster cluster{elastic_options(leaderless, 3, 3), counter_service};
+  simulated_cluster cluster{elastic_options(leaderless, 3, 3), record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_EQ(value_of(cluster, begin_add(cluster, "b", "x")), 1);
   cluster.advance(1s);
   cluster.network().isolate({"a"});
   cluster.node("a").set_next_program(
-      make_program({.name = "counter", .services = {counter_service()}},
+      make_program({.name = "counter", .services = {record_counter_service()}},
                    simulated_config("counter", elastic_options(leaderless, 3, 1))));
   cluster.node("a").upgrade();
   cluster.node("a").restart_empty();
@@ -724,7 +724,7 @@ TEST_P(MultiWriterMoveSweep, KeepsEveryAcknowledgedWriteUnderFaultsInEveryStep) 
   auto first = GetParam().options(3);
   first.plan = fault_plan{};
   sweep(first, 2, [](const cluster_options& options) {
-    simulated_cluster cluster{options, counter_service};
+    simulated_cluster cluster{options, record_counter_service};
     ASSERT_TRUE(cluster.wait_for_moves());
     ASSERT_TRUE(cluster.wait_for_leader());
     cluster.advance(500ms);

@@ -175,7 +175,8 @@ void use_small_logs(cluster_config& config) {
 /// A cluster of counters with one client on each node, whose history must be linearizable.
 class loaded_cluster {
  public:
-  explicit loaded_cluster(const cluster_options& options) : cluster(options, counter_service) {}
+  explicit loaded_cluster(const cluster_options& options)
+      : cluster(options, record_counter_service) {}
 
   void start_load() {
     cluster.run_every(25ms, [this] {

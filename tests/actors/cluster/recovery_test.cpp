@@ -122,7 +122,7 @@ class recoverable_cluster {
     return names;
   }
 
-  const app program_ = single_service_app(counter_service)();
+  const app program_ = single_service_app(record_counter_service)();
   const cluster_config config_;
 
  public:
@@ -345,13 +345,14 @@ std::string backup_of(simulated_cluster& cluster) {
 }
 
 void expect_restorable(const std::string& file, cluster_options options, std::int64_t value) {
-  simulated_cluster target{std::move(options), counter_service};
+  simulated_cluster target{std::move(options), record_counter_service};
   ASSERT_TRUE(target.wait_for_moves());
   ASSERT_TRUE(target.wait_for_leader());
   const backup::byte_source source{"the file", file.size(), [&file](auto offset, auto count) {
                                      return file.substr(offset, count);
                                    }};
-  const auto restored = backup::restore_backup(agents_of(target), source, {1, {counter_service()}});
+  const auto restored =
+      backup::restore_backup(agents_of(target), source, {1, {record_counter_service()}});
   ASSERT_TRUE(restored) << restored.error().text;
   EXPECT_EQ(increment_numbered(target.client_at("a"), value + 1), numbered_counters);
 }
@@ -359,13 +360,13 @@ void expect_restorable(const std::string& file, cluster_options options, std::in
 class ElasticBackup : public testing::TestWithParam<replication_pattern> {};
 
 TEST_P(ElasticBackup, RestoresWhileTheReplicasMove) {
-  simulated_cluster source{three_replicas_of(GetParam(), 3), counter_service};
+  simulated_cluster source{three_replicas_of(GetParam(), 3), record_counter_service};
   ASSERT_TRUE(source.wait_for_moves());
   ASSERT_EQ(increment_numbered(source.client_at("a"), 1), numbered_counters);
   const auto file = backup_of(source);
-  simulated_cluster target{three_replicas_of(GetParam(), 4), counter_service};
+  simulated_cluster target{three_replicas_of(GetParam(), 4), record_counter_service};
   ASSERT_TRUE(target.wait_for_moves());
-  backup::restore_options options{1, {counter_service()}};
+  backup::restore_options options{1, {record_counter_service()}};
   options.on_progress = [&, is_drained = false](auto phase, const auto&) mutable {
     if (phase != backup::restore_phase::writing || std::exchange(is_drained, true)) return;
     target.set_membership("a", node_membership::draining);
@@ -381,7 +382,7 @@ TEST_P(ElasticBackup, RestoresWhileTheReplicasMove) {
 }
 
 TEST_P(ElasticBackup, CoversAClusterThatGrowsAndRestoresUnderAnotherReplicationFactor) {
-  simulated_cluster source{three_replicas_of(GetParam(), 3), counter_service};
+  simulated_cluster source{three_replicas_of(GetParam(), 3), record_counter_service};
   ASSERT_TRUE(source.wait_for_moves());
   ASSERT_EQ(increment_numbered(source.client_at("a"), 1), numbered_counters);
   for (const auto* node : {"d", "e", "f"}) source.join(node);
@@ -422,7 +423,7 @@ std::size_t check_balance(const cluster_view& view, const std::string& node) {
 }
 
 void join_die_and_return(const cluster_options& options) {
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   std::int64_t rounds = 0;
   const auto write_during_moves = [&] {

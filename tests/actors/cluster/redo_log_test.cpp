@@ -53,7 +53,7 @@ class ClusterWithRedoLogs : public testing::TestWithParam<replication_pattern> {
     }
   }
 
-  simulated_cluster cluster_{options(), counter_service};
+  simulated_cluster cluster_{options(), record_counter_service};
   std::int64_t acknowledged_ = 0;
 };
 

@@ -41,8 +41,9 @@ class counter_cluster {
                     scan_budget unlimited{SIZE_MAX};
                     event.records.scan(0, unlimited, [&](auto, auto) { ++size; });
                   };
-                  return app{
-                      .name = "counter", .services = {counter_service()}, .on_commit = on_commit};
+                  return app{.name = "counter",
+                             .services = {record_counter_service()},
+                             .on_commit = on_commit};
                 }}) {
     EXPECT_TRUE(cluster.wait_for_leader());
     cluster.advance(1s);
@@ -523,7 +524,7 @@ class LeaderFollowerMoves : public testing::TestWithParam<std::uint32_t> {};
 
 TEST_P(LeaderFollowerMoves, FailNoRequestWhileNodesJoinAndDrain) {
   simulated_cluster cluster{{.seed = test_seed(), .partitions = 4, .replicas = GetParam()},
-                            counter_service};
+                            record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_TRUE(cluster.wait_for_leader());
   counter_history history{cluster};
@@ -548,7 +549,7 @@ INSTANTIATE_TEST_SUITE_P(Routing, LeaderFollowerMoves, testing::Values(0u, 3u));
 // cockroachdb/cockroach#24067
 TEST(PartitionManager, ANodeThatWasDownWhileItsReplicasMovedFreesItsDisk) {
   simulated_cluster cluster{{.nodes = 4, .seed = test_seed(), .partitions = 2, .replicas = 3},
-                            counter_service};
+                            record_counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_TRUE(cluster.wait_for_leader());
   ASSERT_GT(logs_at(cluster, "d", "counter"), 0u);
@@ -700,7 +701,7 @@ class ProxySweep : public testing::TestWithParam<bool> {
 
 TEST_P(ProxySweep, IsLinearizable) {
   sweep(options(), 3, [](const cluster_options& seeded) {
-    simulated_cluster cluster{seeded, counter_service};
+    simulated_cluster cluster{seeded, record_counter_service};
     counter_history history{cluster};
     run_faults(cluster, std::bind_front(&counter_history::start_call, &history));
     history.poll();

@@ -294,7 +294,7 @@ TEST(UnfitLeader, CountsAgainOnceAnOperatorHasLetItSucceed) {
   EXPECT_EQ(notices_of(cluster, first), "");
 }
 
-struct sweep {
+struct address_sweep {
   const char* name;
   std::uint64_t seeds;
   std::size_t nodes;
@@ -302,7 +302,7 @@ struct sweep {
   intensity fault_intensity;
 };
 
-class LeaderAddressSweep : public ::testing::TestWithParam<sweep> {};
+class LeaderAddressSweep : public ::testing::TestWithParam<address_sweep> {};
 
 TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
   const auto& params = GetParam();
@@ -336,10 +336,10 @@ TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
 
 INSTANTIATE_TEST_SUITE_P(
     Sweep, LeaderAddressSweep,
-    ::testing::Values(sweep{"LeaseThreeRough", 120, 3, true, intensity::rough},
-                      sweep{"LeaseThreeBrutal", 200, 3, true, intensity::brutal},
-                      sweep{"LeaseFiveBrutal", 40, 5, true, intensity::brutal},
-                      sweep{"HeartbeatThreeBrutal", 40, 3, false, intensity::brutal}),
+    ::testing::Values(address_sweep{"LeaseThreeRough", 120, 3, true, intensity::rough},
+                      address_sweep{"LeaseThreeBrutal", 200, 3, true, intensity::brutal},
+                      address_sweep{"LeaseFiveBrutal", 40, 5, true, intensity::brutal},
+                      address_sweep{"HeartbeatThreeBrutal", 40, 3, false, intensity::brutal}),
     [](const auto& params) { return params.param.name; });
 
 }  // namespace

@@ -68,7 +68,7 @@ class RollingRestart : public testing::TestWithParam<restart_setup> {
   }
 
   const reported_service counters{"counter", GetParam().partitions};
-  simulated_cluster cluster{slow_snapshots(), counter_service};
+  simulated_cluster cluster{slow_snapshots(), record_counter_service};
   std::string load_node = "a";
   std::vector<call_result<counter::Total>> calls;
 };

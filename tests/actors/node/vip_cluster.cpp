@@ -9,8 +9,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program make_node_program(const cluster_options& cluster, bool lease, vip_tracker& tracker) {
-  app application{.name = "counter", .services = {counter_service()}, .frontends = {}};
+node_program make_vip_program(const cluster_options& cluster, bool lease, vip_tracker& tracker) {
+  app application{.name = "counter", .services = {record_counter_service()}, .frontends = {}};
   auto config = simulated_config("counter", cluster);
   auto& options = config.services.front();
   options.failover = failover_pattern::active_passive;
@@ -25,7 +25,7 @@ node_program make_node_program(const cluster_options& cluster, bool lease, vip_t
 }  // namespace
 
 vip_cluster::vip_cluster(cluster_options options, bool lease)
-    : nodes_(options, make_node_program(options, lease, tracker_), "counter") {
+    : nodes_(options, make_vip_program(options, lease, tracker_), "counter") {
   tracker_.attach(nodes_.world());
   if (lease)
     nodes_.world().add_check("one holder", [this] { return tracker_.check_single_holder(); });

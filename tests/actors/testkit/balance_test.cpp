@@ -15,7 +15,7 @@ constexpr std::uint32_t balanced_partitions = 8;
 
 simulated_cluster eight_on_three() {
   return simulated_cluster{{.seed = test_seed(), .partitions = balanced_partitions},
-                           counter_service()};
+                           record_counter_service()};
 }
 
 std::map<std::string, int> leader_counts(const simulated_cluster& cluster) {

@@ -48,7 +48,7 @@ class unchecked_cluster {
  private:
   static node_program program(const cluster_config& config) {
     app all{.name = "counter"};
-    all.services.push_back(counter_service());
+    all.services.push_back(record_counter_service());
     return make_program(all, config);
   }
 

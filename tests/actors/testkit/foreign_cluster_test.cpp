@@ -51,7 +51,7 @@ std::int64_t adds_at_c(simulated_cluster& cluster, duration length) {
 // Node c leads {a, b, c}. The nodes a and b of a foreign cluster list the same c in their
 // configuration file. See hashicorp/consul#843 and hashicorp/nomad#3837.
 TEST(ForeignCluster, ReceivesNoRecordsAndDoesNotCountForQuorums) {
-  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
+  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, record_counter_service()};
   ASSERT_TRUE(cluster.transfer_leadership("c"));
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.world().play({{{0s, 5s, fault_kind::foreign_cluster, {"c"}}}, 5s});
@@ -69,7 +69,7 @@ TEST(ForeignCluster, ReceivesNoRecordsAndDoesNotCountForQuorums) {
 
 // Node c starts with a volume that belongs to another cluster.
 TEST(ForeignCluster, NodeWithAForeignDiskIsExcluded) {
-  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
+  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, record_counter_service()};
   ASSERT_TRUE(cluster.advance_until([&] { return agree_on_an_id(cluster); }, 5s));
   cluster.node("c").crash();
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node("c").disk()));
@@ -82,7 +82,7 @@ TEST(ForeignCluster, NodeWithAForeignDiskIsExcluded) {
 
 // The cluster id identifies a node of the cluster, so the node's address may change.
 TEST(MovedNode, StillCountsForQuorums) {
-  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, counter_service()};
+  simulated_cluster cluster{{.nodes = 3, .seed = test_seed()}, record_counter_service()};
   ASSERT_TRUE(cluster.transfer_leadership("c"));
   cluster.world().play({{{0s, 3s, fault_kind::change_address, {"a"}}}, 3s});
   cluster.advance(2s);
@@ -96,7 +96,7 @@ TEST(ForeignCluster, CausesNoLostWritesUnderRandomFaults) {
     generator_options recipe{.level = intensity::rough, .length = options.fault_duration};
     recipe.weights[fault_kind::foreign_cluster] = recipe.weights[fault_kind::change_address] = 8;
     if (!options.plan) options.plan = fault_plan{{}, options.fault_duration, recipe};
-    simulated_cluster cluster{options, counter_service()};
+    simulated_cluster cluster{options, record_counter_service()};
     std::vector<call_result<Total>> calls;
     cluster.run_every(50ms, [&] {
       const auto& at = cluster.nodes()[calls.size() % cluster.nodes().size()];

@@ -24,7 +24,7 @@ class OperatorVisibility : public testing::TestWithParam<replication_pattern> {
 
 // Nodes a and b start for the first time, and c starts later.
 TEST_P(OperatorVisibility, NewClusterReportsTheMissingNodes) {
-  simulated_cluster cluster{three(), counter_service};
+  simulated_cluster cluster{three(), record_counter_service};
   cluster.node("c").crash();
   auto early = cluster.client_at("a").call<counter::Get, counter::Total>([](auto) {});
   ASSERT_TRUE(cluster.advance_until([&] { return early.completed(); }, 10s));

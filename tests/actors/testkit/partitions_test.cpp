@@ -78,7 +78,8 @@ std::int64_t read(simulated_cluster& cluster, const std::string& at, const std::
 }
 
 TEST(Partitions, EachPartitionElectsALeaderAndServesItsKeys) {
-  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
+  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions},
+                            record_counter_service()};
   ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
   cluster.advance(2s);
@@ -93,7 +94,8 @@ TEST(Partitions, EachPartitionElectsALeaderAndServesItsKeys) {
 // The partitions that the crashed node led elect new leaders. The other partitions keep their
 // epoch.
 TEST(Partitions, NodeCrashAffectsOnlyThePartitionsThatTheNodeLed) {
-  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
+  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions},
+                            record_counter_service()};
   ASSERT_TRUE(cluster.wait_for_leader());
   adding_load load{cluster};
   cluster.advance(1s);
@@ -113,7 +115,8 @@ TEST(Partitions, NodeCrashAffectsOnlyThePartitionsThatTheNodeLed) {
 // The client's requests make the simulator check the paused node's replicas, which cannot learn of
 // their successors.
 TEST(Partitions, PausedLeaderWithALocalClientIsNotReportedAsStale) {
-  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions}, counter_service()};
+  simulated_cluster cluster{{.seed = test_seed(), .partitions = partitions},
+                            record_counter_service()};
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.advance(1s);
   // One of the three nodes leads two of the four partitions. The client reads from one of the two.
@@ -143,7 +146,7 @@ TEST(Partitions, KeepAcknowledgedWritesUnderFaults) {
          .fault_duration = 5s,
          .partitions = partitions},
         12, [](const cluster_options& options) {
-          simulated_cluster cluster{options, counter_service()};
+          simulated_cluster cluster{options, record_counter_service()};
           adding_load load{cluster};
           cluster.run_safety_phase();
           cluster.run_liveness_phase();

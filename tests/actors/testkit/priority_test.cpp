@@ -20,7 +20,7 @@ simulated_cluster cluster_with(priority_map priorities, std::uint64_t seed = tes
                                std::size_t nodes = 3) {
   return simulated_cluster{
       {.nodes = nodes, .seed = seed, .restart_delay = 1h, .priorities = std::move(priorities)},
-      counter_service()};
+      record_counter_service()};
 }
 
 epoch leader_epoch(const simulated_cluster& cluster) {
@@ -127,7 +127,7 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
   constexpr std::uint32_t partitions = 8;
   simulated_cluster cluster{
       {.seed = test_seed(), .partitions = partitions, .priorities = {{"a", 2}, {"b", 2}}},
-      counter_service()};
+      record_counter_service()};
   const auto leader_counts = [&] {
     std::map<std::string, int> count;
     for (std::uint32_t i = 0; i < partitions; ++i) ++count[cluster.leader(i)];

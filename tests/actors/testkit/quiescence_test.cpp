@@ -58,7 +58,7 @@ class QuiescentGroups : public testing::Test {
   }
 
   simulated_cluster cluster_{{.seed = test_seed(), .partitions = partition_count},
-                             counter_service()};
+                             record_counter_service()};
   std::size_t heartbeats_ = 0;
 };
 

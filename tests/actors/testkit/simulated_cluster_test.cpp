@@ -18,7 +18,7 @@ void add_one(Add::Builder add) {
 }
 
 simulated_cluster three_node_cluster() {
-  return simulated_cluster{{.seed = test_seed()}, counter_service()};
+  return simulated_cluster{{.seed = test_seed()}, record_counter_service()};
 }
 
 TEST(SimulatedCluster, TransfersLeadershipToTheRequestedNode) {

@@ -17,7 +17,7 @@ class SlowNode : public testing::Test {
   void start(const char* profile, std::map<std::string, unsigned> priorities = {}) {
     cluster_options options{.nodes = 3, .seed = test_seed(), .priorities = std::move(priorities)};
     options.timing = *timing::profile(profile);
-    cluster.emplace(options, counter_service());
+    cluster.emplace(options, record_counter_service());
     cluster->advance(30 * options.timing.election_timeout_min);
     first = cluster->leader();
   }

@@ -58,7 +58,7 @@ TEST(Shrink, RespectsTheRunLimit) {
 
 /// A scenario that fails if the fault plan crashes node c.
 void fails_when_c_crashes(const cluster_options& options) {
-  simulated_cluster cluster{options, counter_service()};
+  simulated_cluster cluster{options, record_counter_service()};
   cluster.world().add_check("c runs", [&]() -> std::optional<std::string> {
     if (cluster.node("c").running()) return std::nullopt;
     return "c is down";
@@ -91,7 +91,7 @@ TEST(Sweep, ReportsFailedExpectationsWithAReplayCommand) {
     using reporter = testing::ScopedFakeTestPartResultReporter;
     reporter quiet{reporter::INTERCEPT_ONLY_CURRENT_THREAD, &results};
     sweep({.seed = 3, .fault_duration = 1s}, 2, [](const cluster_options& options) {
-      simulated_cluster cluster{options, counter_service()};
+      simulated_cluster cluster{options, record_counter_service()};
       cluster.advance(10ms);
       EXPECT_NE(cluster.now(), 10ms) << "so it fails";
     });
@@ -116,7 +116,7 @@ TEST(Sweep, RunsEverySeedOfAPassingScenario) {
 TEST(Sweep, PlaysThePlanOfItsSeed) {
   sweep({.nodes = 3, .fault_intensity = intensity::brutal, .fault_duration = 3s}, 2,
         [](const cluster_options& options) {
-          simulated_cluster cluster{options, counter_service()};
+          simulated_cluster cluster{options, record_counter_service()};
           EXPECT_EQ(to_string(cluster.plan()), to_string(fault_plan_of(options)));
           EXPECT_FALSE(cluster.plan().faults.empty());
         });

@@ -12,7 +12,7 @@
 namespace understudy {
 namespace {
 
-std::span<const std::byte> bytes(std::string_view text) {
+std::span<const std::byte> text_bytes(std::string_view text) {
   return std::as_bytes(std::span{text.data(), text.size()});
 }
 
@@ -26,7 +26,7 @@ TEST_F(LiveDisk, MapsEnospcToDiskFull) {
   std::filesystem::remove(home / "data/full");
   std::filesystem::create_symlink("/dev/full", home / "data/full");
   auto f = std::move(*disk->open("full", open_mode::read_write));
-  auto written = f->write_at(0, bytes("x"));
+  auto written = f->write_at(0, text_bytes("x"));
   ASSERT_FALSE(written);
   EXPECT_EQ(written.error().code, errc::disk_full);
   EXPECT_NE(written.error().text.find("full"), std::string::npos);

@@ -11,7 +11,7 @@
 namespace understudy::test {
 namespace {
 
-std::span<const std::byte> bytes(std::string_view text) {
+std::span<const std::byte> as_span(std::string_view text) {
   return std::as_bytes(std::span{text.data(), text.size()});
 }
 
@@ -33,7 +33,7 @@ struct Disk : testing::TestWithParam<disk_kind> {
   std::unique_ptr<file> make(const std::string& path, std::string_view text = "") {
     auto created = port.open(path, open_mode::create);
     if (!created) throw std::runtime_error{created.error().text};
-    EXPECT_TRUE((*created)->write_at(0, bytes(text)));
+    EXPECT_TRUE((*created)->write_at(0, as_span(text)));
     return std::move(*created);
   }
   std::string content_of(const std::string& path) {
@@ -55,9 +55,9 @@ TEST_P(Disk, HasAStableNonZeroBootId) {
 
 TEST_P(Disk, ReadsBackWritesAtAnyOffset) {
   auto f = make("x");
-  ASSERT_TRUE(f->write_at(10'000, bytes("world")));
-  ASSERT_TRUE(f->write_at(0, bytes("hello")));
-  ASSERT_TRUE(f->write_at(3, bytes("p!")));
+  ASSERT_TRUE(f->write_at(10'000, as_span("world")));
+  ASSERT_TRUE(f->write_at(0, as_span("hello")));
+  ASSERT_TRUE(f->write_at(3, as_span("p!")));
   ASSERT_TRUE(f->sync());
   EXPECT_EQ(*f->size(), 10'005u);
   const auto text = content(*f);
@@ -68,8 +68,8 @@ TEST_P(Disk, ReadsBackWritesAtAnyOffset) {
 
 TEST_P(Disk, OverwritesDataWithZeros) {
   auto f = make("x", std::string(9000, 'a'));
-  ASSERT_TRUE(f->write_at(100, bytes(std::string(8000, '\0'))));
-  ASSERT_TRUE(f->write_at(9000, bytes(std::string(5000, '\0'))));
+  ASSERT_TRUE(f->write_at(100, as_span(std::string(8000, '\0'))));
+  ASSERT_TRUE(f->write_at(9000, as_span(std::string(5000, '\0'))));
   EXPECT_EQ(content(*f), std::string(100, 'a') + std::string(8000, '\0') + std::string(900, 'a') +
                              std::string(5000, '\0'));
 }
@@ -96,7 +96,7 @@ TEST_P(Disk, ReserveExtendsAFileWithZeros) {
   ASSERT_TRUE(f->reserve(9000));
   EXPECT_EQ(*f->size(), 9000u);
   EXPECT_EQ(content(*f), "abc" + std::string(8997, '\0'));
-  ASSERT_TRUE(f->write_at(5, bytes("d")));
+  ASSERT_TRUE(f->write_at(5, as_span("d")));
   ASSERT_TRUE(f->reserve(6)) << "reserve() never shrinks a file";
   ASSERT_TRUE(f->reserve(0));
   EXPECT_EQ(*f->size(), 9000u);
@@ -114,7 +114,7 @@ TEST_P(Disk, CreatesAFileOnlyInCreateMode) {
 TEST_P(Disk, RejectsWritesToAReadOnlyFile) {
   make("x", "abc");
   auto f = std::move(*port.open("x", open_mode::read));
-  EXPECT_EQ(code_of(f->write_at(0, bytes("b"))), errc::io_failed);
+  EXPECT_EQ(code_of(f->write_at(0, as_span("b"))), errc::io_failed);
   EXPECT_EQ(code_of(f->truncate(0)), errc::io_failed);
   EXPECT_EQ(code_of(f->reserve(9)), errc::io_failed);
   EXPECT_EQ(content(*f), "abc");
@@ -128,7 +128,7 @@ TEST_P(Disk, ReplacesTheTargetOfARename) {
   EXPECT_EQ(content_of("y"), "new");
   EXPECT_EQ(content_of("x"), missing);
   EXPECT_EQ(content(*before), "old") << "an open handle still reads the replaced file";
-  ASSERT_TRUE(f->write_at(3, bytes("er")));
+  ASSERT_TRUE(f->write_at(3, as_span("er")));
   EXPECT_EQ(content_of("y"), "newer");
   EXPECT_EQ(names(""), (std::vector<std::string>{"y"}));
 }
@@ -154,7 +154,7 @@ TEST_P(Disk, KeepsARemovedFileUsableThroughOpenHandles) {
   ASSERT_TRUE(port.remove("x"));
   EXPECT_EQ(content_of("x"), missing);
   EXPECT_EQ(code_of(port.remove("x")), errc::not_found);
-  ASSERT_TRUE(f->write_at(3, bytes("def")));
+  ASSERT_TRUE(f->write_at(3, as_span("def")));
   EXPECT_EQ(content(*f), "abcdef");
   ASSERT_TRUE(f->sync());
 }
@@ -213,18 +213,18 @@ TEST_P(Disk, ReportsDiskFullWithoutLosingData) {
   auto small = make_small_disk(GetParam(), 256 << 10, skip_reason);
   if (!small) GTEST_SKIP() << "needs the right to mount: " << skip_reason;
   auto kept = std::move(*small->port().open("kept", open_mode::create));
-  ASSERT_TRUE(kept->write_at(0, bytes("abc")));
+  ASSERT_TRUE(kept->write_at(0, as_span("abc")));
   auto f = std::move(*small->port().open("x", open_mode::create));
   const std::string block(32 << 10, 'x');
   status written = done{};
   for (std::uint64_t at = 0; written && at < 1 << 20; at += block.size())
-    written = f->write_at(at, bytes(block));
+    written = f->write_at(at, as_span(block));
   EXPECT_EQ(code_of(written), errc::disk_full);
   EXPECT_EQ(content(*kept), "abc");
-  ASSERT_TRUE(kept->write_at(0, bytes("def"))) << "overwriting needs no room";
+  ASSERT_TRUE(kept->write_at(0, as_span("def"))) << "overwriting needs no room";
   f.reset();
   ASSERT_TRUE(small->port().remove("x"));
-  ASSERT_TRUE(kept->write_at(3, bytes(block)));
+  ASSERT_TRUE(kept->write_at(3, as_span(block)));
   ASSERT_TRUE(kept->sync());
 }
 
@@ -239,16 +239,16 @@ TEST_P(Disk, ReserveFailsWithoutSpaceAndOtherwiseGuaranteesIt) {
   auto reserved = std::move(*small->port().open("y", open_mode::create));
   ASSERT_TRUE(reserved->reserve(64 << 10));
   auto rest = std::move(*small->port().open("z", open_mode::create));
-  while (rest->write_at(*rest->size(), bytes(std::string(4 << 10, 'x')))) {
+  while (rest->write_at(*rest->size(), as_span(std::string(4 << 10, 'x')))) {
   }
   const std::string block(64 << 10, 'y');
-  EXPECT_TRUE(reserved->write_at(0, bytes(block)))
+  EXPECT_TRUE(reserved->write_at(0, as_span(block)))
       << "reserved space stays writable on a full disk";
   EXPECT_EQ(content(*reserved), block);
 }
 
 INSTANTIATE_TEST_SUITE_P(Every, Disk, testing::Values(disk_kind::simulated, disk_kind::live),
-                         [](const auto& with) { return to_string(with.param); });
+                         [](const auto& with) { return disk_kind_name(with.param); });
 
 }  // namespace
 }  // namespace understudy::test

@@ -135,16 +135,16 @@ TEST_F(Record, ReadingCorruptValueThrows) {
   EXPECT_THROW((void)r.read(), kj::Exception);
 }
 
-class Records : public Record {};
+class TypedRecords : public Record {};
 
-TEST_F(Records, ReturnSameObjectForSameKey) {
+TEST_F(TypedRecords, ReturnSameObjectForSameKey) {
   records<Account> all{view};
   all["a"].edit().setBalance(1);
   EXPECT_EQ(&all["a"], &all["a"]);
   EXPECT_EQ(all["a"].read().getBalance(), 1);
 }
 
-TEST_F(Records, PutReplacesOpenRecord) {
+TEST_F(TypedRecords, PutReplacesOpenRecord) {
   store("a", 5, "ada");
   records<Account> all{view};
   all["a"].edit().setBalance(6);
@@ -161,7 +161,7 @@ TEST_F(Records, PutReplacesOpenRecord) {
   EXPECT_FALSE(record<Account>(view, "a").read().hasOwner());
 }
 
-TEST_F(Records, SizeIncludesUnflushedChanges) {
+TEST_F(TypedRecords, SizeIncludesUnflushedChanges) {
   store("a", 1);
   records<Account> all{view};
   all["b"].edit().setBalance(2);
@@ -170,7 +170,7 @@ TEST_F(Records, SizeIncludesUnflushedChanges) {
   EXPECT_EQ(all.size(), 1u);
 }
 
-TEST_F(Records, ScanIncludesUnflushedChanges) {
+TEST_F(TypedRecords, ScanIncludesUnflushedChanges) {
   store("a", 1);
   records<Account> all{view};
   all["a"].edit().setBalance(10);
@@ -182,7 +182,7 @@ TEST_F(Records, ScanIncludesUnflushedChanges) {
   EXPECT_EQ(scanned, "a10b20");
 }
 
-TEST_F(Records, RemainEditableAfterSize) {
+TEST_F(TypedRecords, RemainEditableAfterSize) {
   records<Account> all{view};
   auto& a = all["a"];
   a.edit().setBalance(1);
@@ -192,7 +192,7 @@ TEST_F(Records, RemainEditableAfterSize) {
   EXPECT_EQ(stored("a"), 2);
 }
 
-TEST_F(Records, BuilderStaysValidAcrossSizeAndScan) {
+TEST_F(TypedRecords, BuilderStaysValidAcrossSizeAndScan) {
   records<Account> all{view};
   auto a = all["a"].edit();
   a.setBalance(1);
@@ -204,7 +204,7 @@ TEST_F(Records, BuilderStaysValidAcrossSizeAndScan) {
   EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "ada");
 }
 
-TEST_F(Records, ClearRemovesAllAndKeepsReferencesValid) {
+TEST_F(TypedRecords, ClearRemovesAllAndKeepsReferencesValid) {
   store("a", 1, "ada");
   records<Account> all{view};
   auto& a = all["a"];

@@ -192,8 +192,7 @@ TEST(Scaling, LeaderlessGrowsAndShrinksWithoutALostWrite) {
   grow_and_shrink("replication = \"leaderless\"\npartitions = 4\nreplicas = 3\n", 2, 4);
 }
 
-TEST(Scaling, LeaderLeaderGrowsAndShrinksWithoutALostWrite) {
-  if (!is_soak()) GTEST_SKIP() << "runs only in a soak";
+TEST(ScalingSoak, LeaderLeaderGrowsAndShrinksWithoutALostWrite) {
   grow_and_shrink("replication = \"leader-leader\"\n", 1, 1);
 }
 

@@ -25,7 +25,7 @@ using kind = redis_client::response::kind;
 
 /// The service configuration. Every test must pass with either coordinator; set
 /// UNDERSTUDY_COORDINATOR=client to test client-side coordination.
-const std::string leaderless = [] {
+const std::string leaderless_settings = [] {
   const char* coordinator = std::getenv("UNDERSTUDY_COORDINATOR");
   return "replication = \"leaderless\"\ncoordinator = \"" +
          std::string{coordinator == nullptr ? "node" : coordinator} + "\"\n";
@@ -99,14 +99,14 @@ class LeaderlessProcesses : public testing::Test {
     })) << cluster_.output(node);
   }
   void configure_all(const std::string& lines) {
-    for (const auto& node : cluster_.nodes()) cluster_.configure(node, leaderless + lines);
+    for (const auto& node : cluster_.nodes()) cluster_.configure(node, leaderless_settings + lines);
   }
   void progress(const counting_clients& clients, int more = 200) {
     const auto enough = clients.done() + more;
     EXPECT_TRUE(eventually([&] { return clients.done() >= enough; }));
   }
 
-  process_cluster cluster_{{"a", "b", "c"}, "", leaderless};
+  process_cluster cluster_{{"a", "b", "c"}, "", leaderless_settings};
 };
 
 // Each node is killed in turn. The clients of the other nodes see no error. A request at the killed
@@ -155,7 +155,7 @@ std::string order_dependent(redis_client& client, int first, int count) {
 // partly in its log, and must not execute a DEL or a read again after the subsequent SET. With
 // leaderless replication, the pipelines wait for a quorum that loses a member.
 TEST(Pipelines, KeepTheirOrderWhenAnotherNodeIsKilled) {
-  for (const auto& service : {leaderless, std::string{}}) {
+  for (const auto& service : {leaderless_settings, std::string{}}) {
     process_cluster cluster{{"a", "b", "c"}, "", service};
     cluster.start_all();
     ASSERT_TRUE(cluster.wait_until_ready());
@@ -358,7 +358,7 @@ TEST(LeaderlessOutcomes, AreUnknownWithTooFewAcknowledgements) {
   process_cluster cluster{{"a", "b", "c"},
                           "[timing]\nheartbeat_timeout_ms = 6000\nheartbeat_ms = 3000\n"
                           "request_timeout_ms = 1000\n",
-                          leaderless + "reads = \"local\"\nacknowledge = \"all\"\n"};
+                          leaderless_settings + "reads = \"local\"\nacknowledge = \"all\"\n"};
   cluster.start_all();
   ASSERT_TRUE(cluster.wait_until_ready()) << cluster.output("c");
   redis_client client{cluster.redis_port("c"), 10'000};
@@ -377,7 +377,7 @@ TEST(LeaderlessOutcomes, AreUnknownWithTooFewAcknowledgements) {
 // Node d stores no records and forwards its requests, at first to a. A write that a may have
 // executed is unknown when a is killed, and is not sent to another replica.
 TEST(NodeWithoutReplica, ForwardsRequestsAndRepeatsNoWrite) {
-  process_cluster cluster{{"a", "b", "c", "d"}, "", leaderless + "replicas = 3\n"};
+  process_cluster cluster{{"a", "b", "c", "d"}, "", leaderless_settings + "replicas = 3\n"};
   cluster.start_all();
   ASSERT_TRUE(cluster.wait_until_ready());
   redis_client client{cluster.redis_port("d"), 10'000};
@@ -409,9 +409,9 @@ TEST(NodeWithoutReplica, ForwardsRequestsAndRepeatsNoWrite) {
 // override the level.
 TEST_F(LeaderlessProcesses, UsesTheConfiguredReadLevelByDefault) {
   for (const auto& node : cluster_.nodes())
-    cluster_.configure(node, leaderless + "reads = \"local\"\n");
+    cluster_.configure(node, leaderless_settings + "reads = \"local\"\n");
   start_all();
-  cluster_.configure("b", leaderless + "reads = \"all\"\n");
+  cluster_.configure("b", leaderless_settings + "reads = \"all\"\n");
   ASSERT_TRUE(eventually([&] { return cluster_.command("b", "settings apply").code == 0; }));
   cluster_.kill_hard("b");
   cluster_.start("b");

@@ -18,14 +18,14 @@ constexpr auto in_memory = "acknowledge = \"quorum\"\nstate = \"memory\"\n";
 constexpr auto small_logs =
     "[log]\nsegment_bytes = 65536\nsnapshot_bytes = 65536\nretain_bytes = 0\n";
 
-std::string value_of(int number) {
+std::string numbered_value(int number) {
   return std::to_string(number) + "-" + std::string(200, 'v');
 }
 
 class StateEngine : public testing::Test {
  protected:
   process_cluster cluster_{{"a", "b", "c"}, small_logs, in_rocksdb};
-  int written_ = 0;  ///< Keys 0 to written_ - 1 exist, and key i holds value_of(i).
+  int written_ = 0;  ///< Keys 0 to written_ - 1 exist, and key i holds numbered_value(i).
 
   std::string wait_for_leader() {
     auto leader = cluster_.wait_for_leader();
@@ -35,14 +35,15 @@ class StateEngine : public testing::Test {
   void write(int more) {
     redis_client client{cluster_.redis_port(wait_for_leader()), 10'000};
     for (const auto end = written_ + more; written_ < end; ++written_)
-      ASSERT_EQ(client.run({"SET", "key-" + std::to_string(written_), value_of(written_)}).status,
-                kind::ok);
+      ASSERT_EQ(
+          client.run({"SET", "key-" + std::to_string(written_), numbered_value(written_)}).status,
+          kind::ok);
   }
   void expect_all_at(const std::string& node) {
     redis_client client{cluster_.redis_port(node), 10'000};
     EXPECT_EQ(client.run({"DBSIZE"}).text, std::to_string(written_)) << node;
     for (int i = 0; i < written_; ++i)
-      ASSERT_EQ(client.run({"GET", "key-" + std::to_string(i)}).text, value_of(i))
+      ASSERT_EQ(client.run({"GET", "key-" + std::to_string(i)}).text, numbered_value(i))
           << node << ", key " << i;
   }
   /// Transfers leadership to `node`, so that subsequent reads check the data of that node.

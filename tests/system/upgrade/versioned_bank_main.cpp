@@ -13,7 +13,7 @@ int main(int argc, char** argv) {
     bank.services[0].kind<versions::WideItem>("item");
   else
     bank.services[0].kind<versions::OldItem>("item");
-  if (std::getenv("BANK_COUNTER") != nullptr) bank.services.push_back(counter_service());
+  if (std::getenv("BANK_COUNTER") != nullptr) bank.services.push_back(record_counter_service());
   bank.frontends.push_back(
       {.config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
          // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.

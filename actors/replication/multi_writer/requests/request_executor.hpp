@@ -57,7 +57,7 @@ rejection disk_full_rejection(std::string_view disks, bool deletes_work);
 class request_executor {
  public:
   /// While `may_start_work` returns false, the executor rejects the steps with which a relay starts
-  /// timers, effects and deliveries (replication/work_gate.hpp).
+  /// timers, effects and deliveries (log_exchange/work_gate.hpp).
   request_executor(const node_context& node, const group& replica_group, store& local_store,
                    const log_backlog& backlog, std::function<bool()> may_start_work)
       : node_(node),

@@ -84,7 +84,7 @@ caf::behavior link_broker::make_behavior() {
   return {[this](const caf::io::new_data_msg& m) { on_data(m); },
           local,
           [this](const caf::io::data_transferred_msg& m) { on_transferred(m); },
-          [this](const task& work) { work(); },
+          [](const task& work) { work(); },
           [this](const caf::io::new_connection_msg& m) { on_accepted(m.handle); },
           [this](const caf::io::connection_closed_msg& m) {
             if (const auto connection = find_connection(m.handle.id())) on_closed(connection);

@@ -586,7 +586,7 @@ TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
 }
 
 /// The readiness of the nodes of a cluster with kv on a, b and c, and a proxy on d.
-struct Readiness : Verdict {
+struct ReadinessRules : Verdict {
   using service = service_state;
   using vote = vote_state;
   assignment& row = add_fourth_node();
@@ -618,7 +618,7 @@ struct Readiness : Verdict {
   }
 };
 
-TEST_F(Readiness, WaitsForEachReplicaThatMayVote) {
+TEST_F(ReadinessRules, WaitsForEachReplicaThatMayVote) {
   const auto waits = [&](const char* node, vote_state own) {
     return broken_rule(view_from(node, "abcd"), {service::FORWARDS, own}) ==
            readiness_rule::votes_current;
@@ -639,7 +639,7 @@ TEST_F(Readiness, WaitsForEachReplicaThatMayVote) {
   EXPECT_FALSE(waits("d", vote::UNKNOWN)) << "the move has begun after the start of d";
 }
 
-TEST_F(Readiness, OutlastsAnElectionButNoRefusal) {
+TEST_F(ReadinessRules, OutlastsAnElectionButNoRefusal) {
   const auto seen = view_from("a", "bd");
   EXPECT_EQ(broken_rule(seen, {service::WAITS, vote::CURRENT}), std::nullopt);
   EXPECT_EQ(broken_rule(seen, {service::FORWARDS, vote::CURRENT}, "c"), std::nullopt)
@@ -647,7 +647,7 @@ TEST_F(Readiness, OutlastsAnElectionButNoRefusal) {
   EXPECT_EQ(broken_rule(seen, {service::REFUSES, vote::CURRENT}), readiness_rule::accepts);
 }
 
-TEST_F(Readiness, NeedsTheLinksToAnExecutorAndItsQuorum) {
+TEST_F(ReadinessRules, NeedsTheLinksToAnExecutorAndItsQuorum) {
   const replica_condition proxy{service::FORWARDS, vote::NONE};
   EXPECT_EQ(broken_rule(view_from("d", "ab"), proxy), std::nullopt);
   EXPECT_EQ(broken_rule(view_from("d", "a"), proxy), readiness_rule::reaches_quorum);
@@ -663,7 +663,7 @@ TEST_F(Readiness, NeedsTheLinksToAnExecutorAndItsQuorum) {
   EXPECT_EQ(broken_rule(one_way, proxy, "b"), std::nullopt);
 }
 
-TEST_F(Readiness, FollowsTheResponses) {
+TEST_F(ReadinessRules, FollowsTheResponses) {
   auto seen = view_from("a", "bcd");
   seen.unserved = {"kv"};
   EXPECT_EQ(broken_rule(seen, {service::SERVES, vote::CURRENT}, "a"),
@@ -671,7 +671,7 @@ TEST_F(Readiness, FollowsTheResponses) {
 }
 
 // A request that crashes each instance would otherwise take all nodes out of the load balancer.
-TEST_F(Readiness, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
+TEST_F(ReadinessRules, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
   view.placements["kv"].kind = group_kind::lease;
   EXPECT_EQ(broken_rule(view_from("a", "")), readiness_rule::votes_current);
   EXPECT_EQ(broken_rule(view_from("a", ""), {service::REFUSES, vote::CURRENT}), std::nullopt);
@@ -683,12 +683,12 @@ TEST_F(Readiness, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
   EXPECT_EQ(lease_warning(seen), "this node does not grant the lease of kv yet");
 }
 
-TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
+TEST_F(ReadinessRules, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
   view.nodes[1].missing_groups = {"kv"};
   EXPECT_EQ(broken_rule(view_from("a", "bcd")), std::nullopt);
 }
 
-TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasAReplica) {
+TEST_F(ReadinessRules, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasAReplica) {
   view.nodes[2].missing_groups = {"kv"};
   view.nodes[2].membership = node_membership::draining;
   EXPECT_EQ(broken_rule(view_from("a", "bcd")), std::nullopt);
@@ -697,7 +697,7 @@ TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasARepl
   EXPECT_EQ(broken_rule(view_from("a", "bcd")), readiness_rule::votes_current);
 }
 
-TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhileTheGroupCanHelp) {
+TEST_F(ReadinessRules, WaitsForTheMetadataReplicaOnlyWhileTheGroupCanHelp) {
   using std::chrono::seconds;
   const auto waits = [](const node_snapshot& seen) {
     return awaits_metadata(seen, *timing::profile("lan"));

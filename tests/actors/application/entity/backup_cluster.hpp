@@ -22,7 +22,7 @@ inline constexpr replication_pattern backup_patterns[]{replication_pattern::lead
 
 inline us::app courier_and_counter_app() {
   auto application = courier_app();
-  application.services.push_back(counter_service());
+  application.services.push_back(record_counter_service());
   return application;
 }
 

@@ -104,12 +104,13 @@ TEST_P(Backup, HoldsTheStateOfOneMomentWhileWritesContinue) {
 TEST_P(Backup, WaitsForAReplicaThatLacksAnAcknowledgedWrite) {
   // With several writers, a replica that is cut off prevents the pause of the messages.
   const bool has_entities = GetParam() == replication_pattern::leader_follower;
-  backup_cluster source{options(1), [has_entities] {
-                          auto application = courier_and_counter_app();
-                          if (!has_entities)
-                            application.services = {us::service{"courier"}, counter_service()};
-                          return application;
-                        }};
+  backup_cluster source{
+      options(1), [has_entities] {
+        auto application = courier_and_counter_app();
+        if (!has_entities)
+          application.services = {us::service{"courier"}, record_counter_service()};
+        return application;
+      }};
   source.network().isolate({"a"});
   source.advance(3s);
   ASSERT_EQ(source.add("b", "x", 7), 7);
@@ -143,7 +144,7 @@ TEST_P(Backup, NeedsAQuorumEvenIfTheServiceAcknowledgesAtAllReplicas) {
   settings.acknowledge = us::acknowledgement::all;
   backup_cluster source{settings, [] {
                           auto application = courier_and_counter_app();
-                          application.services = {us::service{"courier"}, counter_service()};
+                          application.services = {us::service{"courier"}, record_counter_service()};
                           return application;
                         }};
   ASSERT_EQ(source.add("b", "x", 7), 7);
@@ -333,8 +334,9 @@ TEST(BackupFile, IsRefusedIfARecordIsMalformedDespiteValidChecksums) {
   us::encode_record("bad", us::to_bytes(total).replace(0, 8, 8, '\xff'), encoded);
   ASSERT_TRUE(writer.write_manifest({.partitions = {{"counter", 1}}}));
   ASSERT_TRUE(writer.write_records("counter", 0, encoded) && writer.write_summary());
-  EXPECT_THAT(error_text(us::backup::verify_backup(source_of(file), {1, {counter_service()}})),
-              HasSubstr("the record \"bad\" is malformed"));
+  EXPECT_THAT(
+      error_text(us::backup::verify_backup(source_of(file), {1, {record_counter_service()}})),
+      HasSubstr("the record \"bad\" is malformed"));
 }
 
 TEST(BackupFile, IsRefusedByAProgramThatPartitionsDifferently) {

@@ -224,7 +224,8 @@ class flows_cluster : public backup_cluster {
  public:
   explicit flows_cluster(std::uint32_t partitions)
       : backup_cluster({.seed = us::test_seed(), .partitions = partitions}, [] {
-          return us::app{.name = "flows", .services = {flows::flows_service(), counter_service()}};
+          return us::app{.name = "flows",
+                         .services = {flows::flows_service(), record_counter_service()}};
         }) {
     const auto outside = probe(us::ref<flows::outside>{});
     outside.on<flows::Work>([this](auto work) {

@@ -26,7 +26,7 @@ struct desk_cluster : backup_cluster {
             [] {
               us::service desks{"desks"};
               desks.add<flows::desk>("desk").add<prompt_desk>("prompt").keep_replies(20s);
-              return us::app{.name = "test", .services = {desks, counter_service()}};
+              return us::app{.name = "test", .services = {desks, record_counter_service()}};
             }) {}
 
   template <class Desk = prompt_desk>

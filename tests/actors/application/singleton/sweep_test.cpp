@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct sweep {
+struct singleton_sweep {
   const char* name;
   std::uint64_t seeds;
   bool lease;
@@ -35,7 +35,7 @@ void schedule_handovers(ticket_cluster& cluster) {
     });
 }
 
-class SingletonSweep : public ::testing::TestWithParam<sweep> {};
+class SingletonSweep : public ::testing::TestWithParam<singleton_sweep> {};
 
 TEST_P(SingletonSweep, IsSafeUnderFaultsAndReportsCorrectOutcomes) {
   const auto& params = GetParam();
@@ -82,8 +82,9 @@ TEST_P(SingletonSweep, IsSafeUnderFaultsAndReportsCorrectOutcomes) {
 
 INSTANTIATE_TEST_SUITE_P(
     Sweep, SingletonSweep,
-    ::testing::Values(sweep{"LeaseThreeBrutal", 200, true, {"a", "b", "c"}, intensity::brutal},
-                      sweep{"HeartbeatTwoBrutal", 60, false, {"a", "b"}, intensity::brutal}),
+    ::testing::Values(
+        singleton_sweep{"LeaseThreeBrutal", 200, true, {"a", "b", "c"}, intensity::brutal},
+        singleton_sweep{"HeartbeatTwoBrutal", 60, false, {"a", "b"}, intensity::brutal}),
     [](const auto& params) { return params.param.name; });
 
 }  // namespace

@@ -12,7 +12,7 @@
 
 #include <gmock/gmock.h>
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 
 using std::chrono_literals::operator""s;
 using std::chrono_literals::operator""ms;
@@ -175,4 +175,4 @@ class operated_cluster {
   std::map<std::string, std::unique_ptr<simulated_client>> clients_;
 };
 
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

@@ -4,7 +4,7 @@
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 #include "tests/support/soak.hpp"
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 namespace {
 
 class ForcedRecovery : public testing::TestWithParam<replication_pattern> {};
@@ -272,4 +272,4 @@ TEST(Recover, ContinuesWithoutAnyMemberOfTheMetadataGroup) {
 }
 
 }  // namespace
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

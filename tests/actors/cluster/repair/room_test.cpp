@@ -3,7 +3,7 @@
 #include "runtime/simulation/ports/sim_memory.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 namespace {
 
 constexpr move_config slow_moves{.bytes_per_second = 64u << 10};
@@ -126,4 +126,4 @@ TEST_P(Moves, WithoutProgressDegradeTheVerdict) {
 }
 
 }  // namespace
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

@@ -1,7 +1,7 @@
 // Tests clusters with slow disks, long links and zones, and the signals that name these causes.
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 namespace {
 
 bool is_unknown(const call_result<courier::Receipt>& call) {
@@ -224,4 +224,4 @@ TEST(Signals, NameARemovalThatARecoveryHasLeftWithoutASuccessor) {
 }
 
 }  // namespace
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

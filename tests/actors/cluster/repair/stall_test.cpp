@@ -2,7 +2,7 @@
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 namespace {
 
 /// Stands for a stage of partition 0 that never finishes its work.
@@ -70,4 +70,4 @@ TEST_P(StalledReplica, IsNotConfusedWithOneThatWaitsForADiskOrAQuorum) {
 }
 
 }  // namespace
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

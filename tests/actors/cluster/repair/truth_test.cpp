@@ -4,7 +4,7 @@
 
 #include <set>
 
-namespace understudy::repair {
+namespace understudy::repair_test {
 namespace {
 
 bool mentions(const std::string& text, std::string_view part) {
@@ -438,4 +438,4 @@ TEST_P(Truth, ResetsThatWaitForReadinessLoseNoQuorumDuringMoves) {
 }
 
 }  // namespace
-}  // namespace understudy::repair
+}  // namespace understudy::repair_test

@@ -78,7 +78,7 @@ TEST_P(LeaseFile, IsTrustedAgainAfterNextSave) {
 
 INSTANTIATE_TEST_SUITE_P(On, LeaseFile,
                          testing::Values(test::disk_kind::simulated, test::disk_kind::live),
-                         [](const auto& instance) { return test::to_string(instance.param); });
+                         [](const auto& instance) { return test::disk_kind_name(instance.param); });
 
 }  // namespace
 }  // namespace understudy::active_passive

@@ -7,7 +7,7 @@
 
 #include "messages/active_passive.capnp.h"
 
-namespace understudy::test {
+namespace understudy::test::role_transitions {
 namespace {
 
 using namespace std::chrono_literals;
@@ -165,4 +165,4 @@ TEST(RoleTransition, ShutdownDuringTakeoverDoesNotBlockOtherNodes) {
 }
 
 }  // namespace
-}  // namespace understudy::test
+}  // namespace understudy::test::role_transitions

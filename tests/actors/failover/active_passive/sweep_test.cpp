@@ -27,7 +27,7 @@ active_passive::group_timing drifting() {
   return timing;
 }
 
-struct sweep {
+struct group_sweep {
   const char* name;
   std::uint64_t seeds;
   active_passive::safety safety;
@@ -70,7 +70,7 @@ void inject_brief_failures(sim_group& group) {
       });
 }
 
-class ActivePassiveSweep : public ::testing::TestWithParam<sweep> {};
+class ActivePassiveSweep : public ::testing::TestWithParam<group_sweep> {};
 
 TEST_P(ActivePassiveSweep, IsSafeUnderFaultsAndLiveAfterHealing) {
   const auto& params = GetParam();
@@ -107,17 +107,19 @@ TEST_P(ActivePassiveSweep, IsSafeUnderFaultsAndLiveAfterHealing) {
 INSTANTIATE_TEST_SUITE_P(
     Sweep, ActivePassiveSweep,
     ::testing::Values(
-        sweep{"LeaseThreeRough", 400, safety::lease, {"a", "b", "c"}, "", intensity::rough},
-        sweep{"LeaseThreeBrutal", 600, safety::lease, {"a", "b", "c"}, "", intensity::brutal},
-        sweep{"LeaseWitnessBrutal", 400, safety::lease, {"a", "b", "w"}, "w", intensity::brutal},
-        sweep{"LeaseFiveBrutal",
-              200,
-              safety::lease,
-              {"a", "b", "c", "d", "e"},
-              "",
-              intensity::brutal},
-        sweep{"HeartbeatTwoBrutal", 300, safety::heartbeat, {"a", "b"}, "", intensity::brutal},
-        sweep{
+        group_sweep{"LeaseThreeRough", 400, safety::lease, {"a", "b", "c"}, "", intensity::rough},
+        group_sweep{"LeaseThreeBrutal", 600, safety::lease, {"a", "b", "c"}, "", intensity::brutal},
+        group_sweep{
+            "LeaseWitnessBrutal", 400, safety::lease, {"a", "b", "w"}, "w", intensity::brutal},
+        group_sweep{"LeaseFiveBrutal",
+                    200,
+                    safety::lease,
+                    {"a", "b", "c", "d", "e"},
+                    "",
+                    intensity::brutal},
+        group_sweep{
+            "HeartbeatTwoBrutal", 300, safety::heartbeat, {"a", "b"}, "", intensity::brutal},
+        group_sweep{
             "HeartbeatThreeRough", 200, safety::heartbeat, {"a", "b", "c"}, "", intensity::rough}),
     [](const auto& params) { return params.param.name; });
 

@@ -299,9 +299,10 @@ TEST_F(EmbeddedNode, WritesWhileJobsRunAndStopsThemWhenItStops) {
   EXPECT_EQ(running_jobs, 0u);
 }
 
-TEST_F(EmbeddedNode, StopsAlthoughAJobIgnoresItsStopToken) {
-  if (!us::test::is_soak())
-    GTEST_SKIP() << "waits for 5 s; plain_actor_test does so in virtual time";
+using EmbeddedNodeSoak = EmbeddedNode;
+
+// Waits for 5 s. The tests of plain actors do so in virtual time.
+TEST_F(EmbeddedNodeSoak, StopsAlthoughAJobIgnoresItsStopToken) {
   is_gate_open = false;
   auto node = start_ready(options_of('a'));
   ASSERT_TRUE(node->call<Item>(us::ref<job_starter>{"a"}).wait().done());

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 // With the fastest allowed clock on the voter and the slowest on the leader, the lease must still
 // expire no later than the voter's grant.
-TEST(Lease, NeverOutlastsGrantUnderWorstCaseDrift) {
+TEST(LeaseDuration, NeverOutlastsGrantUnderWorstCaseDrift) {
   for (const std::uint32_t ppm : {0u, 500u, 10'000u, 50'000u, 500'000u}) {
     const double rate = ppm / 1e6;
     for (const duration promise : {duration{1ms}, duration{150ms}, duration{3s}, duration{1h}}) {

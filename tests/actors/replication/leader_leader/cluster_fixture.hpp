@@ -14,7 +14,7 @@
 
 #include "tests/support/record_counter.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 
 inline cluster_options leaders(std::size_t nodes, std::uint64_t seed) {
   return {.nodes = nodes, .seed = seed, .replication = replication_pattern::leader_leader};
@@ -131,4 +131,4 @@ class writers {
   bool over_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::leader_leader

@@ -2,7 +2,7 @@
 // writes.
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 // Network partition {a} | {b}: both sides accept writes, and the replicas converge after the
 // partition heals.
 TEST(LeaderLeader, BothSidesOfANetworkPartitionAcceptWrites) {
-  simulated_cluster cluster{leaders(2, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(2, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().split({"a"}, {"b"});
   cluster.advance(1s);
@@ -25,7 +25,7 @@ TEST(LeaderLeader, BothSidesOfANetworkPartitionAcceptWrites) {
 
 // All three nodes are isolated. Each node continues to serve reads and writes from local state.
 TEST(LeaderLeader, IsolatedNodesServeReadsAndWrites) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 5);
   ASSERT_TRUE(agree(cluster));
@@ -43,7 +43,7 @@ TEST(LeaderLeader, IsolatedNodesServeReadsAndWrites) {
 // A write supersedes the versions that causally precede the write, even if the writer's wall clock
 // is 700 days behind.
 TEST(LeaderLeader, ClockYearsBehindDoesNotLoseWrites) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 1);
   ASSERT_TRUE(agree(cluster));
@@ -55,7 +55,7 @@ TEST(LeaderLeader, ClockYearsBehindDoesNotLoseWrites) {
 }
 
 TEST(LeaderLeader, AcknowledgedWritesSurvivePowerLossOnAllNodes) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   writers clients{cluster};
   cluster.advance(2s);
@@ -72,7 +72,7 @@ TEST(LeaderLeader, AcknowledgedWritesSurvivePowerLossOnAllNodes) {
 // With `acknowledgement::quorum`, a write is acknowledged only after a second replica has stored
 // the write durably.
 TEST(LeaderLeader, WriteWaitsForTheRequestedAcknowledgementLevel) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().isolate({"a"});
   cluster.advance(1s);
@@ -122,4 +122,4 @@ TEST(LeaderLeader, RejectedRequestCanBeRetriedWithTheSameIdempotencyKey) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

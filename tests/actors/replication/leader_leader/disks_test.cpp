@@ -5,7 +5,7 @@
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 #include "tests/support/soak.hpp"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 // write under a new origin, because the next sequence numbers of the old origin are already in use.
 TEST(LeaderLeaderDisks, NodeRecoversOwnWritesFromPeersAfterDiskRollback) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 1; i <= 2; ++i) add_now(cluster, "b", std::to_string(i));
     cluster.advance(1s);
@@ -34,7 +34,7 @@ TEST(LeaderLeaderDisks, NodeRecoversOwnWritesFromPeersAfterDiskRollback) {
 // Node b restarts after a disk rollback while isolated. The new writes of b must not reuse the dots
 // of writes 3 to 5, which the rollback removed from b's disk.
 TEST(LeaderLeaderDisks, NodeWritesUnderAnotherOriginAfterDiskRollback) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   for (int i = 1; i <= 2; ++i) add_now(cluster, "b", std::to_string(i));
   const auto then = cluster.node("b").disk().back_up();
@@ -55,7 +55,7 @@ TEST(LeaderLeaderDisks, NodeWritesUnderAnotherOriginAfterDiskRollback) {
 // peers. Otherwise clients would see existing records as missing.
 TEST(LeaderLeaderDisks, EmptyNodeServesOnlyAfterCatchingUp) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 0; i < 10; ++i) add_now(cluster, "a", std::to_string(i));
     ASSERT_TRUE(agree(cluster));
@@ -73,7 +73,7 @@ TEST(LeaderLeaderDisks, EmptyNodeServesOnlyAfterCatchingUp) {
 // snapshot. Node c then restarts with an empty disk and needs a second snapshot.
 TEST(LeaderLeaderDisks, NodeBehindTheRetainedLogCatchesUpFromASnapshot) {
   for_each_seed(1, test::soak_seeds(3), [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     add_now(cluster, "c", "before");
     ASSERT_TRUE(agree(cluster));
@@ -99,7 +99,7 @@ TEST(LeaderLeaderDisks, NodeBehindTheRetainedLogCatchesUpFromASnapshot) {
 // The disk of an empty node is too small for the snapshot. The node serves no requests, and catches
 // up once space is available.
 TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   writers clients{cluster, 10ms, 2000};
   cluster.advance(10s);
@@ -120,7 +120,7 @@ TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
 // Node d joins under write load.
 TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
   for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     writers clients{cluster};
     cluster.advance(1s);
@@ -141,7 +141,7 @@ TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
 // the peers detect the gap.
 TEST(LeaderLeaderDisks, EntriesOfAPreviousIncarnationAreFetchedImmediately) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     cluster.network().isolate({"a"});
     add_now(cluster, "a", "x");
@@ -163,7 +163,7 @@ void put_into_another_cluster(simulated_cluster& cluster, const std::string& nod
 // data, regardless of the order in which the nodes start.
 TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
   for (const bool before : {false, true}) {
-    simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+    simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     cluster.advance(5s);
     cluster.node("c").crash();
@@ -182,7 +182,7 @@ TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
 
 // When two nodes have different cluster ids, either node could be the foreign node.
 TEST(LeaderLeaderDisks, ForeignNodeDoesNotStopAServingNode) {
-  simulated_cluster cluster{leaders(2, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(2, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
   cluster.node("b").crash();
@@ -197,7 +197,7 @@ TEST(LeaderLeaderDisks, ForeignNodeDoesNotStopAServingNode) {
 
 // The files of a test cluster name the address of c, whose own peers are down.
 TEST(LeaderLeaderDisks, AForeignMajorityThatConnectsDoesNotStopANode) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
   for (const auto* node : {"a", "b"}) cluster.node(node).crash();
@@ -212,7 +212,7 @@ TEST(LeaderLeaderDisks, AForeignMajorityThatConnectsDoesNotStopANode) {
 // loss.
 TEST(LeaderLeaderDisks, CorruptLogIsRebuiltFromPeers) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 0; i < 20; ++i) add_now(cluster, i % 2 == 0 ? "a" : "c", std::to_string(i));
     ASSERT_TRUE(agree(cluster));
@@ -230,7 +230,7 @@ TEST(LeaderLeaderDisks, CorruptLogIsRebuiltFromPeers) {
 // older entries are corrupt. Recovery must preserve the latest writes.
 TEST(LeaderLeaderDisks, UnreplicatedWritesAreRecoveredFromACorruptLog) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 0; i < 20; ++i) add_now(cluster, "c", std::to_string(i));
     ASSERT_TRUE(agree(cluster));
@@ -256,7 +256,7 @@ TEST(LeaderLeaderDisks, UnreplicatedWritesAreRecoveredFromACorruptLog) {
 
 // The writes that only c had are lost with the start of its log. The second log has no such writes.
 TEST(LeaderLeaderDisks, ARepairDeletesOnlyTheLogsThatThePeersHaveReplaced) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   auto& disk = cluster.node("c").disk();
   const auto write_and_repair = [&] {
@@ -281,7 +281,7 @@ TEST(LeaderLeaderDisks, ARepairDeletesOnlyTheLogsThatThePeersHaveReplaced) {
 // All change logs are corrupt, so no node can send a snapshot. No node sets a log aside until one
 // peer has an intact log again.
 TEST(LeaderLeaderDisks, CorruptLogsAreKeptUntilAPeerHasAnIntactLog) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   for (int i = 0; i < 20; ++i) add_now(cluster, "a", std::to_string(i));
   ASSERT_TRUE(agree(cluster));
@@ -306,7 +306,7 @@ TEST(LeaderLeaderDisks, CorruptLogsAreKeptUntilAPeerHasAnIntactLog) {
 // disk is intact.
 TEST(LeaderLeaderDisks, TransientReadErrorsDoNotDiscardTheLog) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(3, seed), counter_service};
+    simulated_cluster cluster{leaders(3, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     for (int i = 0; i < 20; ++i) add_now(cluster, "c", std::to_string(i));
     ASSERT_TRUE(agree(cluster));
@@ -324,7 +324,7 @@ TEST(LeaderLeaderDisks, TransientReadErrorsDoNotDiscardTheLog) {
 // If the sender crashes during a snapshot transfer, the receiver must discard the partial snapshot.
 TEST(LeaderLeaderDisks, ReceiverSurvivesSenderCrashDuringSnapshotTransfer) {
   for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {
-    simulated_cluster cluster{leaders(2, seed), counter_service};
+    simulated_cluster cluster{leaders(2, seed), record_counter_service};
     ASSERT_TRUE(all_lead(cluster));
     cluster.node("b").crash();
     writers clients{cluster, 10ms, 2000};
@@ -344,4 +344,4 @@ TEST(LeaderLeaderDisks, ReceiverSurvivesSenderCrashDuringSnapshotTransfer) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

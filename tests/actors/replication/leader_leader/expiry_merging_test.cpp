@@ -7,7 +7,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -292,4 +292,4 @@ TEST_F(ExpiryMerging, WatchOfAnAbsentKeyFailsOnlyIfThatKeyIsWritten) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

@@ -6,7 +6,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -141,4 +141,4 @@ TEST_F(OtherSystems, FlushRemovesOnlyObservedWrites) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

@@ -9,7 +9,7 @@
 
 #include "apps/kv/kv.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -74,4 +74,4 @@ TEST(LeaderLeaderSweep, KvReplicasConvergeAfterAnyFault) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

@@ -1,7 +1,7 @@
 // Records whose siblings together exceed the largest frame of a link.
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -71,4 +71,4 @@ TEST(LeaderLeaderLargeRecords, AStalledTransferIsReported) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

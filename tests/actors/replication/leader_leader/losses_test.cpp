@@ -7,7 +7,7 @@
 
 #include "tests/runtime/service/crdt/merges.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -80,7 +80,7 @@ TEST(LeaderLeaderLosses, EachLostRequestIsListedOnce) {
 
 // Concurrent additions to a CRDT counter are summed, so no write is lost.
 TEST(LeaderLeaderLosses, ACounterLosesNothing) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x", 100);
   ASSERT_TRUE(agree(cluster));
@@ -373,4 +373,4 @@ TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

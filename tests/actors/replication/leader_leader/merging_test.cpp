@@ -5,7 +5,7 @@
 
 #include "tests/support/record_tags.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -110,4 +110,4 @@ TEST(LeaderLeaderMerging, ServiceMergeFunctionCombinesAllSiblings) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

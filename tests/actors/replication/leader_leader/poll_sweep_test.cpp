@@ -4,7 +4,7 @@
 #include "tests/runtime/service/crdt/polls.hpp"
 #include "tests/support/soak.hpp"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -112,4 +112,4 @@ TEST(PollSweep, EveryAcknowledgedVoteCountsAndNoneIsListedAsLost) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

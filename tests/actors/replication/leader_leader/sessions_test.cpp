@@ -13,7 +13,7 @@
 #include "messages/multi_writer.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -27,7 +27,7 @@ call_result<counter::Total> get(simulated_cluster& cluster, const std::string& n
 // Network partition {a} | {b, c}: a client writes one record at a and reads another client's write
 // at a. Reads at b and c with the client's session token must wait for both writes.
 TEST(LeaderLeaderSessions, ClientReadsObservedWritesAfterSwitchingLeaders) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(1s);
   cluster.network().split({"a"}, {"b", "c"});
@@ -54,7 +54,7 @@ TEST(LeaderLeaderSessions, ClientReadsObservedWritesAfterSwitchingLeaders) {
 }
 
 TEST(LeaderLeaderSessions, ReadIsRejectedWhenTheSessionBarrierTimesOut) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.network().split({"a"}, {"b", "c"});
   auto wrote = add(cluster, "a", "x");
@@ -70,7 +70,7 @@ TEST(LeaderLeaderSessions, ReadIsRejectedWhenTheSessionBarrierTimesOut) {
 // Idle leaders exchange version vectors too rarely to satisfy a tight staleness bound, so a leader
 // queries the peers before serving a bounded read.
 TEST(LeaderLeaderSessions, IdleLeaderEnforcesTheStalenessBound) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
   const read_policy recent{.mode = read_policy::kind::bounded, .staleness = 50ms};
@@ -89,7 +89,7 @@ TEST(LeaderLeaderSessions, IdleLeaderEnforcesTheStalenessBound) {
 // Each leader sends a SyncStatus to each peer 50 times per second while there are new writes, and
 // once per second when idle.
 TEST(LeaderLeaderSessions, IdleLeadersSendFewStatusMessages) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t told = 0;
   cluster.network().set_observer([&](const sim::frame_event& seen) {
@@ -109,7 +109,7 @@ TEST(LeaderLeaderSessions, IdleLeadersSendFewStatusMessages) {
 // The leaders are idle when c crashes, so no missing message has revealed the crash before the
 // write starts.
 TEST(LeaderLeaderSessions, IdleLeadersDetectACrashedPeerPromptly) {
-  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   cluster.advance(5s);
   cluster.node("c").crash();
@@ -173,7 +173,7 @@ frame hostile_addition(const address& from, const replica_id& executor, std::int
 }
 
 TEST(LeaderLeaderSessions, RequestThatCannotBeCopiedIsRejected) {
-  simulated_cluster cluster{leaders(2, test_seed()), counter_service};
+  simulated_cluster cluster{leaders(2, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   std::size_t answers = 0;
   cluster.network().set_observer([&](const sim::frame_event& seen) {
@@ -201,4 +201,4 @@ TEST(LeaderLeaderSessions, RequestThatCannotBeCopiedIsRejected) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

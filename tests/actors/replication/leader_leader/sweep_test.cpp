@@ -3,7 +3,7 @@
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 #include "tests/support/soak.hpp"
 
-namespace understudy {
+namespace understudy::leader_leader {
 namespace {
 
 using namespace std::chrono_literals;
@@ -19,7 +19,7 @@ cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights
 TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal})
     sweep(under(how, {}), test::soak_seeds(60), [](const cluster_options& with) {
-      simulated_cluster cluster{with, counter_service};
+      simulated_cluster cluster{with, record_counter_service};
       writers clients{cluster, 20ms, 500};
       cluster.run_safety_phase();
       clients.end();
@@ -28,4 +28,4 @@ TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::leader_leader

@@ -17,7 +17,7 @@ call_result<kv::Reply> run_with(simulated_cluster& cluster, const std::string& n
 
 TEST(LeaderlessAtMostOnce, ACounterMatchesTheOutcomesDespiteRepeatedPartitions) {
   for_each_seed(1, 2, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaderless_options(4, seed), counter_service};
+    simulated_cluster cluster{leaderless_options(4, seed), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     increment_load load{cluster, cluster.nodes()};
     for (int i = 0; i < 3; ++i) {
@@ -35,7 +35,7 @@ TEST(LeaderlessAtMostOnce, ACounterMatchesTheOutcomesDespiteRepeatedPartitions) 
 
 TEST(LeaderlessAtMostOnce, ACounterMatchesTheOutcomesWhicheverReplicaFails) {
   for (const auto fail : {&sim::node::kill, &sim::node::crash, &sim::node::pause}) {
-    simulated_cluster cluster{leaderless_options(5), counter_service};
+    simulated_cluster cluster{leaderless_options(5), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     increment_load load{cluster, {"d", "e"}};
     for (const auto* node : {"a", "b", "c"}) {
@@ -54,7 +54,7 @@ TEST(LeaderlessAtMostOnce, ACounterMatchesTheOutcomesWhicheverReplicaFails) {
 }
 
 TEST(LeaderlessAtMostOnce, AWriteIsUnknownIfTheReplicaFallsSilentAfterExecuting) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "d", "x");
   cluster.network().cut("a", "d");
@@ -80,7 +80,7 @@ TEST(LeaderlessAtMostOnce, ADeletedKeyStaysDeletedAfterAOneWayPartition) {
 
 // The new process cannot know whether the previous process has seen another attempt.
 TEST(LeaderlessAtMostOnce, ARestartedReplicaExecutesNoWriteForThePreviousIncarnation) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "d", "x");
   cluster.advance(1s);
@@ -136,7 +136,7 @@ TEST(LeaderlessAtMostOnce, ADuplicateOfARejectedRequestIsNotExecuted) {
 }
 
 TEST(LeaderlessIdempotencyKeys, AreRecognizedByEveryReplicaAlsoAfterARestart) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   const submit_options keyed{.idempotency_key = 7};
   for (const auto& node : cluster.nodes()) EXPECT_EQ(add(cluster, node, "x", keyed), 1);

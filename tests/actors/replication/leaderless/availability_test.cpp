@@ -40,7 +40,7 @@ void throttle(simulated_cluster& cluster, const std::string& node, std::uint64_t
 /// Applies `inject` to each of three replicas in turn, and expects no pause at the other two.
 void expect_no_pause(const std::function<void(simulated_cluster&, const std::string&)>& inject) {
   for (const std::string faulty : {"a", "b", "c"}) {
-    simulated_cluster cluster{leaderless_options(3), counter_service};
+    simulated_cluster cluster{leaderless_options(3), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     auto healthy = cluster.nodes();
     std::erase(healthy, faulty);
@@ -69,14 +69,14 @@ TEST(LeaderlessAvailability, ASlowLinkCausesNoPause) {
 }
 
 TEST(LeaderlessAvailability, TwoPausedReplicasOfFiveCauseNoPause) {
-  simulated_cluster cluster{leaderless_options(5, test_seed(), 5), counter_service};
+  simulated_cluster cluster{leaderless_options(5, test_seed(), 5), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster, 5));
   for (const auto* node : {"a", "b"}) cluster.node(node).pause();
   EXPECT_LT(longest_latency_ms(cluster, {"c", "d", "e"}, 600ms), no_pause_ms);
 }
 
 TEST(LeaderlessAvailability, AReplicaWithAHungDiskRepliesOnceTwoPeersHaveStoredTheWrite) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "a", "x");
   cluster.node("a").disk().hang();
@@ -86,7 +86,7 @@ TEST(LeaderlessAvailability, AReplicaWithAHungDiskRepliesOnceTwoPeersHaveStoredT
 // Every later entry of b depends on the last entry of a, so c must fetch that entry from b.
 TEST(LeaderlessAvailability, TheLastEntryOfADeadReplicaBlocksNoPeer) {
   for (const auto* node : {"b", "c"}) {
-    simulated_cluster cluster{leaderless_options(3), counter_service};
+    simulated_cluster cluster{leaderless_options(3), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     cluster.network().cut("a", "c");
     add(cluster, "a", "x");
@@ -100,7 +100,7 @@ TEST(LeaderlessAvailability, TheLastEntryOfADeadReplicaBlocksNoPeer) {
 TEST(LeaderlessAvailability, ALargeClusterWithLongDelaysAnswersWithinAFewRoundTrips) {
   auto options = leaderless_options(12);
   options.timing = *timing::profile("wan");
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster, 3, 60s));
   cluster.network().set_delay(150ms, 160ms);
   cluster.advance(10s);
@@ -113,7 +113,7 @@ TEST(LeaderlessAvailability, ALargeClusterWithLongDelaysAnswersWithinAFewRoundTr
 
 TEST(LeaderlessForwarding, SkipsADeadReplica) {
   for (const auto fail : {&sim::node::kill, &sim::node::crash, &sim::node::pause}) {
-    simulated_cluster cluster{leaderless_options(4), counter_service};
+    simulated_cluster cluster{leaderless_options(4), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     longest_latency_ms(cluster, {"d"}, 500ms);
     (cluster.node("a").*fail)();
@@ -123,7 +123,7 @@ TEST(LeaderlessForwarding, SkipsADeadReplica) {
 }
 
 TEST(LeaderlessForwarding, RetriesAReadAtAnotherReplica) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "d", "x");
   cluster.advance(1s);
@@ -134,7 +134,7 @@ TEST(LeaderlessForwarding, RetriesAReadAtAnotherReplica) {
 }
 
 TEST(LeaderlessForwarding, SkipsASlowReplica) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "d", "x");
   auto& link = cluster.network().rules_for("d", "a");
@@ -145,7 +145,7 @@ TEST(LeaderlessForwarding, SkipsASlowReplica) {
 
 TEST(LeaderlessForwarding, AGracefulStopFailsNoRequest) {
   for_each_seed(1, 3, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaderless_options(5, seed), counter_service};
+    simulated_cluster cluster{leaderless_options(5, seed), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     increment_load load{cluster, {"d", "e"}};
     for (const auto* node : {"a", "b", "c", "a"}) {

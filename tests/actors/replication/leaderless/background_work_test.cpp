@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 /// Returns the counter service with a task that increments the counter "ticks" every 100 ms.
 service ticking_service() {
-  auto ticking = counter_service();
+  auto ticking = record_counter_service();
   ticking.every(100ms, [](records<counter::Total>& totals) {
     totals["ticks"].edit().setValue(totals["ticks"].read().getValue() + 1);
   });
@@ -156,7 +156,7 @@ TEST(LeaderlessTraffic, TheExpiryTaskOfAnIdlePartitionStartsNoReadQuorum) {
 }
 
 TEST(LeaderlessTraffic, AnIdleClusterWritesNothingAndSendsOnlyHeartbeats) {
-  simulated_cluster cluster{leaderless_options(5), counter_service};
+  simulated_cluster cluster{leaderless_options(5), record_counter_service};
   for (const auto& node : cluster.nodes()) add(cluster, node, "x");
   cluster.advance(5s);
   const auto disk_operations = [&] {

@@ -12,7 +12,7 @@ const read_policy all_reads{read_policy::kind::all};
 
 TEST(LeaderlessLevels, EveryNodeAcceptsRequestsWithOrWithoutAReplica) {
   for (const std::size_t nodes : {3u, 5u}) {
-    simulated_cluster cluster{leaderless_options(nodes), counter_service};
+    simulated_cluster cluster{leaderless_options(nodes), record_counter_service};
     std::int64_t total = 0;
     for (const auto& node : cluster.nodes()) EXPECT_EQ(add(cluster, node, "x"), ++total);
     for (const auto& node : cluster.nodes()) EXPECT_EQ(get(cluster, node, "x"), total);
@@ -36,7 +36,8 @@ TEST(LeaderlessLevels, EveryNodeServesEveryPartition) {
 }
 
 TEST(LeaderlessLevels, ALoneReplicaOfAnAsyncServiceAcceptsWritesAlsoAfterARestart) {
-  auto cluster = make_cluster(leaderless_options(4), counter_service, acknowledgement::async);
+  auto cluster =
+      make_cluster(leaderless_options(4), record_counter_service, acknowledgement::async);
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"a", "b"}) cluster.node(node).crash();
   EXPECT_EQ(add(cluster, "c", "x"), 1);
@@ -53,7 +54,8 @@ TEST(LeaderlessLevels, ALoneReplicaOfAnAsyncServiceAcceptsWritesAlsoAfterARestar
 }
 
 TEST(LeaderlessLevels, BothSidesOfAPartitionAcceptAsyncWritesAndConverge) {
-  auto cluster = make_cluster(leaderless_options(5), counter_service, acknowledgement::async);
+  auto cluster =
+      make_cluster(leaderless_options(5), record_counter_service, acknowledgement::async);
   ASSERT_TRUE(wait_until_serving(cluster));
   cluster.network().split({"a", "b", "d"}, {"c", "e"});
   for (const auto* node : {"a", "b", "c"}) add(cluster, node, "x");
@@ -66,7 +68,7 @@ TEST(LeaderlessLevels, BothSidesOfAPartitionAcceptAsyncWritesAndConverge) {
 }
 
 TEST(LeaderlessLevels, TheFirstRequestOfAClientCanLowerBothLevels) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"a", "b"}) cluster.node(node).crash();
   cluster.advance(1s);
@@ -84,7 +86,8 @@ TEST(LeaderlessLevels, TheFirstRequestOfAClientCanLowerBothLevels) {
 }
 
 TEST(LeaderlessLevels, ReadLevelAllSeesAWriteThatOnlyOneReplicaHas) {
-  auto cluster = make_cluster(leaderless_options(3), counter_service, acknowledgement::async);
+  auto cluster =
+      make_cluster(leaderless_options(3), record_counter_service, acknowledgement::async);
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.network().clog("a", node, 50ms);
   add(cluster, "a", "x");
@@ -95,7 +98,7 @@ TEST(LeaderlessLevels, ReadLevelAllSeesAWriteThatOnlyOneReplicaHas) {
 }
 
 TEST(LeaderlessLevels, AQuorumRequestSeesAWriteThatTheLocalReplicaHasMissed) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   EXPECT_EQ(get(cluster, "c", "x"), 0);
   cluster.network().split({"a"}, {"c"});
@@ -109,7 +112,7 @@ TEST(LeaderlessLevels, AQuorumRequestSeesAWriteThatTheLocalReplicaHasMissed) {
 
 // If the read returned early and node a then failed, a later read could go back.
 TEST(LeaderlessLevels, AQuorumReadWaitsUntilAMajorityHasStoredTheVersion) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
   add(cluster, "a", "x", one_replica);
@@ -121,7 +124,7 @@ TEST(LeaderlessLevels, AQuorumReadWaitsUntilAMajorityHasStoredTheVersion) {
 }
 
 TEST(LeaderlessLevels, AReadWhoseVersionNeverReachesAMajorityIsRejected) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
   add(cluster, "a", "x", one_replica);
@@ -133,7 +136,7 @@ TEST(LeaderlessLevels, AReadWhoseVersionNeverReachesAMajorityIsRejected) {
 }
 
 TEST(LeaderlessLevels, TooFewReachableReplicasGiveARejectionWithTheNumbers) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   cluster.network().isolate({"a"});
   EXPECT_EQ(outcome_of(cluster, begin_add(cluster, "a", "x")),
@@ -150,7 +153,7 @@ TEST(LeaderlessLevels, TooFewReachableReplicasGiveARejectionWithTheNumbers) {
 }
 
 TEST(LeaderlessLevels, TooFewAcknowledgementsGiveAnUnknownOutcomeWithTheNumbers) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   cluster.node("c").disk().hang();
   EXPECT_THAT(
@@ -160,7 +163,7 @@ TEST(LeaderlessLevels, TooFewAcknowledgementsGiveAnUnknownOutcomeWithTheNumbers)
 }
 
 TEST(LeaderlessSessions, ALocalReadWithATokenSeesTheWriteOfAnotherNode) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"a", "b"}) cluster.network().clog(node, "c", 300ms);
   const auto write = finish(cluster, begin_add(cluster, "a", "x"));
@@ -173,8 +176,8 @@ TEST(LeaderlessSessions, ALocalReadWithATokenSeesTheWriteOfAnotherNode) {
 }
 
 TEST(LeaderlessSessions, ATokenForWritesThatNoReplicaHasIsRejected) {
-  simulated_cluster other{leaderless_options(3, 1), counter_service};
-  simulated_cluster cluster{leaderless_options(3, 2), counter_service};
+  simulated_cluster other{leaderless_options(3, 1), record_counter_service};
+  simulated_cluster cluster{leaderless_options(3, 2), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   ASSERT_TRUE(wait_until_serving(other));
   const auto token = finish(other, begin_add(other, "a", "x")).session_token();
@@ -189,7 +192,7 @@ TEST(LeaderlessSessions, ATokenForWritesThatNoReplicaHasIsRejected) {
 duration forwarded_write_latency(bool clients_coordinate) {
   auto options = leaderless_options(4);
   options.clients_coordinate = clients_coordinate;
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   cluster.network().set_delay(10ms, 10ms);
   EXPECT_TRUE(wait_until_serving(cluster));
   add(cluster, "d", "x");
@@ -207,7 +210,7 @@ TEST(LeaderlessClientCoordinator, SavesOneHop) {
 TEST(LeaderlessClientCoordinator, RepeatsTheReplyOfAnOldIdempotencyKeyWithoutDelay) {
   auto options = leaderless_options(3);
   options.clients_coordinate = true;
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   EXPECT_EQ(add(cluster, "a", "x", {.idempotency_key = 7}), 1);
   cluster.advance(1s);
@@ -218,7 +221,7 @@ TEST(LeaderlessClientCoordinator, RepeatsTheReplyOfAnOldIdempotencyKeyWithoutDel
 TEST(LeaderlessClientCoordinator, WaitsForTheWriteQuorum) {
   auto options = leaderless_options(4);
   options.clients_coordinate = true;
-  simulated_cluster cluster{options, counter_service};
+  simulated_cluster cluster{options, record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
   EXPECT_THAT(outcome_of(cluster, begin_add(cluster, "d", "x")),

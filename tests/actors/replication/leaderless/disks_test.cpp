@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 
 TEST(LeaderlessDisks, AcknowledgedWritesSurviveAPowerLossOfAllNodes) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
-    simulated_cluster cluster{leaderless_options(5, seed), counter_service};
+    simulated_cluster cluster{leaderless_options(5, seed), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     increment_load load{cluster, cluster.nodes()};
     cluster.advance(50ms + seed * 450us);
@@ -20,7 +20,7 @@ TEST(LeaderlessDisks, AcknowledgedWritesSurviveAPowerLossOfAllNodes) {
 }
 
 TEST(LeaderlessDisks, AnEntryInAPeersMemoryDoesNotCountForTheWriteQuorum) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
   const auto write = begin_add(cluster, "a", "x");
@@ -31,7 +31,7 @@ TEST(LeaderlessDisks, AnEntryInAPeersMemoryDoesNotCountForTheWriteQuorum) {
 }
 
 TEST(LeaderlessDisks, AGracefulStopWaitsUntilThePeersHaveStoredTheLastEntry) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   for (const auto* node : {"b", "c"}) cluster.node(node).disk().hang();
   add(cluster, "a", "x", one_replica);
@@ -64,7 +64,7 @@ void expect_b_to_wait_for_a(simulated_cluster& cluster) {
 }
 
 TEST(LeaderlessDisks, AnEmptyReplicaCountsOnlyAfterMergingWithBothPeers) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   write_without_c_and_crash(cluster);
   cluster.node("b").restart_empty();
@@ -75,7 +75,7 @@ TEST(LeaderlessDisks, AnEmptyReplicaCountsOnlyAfterMergingWithBothPeers) {
 TEST(LeaderlessDisks, AnOldReplyFromTheFirstStartFormsNoEmptyQuorum) {
   int writes = 0;
   for (auto cut_at = 0ms; cut_at < 100ms; cut_at += 4ms) {
-    simulated_cluster cluster{leaderless_options(3), counter_service};
+    simulated_cluster cluster{leaderless_options(3), record_counter_service};
     cluster.advance(cut_at);
     cluster.network().isolate({"a"});
     if (outcome_of(cluster, begin_add(cluster, "b", "x")) != "done") continue;
@@ -91,7 +91,7 @@ TEST(LeaderlessDisks, AnOldReplyFromTheFirstStartFormsNoEmptyQuorum) {
 
 // Node c has never seen the newer state of b, so only the file metadata reveals the restore.
 TEST(LeaderlessDisks, FilesFromABackupCountAsALostDisk) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "a", "before");
   ASSERT_TRUE(converges(cluster));
@@ -106,7 +106,7 @@ TEST(LeaderlessDisks, FilesFromABackupCountAsALostDisk) {
 TEST(LeaderlessDisks, PeersDetectARolledBackDisk) {
   int detected = 0;
   for_each_seed(1, 10, [&detected](std::uint64_t seed) {
-    simulated_cluster cluster{leaderless_options(3, seed), counter_service};
+    simulated_cluster cluster{leaderless_options(3, seed), record_counter_service};
     ASSERT_TRUE(wait_until_serving(cluster));
     const auto backup = cluster.node("b").disk().back_up();
     add(cluster, "a", "x");
@@ -126,7 +126,7 @@ TEST(LeaderlessDisks, PeersDetectARolledBackDisk) {
 }
 
 TEST(LeaderlessDisks, TheLossOfAMajorityOfTheDisksIsLogged) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   add(cluster, "a", "x");
   cluster.advance(50ms);
@@ -138,7 +138,7 @@ TEST(LeaderlessDisks, TheLossOfAMajorityOfTheDisksIsLogged) {
 }
 
 TEST(LeaderlessDisks, AReplicaThatInstallsASnapshotFailsNoRequest) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   cluster.node("a").kill();
   for (int i = 0; i < 100; ++i) add(cluster, "b", std::string(20'000, 'n'));
@@ -154,7 +154,7 @@ TEST(LeaderlessDisks, AReplicaThatInstallsASnapshotFailsNoRequest) {
 }
 
 TEST(LeaderlessDisks, RestoredReplicasWithCompactedLogsExchangeSnapshots) {
-  simulated_cluster cluster{leaderless_options(2), counter_service};
+  simulated_cluster cluster{leaderless_options(2), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster, 2));
   cluster.network().isolate({"a"});
   for (const auto& node : cluster.nodes()) {
@@ -172,7 +172,7 @@ TEST(LeaderlessDisks, RestoredReplicasWithCompactedLogsExchangeSnapshots) {
 }
 
 TEST(LeaderlessDisks, AReplicaThatOnePeerCannotHearFetchesNoSnapshot) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   cluster.world().play({{{0s, 1h, fault_kind::cut_one_way, {"b", "a"}}}});
   for (int i = 0; i < 100; ++i) add(cluster, "c", std::string(20'000, 'n'));

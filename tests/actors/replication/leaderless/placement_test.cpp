@@ -29,15 +29,16 @@ TEST(SelectReplica, NeverSelectsAnUnavailableReplica) {
 void reinstall(simulated_cluster& cluster, const std::string& node,
                const cluster_options& options) {
   cluster.node(node).crash();
-  cluster.node(node).set_next_program(make_program(
-      {.name = "counter", .services = {counter_service()}}, simulated_config("counter", options)));
+  cluster.node(node).set_next_program(
+      make_program({.name = "counter", .services = {record_counter_service()}},
+                   simulated_config("counter", options)));
   cluster.node(node).upgrade();
   cluster.node(node).restart_empty();
   cluster.advance(2s);
 }
 
 TEST(LeaderlessPlacement, ANodeWithAnotherReplicationFactorInItsFileFollowsTheView) {
-  simulated_cluster cluster{leaderless_options(4), counter_service};
+  simulated_cluster cluster{leaderless_options(4), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   reinstall(cluster, "b", leaderless_options(4, test_seed(), 2));
   EXPECT_EQ(add(cluster, "d", "x"), 1);
@@ -48,7 +49,7 @@ TEST(LeaderlessPlacement, ANodeWithAnotherReplicationFactorInItsFileFollowsTheVi
 }
 
 TEST(LeaderlessPlacement, ANodeWithAnotherReplicationPatternBlocksNoReplica) {
-  simulated_cluster cluster{leaderless_options(3), counter_service};
+  simulated_cluster cluster{leaderless_options(3), record_counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   reinstall(cluster, "a", {.replication = replication_pattern::leader_leader});
   cluster.node("b").kill();

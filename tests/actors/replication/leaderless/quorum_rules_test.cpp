@@ -111,7 +111,7 @@ class QuorumLevels : public testing::Test {
   /// Returns R and W of `batch_` for N = 5, formatted as "R=1 W=3".
   std::string levels(acknowledgement acknowledge, const read_policy& reads = {},
                      std::optional<duration> staleness = {}) {
-    const multi_writer::group replica_group{.service = counter_service(),
+    const multi_writer::group replica_group{.service = record_counter_service(),
                                             .assignment = {.replicas = {{1}, {2}, {3}, {4}, {5}}},
                                             .acknowledge = acknowledge,
                                             .directory = {}};

@@ -70,7 +70,7 @@ class observed_cluster {
   explicit observed_cluster(const cluster_options& options)
       : cluster(options, app_factory{[mirrors = mirrors_] {
                   return app{.name = "counter",
-                             .services = {counter_service()},
+                             .services = {record_counter_service()},
                              .on_commit = [mirrors](const commit_event& event) {
                                (*mirrors)[event.node.name].apply(event);
                              }};

@@ -82,7 +82,7 @@ class DistantReplica : public testing::TestWithParam<replication_pattern> {
                                    config.log.segment_bytes = config.log.snapshot_bytes =
                                        config.log.retain_bytes = 1u << 20;
                                  }},
-                            counter_service};
+                            record_counter_service};
 };
 
 TEST_P(DistantReplica, ReceivesSeveralChunksPerRoundTripWhileClientsWrite) {

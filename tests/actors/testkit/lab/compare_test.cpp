@@ -44,7 +44,7 @@ workload load_of_counters(const std::string& named = "counter-") {
 
 /// Returns a 4-second experiment with the counter workload and the given faults.
 experiment counters(std::vector<fault> faults) {
-  return {.service = counter_service,
+  return {.service = record_counter_service,
           .load = load_of_counters(),
           .fault_plans = {{"faults", "", {.faults = std::move(faults), .length = 4s}}},
           .name_filters = {async, quorum}};

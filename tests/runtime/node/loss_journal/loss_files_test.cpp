@@ -247,7 +247,7 @@ TEST_P(LossFiles, KeepNoPartOfABatchThatDidNotFit) {
 }
 
 INSTANTIATE_TEST_SUITE_P(On, LossFiles, testing::Values(disk_kind::simulated, disk_kind::live),
-                         [](const auto& with) { return to_string(with.param); });
+                         [](const auto& with) { return disk_kind_name(with.param); });
 
 }  // namespace
 }  // namespace understudy::test

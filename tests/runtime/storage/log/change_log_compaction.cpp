@@ -39,7 +39,6 @@ TEST_P(ChangeLog, RetainsEntriesForLaggingFollowers) {
 }
 
 TEST_P(ChangeLog, CompactsEntriesOlderThanTheRetentionAge) {
-  if (!GetParam().has_age_retention) GTEST_SKIP() << "this log has no age-based retention";
   const auto keep = [](int hours) {
     return log_retention{.bytes = 1u << 30, .age = std::chrono::hours{hours}};
   };
@@ -64,7 +63,6 @@ TEST_P(ChangeLog, CompactsEntriesOlderThanTheRetentionAge) {
 }
 
 TEST_P(ChangeLog, MeasuresTheAgeOfRecoveredEntriesFromOpening) {
-  if (!GetParam().has_age_retention) GTEST_SKIP() << "this log has no age-based retention";
   append_many(60);
   time->advance(std::chrono::hours{5});
   crash_and_open();

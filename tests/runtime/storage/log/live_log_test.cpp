@@ -37,11 +37,11 @@ class appender : public caf::event_based_actor {
  private:
   void begin() {
     log_->attach(caf::actor_cast<caf::actor>(this),
-                 {[this](log_index durable) { resume(durable); },
+                 {[this](log_index durable) { append_more(durable); },
                   [](const failure& error) { ADD_FAILURE() << error.text; }});
-    resume(log_->durable_index());
+    append_more(log_->durable_index());
   }
-  void resume(log_index durable) {
+  void append_more(log_index durable) {
     while (log_->last_index() < target_ && log_->last_index().value < durable.value + 7) append();
     if (durable >= target_ || (release_early_ && log_->last_index() == target_)) end();
   }

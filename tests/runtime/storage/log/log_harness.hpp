@@ -29,6 +29,7 @@ class manual_executor final : public executor {
   std::size_t pending_completions() const { return completions_.size(); }
   std::size_t jobs_done() const { return jobs_done_; }
 
+  using executor::run_job;
   bool run_job(lane where) {
     auto& jobs = lanes_[static_cast<std::size_t>(where)];
     if (jobs.empty()) return false;
@@ -134,7 +135,6 @@ class log_backend {
 struct log_backend_factory {
   std::string name;
   std::function<std::unique_ptr<log_backend>()> make;
-  bool has_age_retention = true;
 };
 inline void PrintTo(const log_backend_factory& kind, std::ostream* out) {
   *out << kind.name;

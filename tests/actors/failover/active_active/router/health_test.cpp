@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr time_point start{1h};
+constexpr time_point started{1h};
 
 TEST(Health, IsDownAfterMissedChecks) {
   target_health health;
@@ -23,7 +23,7 @@ TEST(Health, IsDownAfterMissedChecks) {
       << "the first three checks are unanswered when the fourth is due";
   EXPECT_TRUE(health.is_down());
   EXPECT_FALSE(health.on_check_sent()) << "the target was already down";
-  health.on_check_reply(start);
+  health.on_check_reply(started);
   EXPECT_FALSE(health.is_down());
 }
 
@@ -32,7 +32,7 @@ TEST(Health, SuspectedTargetIsDownUntilCheckSucceeds) {
   EXPECT_TRUE(health.suspect());
   EXPECT_FALSE(health.suspect());
   EXPECT_TRUE(health.is_down());
-  health.on_check_reply(start);
+  health.on_check_reply(started);
   EXPECT_FALSE(health.is_down());
 }
 
@@ -46,7 +46,7 @@ TEST(Health, CountsOnlyConsecutiveFailures) {
 
 TEST(Health, EjectionTimeGrowsUpToMaximum) {
   target_health health;
-  auto now = start;
+  auto now = started;
   for (auto uncapped = 1s; uncapped < 33s; ++uncapped) {
     const auto expected = std::min(uncapped, 30s);
     health.eject(now);
@@ -58,10 +58,10 @@ TEST(Health, EjectionTimeGrowsUpToMaximum) {
 
 TEST(Health, EjectionTimeDecaysWhileInService) {
   target_health health;
-  health.eject(start);
-  health.eject(start + 1s);  // The target is ejected until start + 3 s.
-  health.eject(start + 64s);
-  EXPECT_FALSE(health.is_ejected(start + 65s));
+  health.eject(started);
+  health.eject(started + 1s);  // The target is ejected until started + 3 s.
+  health.eject(started + 64s);
+  EXPECT_FALSE(health.is_ejected(started + 65s));
 }
 
 TEST(Ejection, RespectsMaximumShareAndSparesLastTarget) {
@@ -91,14 +91,14 @@ TEST(SlowStart, RampsWeightUpLinearly) {
 
 TEST(SlowStart, AppliesAfterRecoveryAndEjectionButNotAtStart) {
   target_health health;
-  health.on_check_reply(start);
-  EXPECT_DOUBLE_EQ(health.weight(start), 1);
+  health.on_check_reply(started);
+  EXPECT_DOUBLE_EQ(health.weight(started), 1);
   health.suspect();
-  health.on_check_reply(start);
-  EXPECT_DOUBLE_EQ(health.weight(start + 500ms), 0.5);
-  health.eject(start + 5s);
-  EXPECT_DOUBLE_EQ(health.weight(start + 6s), 0.1);
-  EXPECT_DOUBLE_EQ(health.weight(start + 7s), 1);
+  health.on_check_reply(started);
+  EXPECT_DOUBLE_EQ(health.weight(started + 500ms), 0.5);
+  health.eject(started + 5s);
+  EXPECT_DOUBLE_EQ(health.weight(started + 6s), 0.1);
+  EXPECT_DOUBLE_EQ(health.weight(started + 7s), 1);
 }
 
 /// Withdraws all tokens that `budget` has at the time `now`, and returns their number.
@@ -109,25 +109,25 @@ int withdraw_all(retry_budget& budget, time_point now) {
 }
 
 TEST(RetryBudget, AllowsOneRetryForFiveRequests) {
-  retry_budget budget{start};
-  (void)withdraw_all(budget, start);
+  retry_budget budget{started};
+  (void)withdraw_all(budget, started);
   for (int i = 0; i < 14; ++i) budget.deposit();
-  EXPECT_EQ(withdraw_all(budget, start), 2);
+  EXPECT_EQ(withdraw_all(budget, started), 2);
 }
 
 TEST(RetryBudget, AllowsTenRetriesPerSecondWithoutRequests) {
-  retry_budget budget{start};
-  EXPECT_EQ(withdraw_all(budget, start), 10);
-  EXPECT_EQ(withdraw_all(budget, start + 550ms), 5);
+  retry_budget budget{started};
+  EXPECT_EQ(withdraw_all(budget, started), 10);
+  EXPECT_EQ(withdraw_all(budget, started + 550ms), 5);
 }
 
 TEST(RetryBudget, CapsSavingsAndDebtAtMaximumTokens) {
-  retry_budget budget{start};
+  retry_budget budget{started};
   for (int i = 0; i < 1000; ++i) budget.deposit();
-  EXPECT_DOUBLE_EQ(budget.tokens(start), retry_budget::tokens_max);
-  for (int i = 0; i < 1000; ++i) budget.force_withdraw(start);
-  EXPECT_DOUBLE_EQ(budget.tokens(start), -retry_budget::tokens_max);
-  EXPECT_FALSE(budget.try_withdraw(start));
+  EXPECT_DOUBLE_EQ(budget.tokens(started), retry_budget::tokens_max);
+  for (int i = 0; i < 1000; ++i) budget.force_withdraw(started);
+  EXPECT_DOUBLE_EQ(budget.tokens(started), -retry_budget::tokens_max);
+  EXPECT_FALSE(budget.try_withdraw(started));
 }
 
 TEST(Latencies, HaveNoEstimateBeforeEnoughSamples) {

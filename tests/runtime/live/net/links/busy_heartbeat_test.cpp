@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class worker final : public node_actor {
+class busy_worker final : public node_actor {
  public:
   using node_actor::node_actor;
   caf::behavior make_behavior() override { return serve(dispatch_table{}); }
@@ -34,7 +34,7 @@ struct BusyHeartbeat : testing::TestWithParam<bool> {
     auto system = std::make_unique<live_system>();
     node_with_loop created{test::start_node(*system, cluster, name), std::move(system), {}, {}};
     created.monitor = spawn_heartbeat_monitor(created.system->actors(), created.node(), nullptr);
-    created.worker_actor = created.system->actors().spawn<worker>(created.node());
+    created.worker_actor = created.system->actors().spawn<busy_worker>(created.node());
     return created;
   }
   static void stop_node(node_with_loop& n) {

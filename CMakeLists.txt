@@ -1,14 +1,19 @@
 cmake_minimum_required(VERSION 3.22)
 project(understudy VERSION 0.1.0 LANGUAGES C CXX)  # CapnProto's package needs C to check for libatomic.
 
-# -g1 is enough for function names and line numbers in backtraces. Full debug information (preset "debug") doubles the
-# build time.
-if(CMAKE_CXX_FLAGS_RELWITHDEBINFO STREQUAL "-O2 -g -DNDEBUG")  # CMake's default, so the user has not set any flags.
-  set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
-  if(UNDERSTUDY_SANITIZE)  # Instrumented code is several times larger, and -O1 compiles it faster.
-    set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1 -DNDEBUG")
-  endif()
+# The default build type, Quick, compiles in four fifths of the time of Release, and its nodes need a few percent more CPU time.
+# -g1 is enough for function names and line numbers in backtraces. Full debug information (Debug) doubles the build time.
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE Quick CACHE STRING "Quick (-O1), Release (-O2) or Debug" FORCE)
 endif()
+if(NOT CMAKE_CXX_FLAGS_QUICK)
+  set(CMAKE_CXX_FLAGS_QUICK "-O1 -g1 -DNDEBUG")
+endif()
+foreach(flags CMAKE_CXX_FLAGS_RELEASE CMAKE_CXX_FLAGS_RELWITHDEBINFO)
+  if(${flags} MATCHES "^(-O3|-O2 -g) -DNDEBUG$")  # CMake's defaults, so the user has not set any flags.
+    set(${flags} "-O2 -g1 -DNDEBUG")
+  endif()
+endforeach()
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -16,10 +21,6 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ${PROJECT_IS_TOP_LEVEL})
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
-
-if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE)
-  set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
-endif()
 
 option(UNDERSTUDY_NODE "Build the libraries of a node. With OFF, builds only understudy::client, which needs no CAF" ON)
 option(UNDERSTUDY_ROCKSDB "Support state = rocksdb (needs RocksDB)" ON)

@@ -32,10 +32,14 @@ if(UNDERSTUDY_SANITIZE)
   endif()
 endif()
 
-# Sanitizers cause false warnings, so warnings are never errors in a sanitizer build.
+# GCC reports the unused alternatives of std::variant and std::optional as maybe uninitialized, depending on what it has inlined.
+# The warnings that are off for clang are those that GCC does not give. Sanitizers cause false warnings, so warnings are never
+# errors in a sanitizer build.
 function(understudy_warnings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion $<$<CXX_COMPILER_ID:GNU>:-Wshadow=local>
-                         $<$<CXX_COMPILER_ID:GNU>:-Wno-error=maybe-uninitialized -Wno-subobject-linkage>)
+                         $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized -Wno-subobject-linkage>
+                         $<$<CXX_COMPILER_ID:Clang>:-Wno-sign-conversion -Wno-gnu-statement-expression
+                         -Wno-bitwise-instead-of-logical -Wno-for-loop-analysis>)
   if(UNDERSTUDY_WERROR AND NOT UNDERSTUDY_SANITIZE)
     set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER
                  ${PROJECT_SOURCE_DIR}/cmake/fail-on-warnings.sh ${CMAKE_CXX_COMPILER_LAUNCHER})
@@ -47,7 +51,7 @@ endfunction()
 set(hardening_compile_options -fstack-protector-strong -fstack-clash-protection)
 if(NOT UNDERSTUDY_SANITIZE)
   list(APPEND hardening_compile_options
-       "$<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2>")
+       "$<$<CONFIG:Quick,Release,RelWithDebInfo,MinSizeRel>:SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2>")
 endif()
 set(hardening_link_options "LINKER:-z,relro,-z,now")
 add_compile_options(${hardening_compile_options})
@@ -63,12 +67,15 @@ function(understudy_compile_options target)
   endif()
 endfunction()
 
-# Unity builds: sources are compiled in groups. The headers of CAF and Cap'n Proto dominate the compile time, and a group
-# parses these headers once. A change to one file recompiles its whole group, so the presets, which are for
-# development, use smaller groups than a first build does.
+# Unity builds: sources are compiled in groups, because most of the compile time goes to headers and templates, which a group
+# compiles once. A change to one file recompiles its whole group, so the presets, which are for development, use small groups.
 # CMake's UNITY_BUILD is not used because it writes absolute paths, which prevent ccache hits in another clone.
+include(UnderstudyJobs)
 option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). clang-tidy needs OFF" ON)
-set(UNDERSTUDY_GROUP_SIZE 30 CACHE STRING "The most source files that are compiled as one unit")
+set(UNDERSTUDY_GROUP_SIZE "" CACHE STRING "The most source files that are compiled as one unit (default: what suits the machine)")
+if(NOT UNDERSTUDY_GROUP_SIZE)
+  set(UNDERSTUDY_GROUP_SIZE ${fastest_group_size})
+endif()
 
 # Precompiled headers save a further fifth of GCC's time. They contain only third-party headers, so they are built once.
 # understudy_precompile(name headers...) creates the target NAME, and understudy_use_precompiled(target name) uses it.

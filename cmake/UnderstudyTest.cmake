@@ -1,13 +1,27 @@
+# Defines the functions that create and register the tests. Each test has a label, which decides its tier:
+#
+#   make test          unit      no cluster, or nodes inside the test's process
+#                      sim       clusters in virtual time
+#                      smoke     each pattern and each sample, with real processes on loopback
+#                      package   compiles against an installation
+#   make test-system   cluster   real processes under faults and abuse, or with a browser
+#                      net       network namespaces, which need root
+#                      tools     checks of files by clang-format, Doxygen, promtool and the compiler
+#
+# The targets test_programs and system_test_programs build what the tests of a tier run.
+add_custom_target(test_programs)
+add_custom_target(system_test_programs)
+
 find_package(GTest REQUIRED)
 understudy_precompile(us_precompiled_for_tests ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
 target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
 
-# With these options, tests compile in little more than half the time. They run about as fast, because most of the
-# work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
-if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
-  set(test_compile_options -Og -g0)
-  if(UNDERSTUDY_SANITIZE)
-    set(test_compile_options -O0)  # For clang, -Og is the same as -O1.
+# Tests are not optimized, because most of their work happens in the libraries. A failed assertion names its line anyway, but a
+# sanitizer needs the debug information.
+if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
+  set(test_compile_options -O0 -U_FORTIFY_SOURCE)
+  if(NOT UNDERSTUDY_SANITIZE)
+    list(APPEND test_compile_options -g0)
   endif()
 endif()
 target_compile_options(us_precompiled_for_tests PRIVATE ${test_compile_options})
@@ -28,69 +42,89 @@ function(understudy_uses_programs target)
   endforeach()
 endfunction()
 
-# understudy_test(name LABEL unit|sim|cluster|net|package [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s]
-#                 [PROCESSORS n])
-# Creates a GoogleTest program, and registers it as one ctest test. The program has every source file of FOLDER except
-# the files *_main.cpp, and SOURCES. understudy_test_run() explains COST and PROCESSORS.
+# understudy_test(name LABEL label FOLDERS ... [SOURCES ...] [LINK ...] [PROGRAMS ...] [LIBC_ALLOCATOR] [OPTIMIZED])
+# Creates a GoogleTest program from SOURCES and from the files in and below FOLDERS, except for those named *_main.cpp. Registers
+# one ctest test for each folder that has a file *_test.cpp. The name of that test is the folder's path below tests/.
+# OPTIMIZED is for a program that spends much of its time in its own code.
 function(understudy_test name)
-  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;FOLDER;COST;PROCESSORS" "SOURCES;LINK;PROGRAMS" ${ARGN})
-  set(sources)
-  set(allocator)
-  if(arg_FOLDER)
-    file(GLOB sources CONFIGURE_DEPENDS ${arg_FOLDER}/*.cpp)
-    list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")
-  endif()
+  cmake_parse_arguments(arg "LIBC_ALLOCATOR;OPTIMIZED" "LABEL" "FOLDERS;SOURCES;LINK;PROGRAMS" ${ARGN})
+  list(TRANSFORM arg_FOLDERS APPEND /*.cpp)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${arg_FOLDERS})
+  list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")
   if(arg_LIBC_ALLOCATOR)
     set(allocator LIBC_ALLOCATOR)
   endif()
-  understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
-                        SOURCES ${sources} ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
+  understudy_clamp(UNDERSTUDY_GROUP_SIZE "${UNDERSTUDY_GROUP_SIZE} / 2" 5 ${test_files_in_memory})  # Test files are larger.
+  if(arg_OPTIMIZED AND NOT UNDERSTUDY_SANITIZE)
+    set(precompiles_headers OFF)  # They were compiled without optimization.
+    list(TRANSFORM test_compile_options REPLACE -O0 -Og)
+  endif()
+  understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests SOURCES ${sources} ${arg_SOURCES}
+                        LINK ${arg_LINK} test_main test_support OpenSSL::SSL)
   target_compile_options(${name} PRIVATE ${test_compile_options})
   # The linker keeps the first copy of each inline function. With the test's unoptimized copies, a simulation would take
   # twice as long, so the libraries come first.
-  if(UNDERSTUDY_SANITIZE AND "understudy::testkit" IN_LIST arg_LINK)
-    foreach(library core runtime simulator crdt actors)
-      target_link_options(${name} PRIVATE LINKER:--whole-archive,$<TARGET_FILE:us_${library}>,--no-whole-archive)
-    endforeach()
-  endif()
+  foreach(library core runtime simulator actors node)
+    target_link_options(${name} PRIVATE LINKER:--whole-archive,$<TARGET_FILE:us_${library}>,--no-whole-archive)
+  endforeach()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})
-  understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} PROCESSORS ${arg_PROCESSORS} COMMAND ${name})
+
+  list(FILTER sources INCLUDE REGEX "_test\\.cpp$")
+  set_property(GLOBAL APPEND PROPERTY UNDERSTUDY_TEST_SOURCES ${sources})
+  list(TRANSFORM sources REPLACE "/[^/]*$" "")
+  list(REMOVE_DUPLICATES sources)
+  foreach(folder IN LISTS sources)
+    file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/tests ${folder})
+    understudy_test_run(${folder} LABEL ${arg_LABEL} COMMAND $<TARGET_FILE:${name}> --folder=${folder})
+  endforeach()
 endfunction()
 
-# understudy_test_run(name LABEL label [COST s] [PROCESSORS n] [SOAK] [ENVIRONMENT variable=value] COMMAND program arguments...)
-# Registers a ctest test, such as a script or a further run of a test program.
-#   COST        The approximate running time of a long test, which ctest then starts early.
-#   PROCESSORS  The number of ctest's parallel jobs that the test occupies. `make test` runs two more jobs than there are
-#               cores, so give 2 to a test that keeps several cores busy or that watches short timeouts. Needs COST.
-#   SOAK        Skips the test except in `make soak`.
+# understudy_test_run(name LABEL label [COST s] [PROCESSORS n] [SOAK] [ENVIRONMENT variable=value] [NEEDS targets...]
+#                     COMMAND program arguments...)
+# Registers a ctest test, such as a script. understudy_test_cost() explains COST and PROCESSORS.
+#   SOAK    Lists the test only in `make soak`.
+#   NEEDS   The targets that the test runs, beside those that it names in $<TARGET_FILE:...>.
 function(understudy_test_run name)
-  cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "COMMAND" ${ARGN})
+  cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "NEEDS;COMMAND" ${ARGN})
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
       UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
-  list(GET arg_COMMAND 0 program)
-  if(TARGET ${program})  # add_test() would not resolve the name behind a script.
-    list(TRANSFORM arg_COMMAND REPLACE ".+" "$<TARGET_FILE:${program}>" AT 0)
-  endif()
   if(UNDERSTUDY_SANITIZE)
     list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/fail_on_sanitizer_reports.sh)
   endif()
   if(arg_SOAK)
-    list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/only_in_soak.sh)
+    set(only_in CONFIGURATIONS soak)
   endif()
-  add_test(NAME ${name} COMMAND ${arg_COMMAND})
-  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} ENVIRONMENT "${environment}")
-  if(arg_SOAK)
-    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
-  endif()
-  if(arg_PROCESSORS)
-    set_tests_properties(${name} PROPERTIES PROCESSORS ${arg_PROCESSORS})
-    # ctest fills a single free job with a narrower test. A wide test that did not start first would run last, and alone.
-    math(EXPR arg_COST "${arg_COST} + 1000")
-  endif()
+  add_test(NAME ${name} COMMAND ${arg_COMMAND} ${only_in})
+  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} ENVIRONMENT "${environment}" SKIP_RETURN_CODE 77)
   if(arg_COST)
-    set_tests_properties(${name} PROPERTIES COST ${arg_COST})
+    understudy_test_cost(${arg_COST} ${name} PROCESSORS ${arg_PROCESSORS})
   endif()
+
+  string(REGEX MATCHALL "TARGET_FILE:[a-z_]+" programs "${arg_COMMAND};${arg_ENVIRONMENT}")
+  list(TRANSFORM programs REPLACE ".*:" "")
+  list(APPEND programs ${arg_NEEDS})
+  if(programs AND NOT arg_SOAK)
+    if(arg_LABEL MATCHES "^(unit|sim|smoke|package)$")
+      add_dependencies(test_programs ${programs})
+    else()
+      add_dependencies(system_test_programs ${programs})
+    endif()
+  endif()
+endfunction()
+
+# understudy_test_cost(seconds tests... [PROCESSORS n])
+# Tells ctest the approximate running time of long tests, which it then starts early. PROCESSORS is the number of ctest's
+# parallel jobs that a test occupies. The Makefile runs two more jobs than there are cores, so give 2 to a test that keeps several
+# cores busy or that watches short timeouts.
+function(understudy_test_cost seconds)
+  cmake_parse_arguments(arg "" "PROCESSORS" "" ${ARGN})
+  if(arg_PROCESSORS)
+    set_tests_properties(${arg_UNPARSED_ARGUMENTS} PROPERTIES PROCESSORS ${arg_PROCESSORS})
+    # ctest fills a single free job with a narrower test. A wide test that did not start first would run last, and alone.
+    math(EXPR seconds "${seconds} + 1000")
+  endif()
+  set_tests_properties(${arg_UNPARSED_ARGUMENTS} PROPERTIES COST ${seconds})
 endfunction()
 
 # understudy_test_program(name SOURCES ... LINK ...)

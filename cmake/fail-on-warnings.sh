@@ -6,10 +6,10 @@
 
 output=$("$@" 2>&1)
 status=$?
-# UnderstudyTarget.cmake exempts two warnings with -Wno-error, so these warnings need no second compilation. GCC 13 and later
+# UnderstudyTarget.cmake exempts invalid-pch with -Wno-error, so that warning needs no second compilation. GCC 13 and later
 # also report dangling references and frees of non-heap objects in correct code.
 if [ $status = 0 ] && printf '%s\n' "$output" | grep -e 'warning: ' -e '\[-W' | \
-  grep -qv -e maybe-uninitialized -e invalid-pch -e dangling-reference -e free-nonheap-object; then
+  grep -qv -e invalid-pch -e dangling-reference -e free-nonheap-object; then
   "$@" -Werror && exit 0
   echo "Warnings are errors in this build directory. CONTRIBUTING.md explains how to allow warnings." >&2
   exit 1

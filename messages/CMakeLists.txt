@@ -8,4 +8,5 @@ understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp 
                    active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp
                    http.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
                    empty.capnp entity.capnp inspection.capnp cluster.capnp schema_catalog.capnp)
+set_target_properties(us_schemas PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 understudy_library(messages LINK us_schemas LINK_PRIVATE understudy::xxhash)

@@ -1,10 +1,65 @@
-# messages/, runtime/, actors/ and apps/ mirror the source tree, and each of their folders is one test program. system/
-# tests real processes, the documentation and the package. bench/ holds the benchmarks, which `make benchmarks` builds.
+# cmake/UnderstudyTest.cmake explains the labels, and which of them belong to `make test` and to `make test-system`.
 include(UnderstudyTest)
-find_library(HIREDIS_LIBRARY hiredis REQUIRED)
-foreach(folder support messages runtime actors apps system swarm fuzz tidy)
-  add_subdirectory(${folder})
-endforeach()
+
+understudy_schemas(TARGET test_schemas FILES
+  actors/application/entity/courier.capnp actors/application/entity/flows.capnp actors/application/entity/shop.capnp
+  actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/application/tracing/loops.capnp
+  actors/failover/active_active/router/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
+  apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp
+  runtime/service/crdt/merges.capnp runtime/service/crdt/vectors/timeline.capnp runtime/service/ledger.capnp
+  support/record_counter.capnp support/record_tags.capnp swarm/work.capnp)
+set_target_properties(test_schemas PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+add_subdirectory(support)
+
+understudy_test(runtime_test LABEL unit
+                FOLDERS messages runtime/config runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
+target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
+understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
+                LINK understudy::dns understudy::ldns)
+understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/heartbeat actors/replication
+                LINK understudy::dns)
+understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/node actors/testkit
+                LINK understudy::client understudy::compare orders_schemas)
+understudy_test(apps_test LABEL sim FOLDERS apps SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
+                LINK understudy::balance_parts understudy::guard_parts auction_schemas counter_schemas orders_schemas
+                     throttle_schemas workers_schemas)
+understudy_test(swarm_test LABEL sim FOLDERS swarm OPTIMIZED)
+
+# The folders whose label differs from that of their program. ThreadSanitizer runs only those labelled unit.
+set_tests_properties(actors/admin/http actors/admin/status actors/client actors/heartbeat actors/node/host
+                     actors/replication/leader_follower actors/replication/multi_writer apps/balance apps/cli apps/guard
+                     apps/kv/frontend apps/lab PROPERTIES LABELS unit)
+set_tests_properties(runtime/simulation PROPERTIES LABELS sim)
+set_tests_properties(runtime/live/net/links PROPERTIES LABELS smoke)
+
+understudy_test_cost(80 actors/application/entity actors/cluster actors/node/host actors/replication/leader_follower/simulated
+                     apps/lab swarm)
+understudy_test_cost(30 actors/application/singleton actors/cluster/repair actors/replication/leader_leader
+                     actors/replication/leaderless apps/kv apps/kv/frontend runtime/storage/log runtime/storage/state)
+understudy_test_cost(25 runtime/live/net/links PROCESSORS 2)
+
+understudy_test_run(leaderless_clients LABEL sim COST 15 ENVIRONMENT UNDERSTUDY_COORDINATOR=client
+                    COMMAND $<TARGET_FILE:patterns_test> --folder=actors/replication/leaderless)
+understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2 SOAK
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/apps/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/start/lab.md)
+understudy_test_run(format LABEL tools COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/tidy/format_test.sh ${PROJECT_SOURCE_DIR})
+
+# The script of the HTML report needs a JavaScript engine, which the project does not require.
+find_program(NODE_PROGRAM NAMES node nodejs)
+if(NODE_PROGRAM)
+  understudy_test_run(html_report LABEL unit COMMAND ${NODE_PROGRAM} ${CMAKE_CURRENT_SOURCE_DIR}/apps/lab/html_report_test.js
+                                                     ${PROJECT_SOURCE_DIR}/actors/testkit/lab/report)
+endif()
+
+add_subdirectory(fuzz)
+add_subdirectory(system)
 if(UNDERSTUDY_BENCHMARKS)
   add_subdirectory(bench)
+endif()
+
+get_property(built_sources GLOBAL PROPERTY UNDERSTUDY_TEST_SOURCES)
+file(GLOB_RECURSE forgotten CONFIGURE_DEPENDS *_test.cpp)
+list(REMOVE_ITEM forgotten ${built_sources})
+if(forgotten)
+  message(FATAL_ERROR "No test program has ${forgotten}; add the folder to one in tests/CMakeLists.txt")
 endif()

@@ -1,4 +1,4 @@
-# This workflow has never run. It only calls `make test`.
+# This workflow has never run. It only calls .ci/run.
 name: test
 on: [push, pull_request]
 jobs:
@@ -15,4 +15,4 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y git make
       - uses: actions/checkout@v4
-      - run: make test
+      - run: .ci/run

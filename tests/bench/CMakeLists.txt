@@ -1,7 +1,9 @@
-# `make benchmarks` builds the benchmarks. `make test` skips them, because they take a tenth of
-# the build time.
-file(GLOB benchmarks RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */CMakeLists.txt)
-foreach(benchmark IN LISTS benchmarks)
-  get_filename_component(folder ${benchmark} DIRECTORY)
+# The programs that report.py runs. `make benchmarks` builds them with -O2.
+foreach(folder calls http kv log)
   add_subdirectory(${folder})
 endforeach()
+add_custom_target(benchmarks)
+add_dependencies(benchmarks actor_calls counter kv kv_idle_bench kv_throughput_bench open_loop orders restart_bench)
+if(TARGET kv_etcd_load)
+  add_dependencies(benchmarks kv_etcd_load)
+endif()

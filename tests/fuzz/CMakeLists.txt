@@ -47,7 +47,7 @@ function(fuzz_program name work)
                        FIXTURES_REQUIRED ${name}_seeds)
 endfunction()
 
-# Defines a fuzz target with its seed generator and its replay test:
+# Defines a fuzz target and the program that writes and replays its seeds:
 #   fuzz_target(name SOURCES paths-from-root... LINK libraries... PRODUCT paths... SCHEMAS ... LIBRARIES -lx...)
 # The libFuzzer executable is built from PRODUCT, SCHEMAS and LIBRARIES instead of LINK.
 # tests/fuzz/<name>_seeds.cpp writes the seeds. Add each input that has caused a crash to that file.
@@ -56,16 +56,11 @@ function(fuzz_target name)
   set(work ${CMAKE_CURRENT_BINARY_DIR}/${name})
   list(TRANSFORM arg_SOURCES PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE sources)
 
-  understudy_test_program(${name}_seeds SOURCES ${name}_seeds.cpp ${sources} LINK ${arg_LINK})
-  add_test(NAME ${name}_seeds COMMAND ${name}_seeds ${work}-seeds)
-  set_tests_properties(${name}_seeds PROPERTIES LABELS unit FIXTURES_SETUP ${name}_seeds)
-
-  understudy_test(${name}_replay_test LABEL unit SOURCES replay_test.cpp ${sources}
-                  LINK ${arg_LINK})
-  set_tests_properties(
-    ${name}_replay_test
-    PROPERTIES FIXTURES_REQUIRED ${name}_seeds
-               ENVIRONMENT FUZZ_SEEDS=${work}-seeds)
+  understudy_test_program(${name}_seeds PRECOMPILED us_precompiled_for_tests SOURCES ${name}_seeds.cpp ${sources} LINK ${arg_LINK})
+  target_compile_options(${name}_seeds PRIVATE ${test_compile_options})
+  target_link_libraries(${name}_seeds PRIVATE GTest::gmock)  # For the precompiled headers.
+  understudy_test_run(${name}_seeds LABEL unit COMMAND $<TARGET_FILE:${name}_seeds> ${work}-seeds)
+  set_tests_properties(${name}_seeds PROPERTIES FIXTURES_SETUP ${name}_seeds)
   if(UNDERSTUDY_FUZZERS)
     fuzz_program(${name} ${work})
   endif()
@@ -78,7 +73,7 @@ fuzz_target(frames
                     messages/snapshot
             LIBRARIES -lcapnp -lkj -lxxhash)
 fuzz_target(resp
-            SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_frontend
+            SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_parts
             PRODUCT apps/kv/resp/resp_parser.cpp apps/kv/resp/inline_words.cpp apps/kv/commands/numbers.cpp
             LIBRARIES -lcapnp -lkj)
 fuzz_target(users
@@ -87,7 +82,7 @@ fuzz_target(users
                     runtime/core/config/variables.cpp runtime/core/calls/principal.cpp
             LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
-            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt
+            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_runtime
             PRODUCT runtime/service/crdt/cells.cpp runtime/service/crdt/entry.cpp runtime/service/crdt/sibling_store.cpp
                     runtime/service/crdt/records.cpp runtime/service/crdt/version_vector.cpp
                     runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp messages/memory.cpp
@@ -103,7 +98,7 @@ fuzz_target(tls
                     runtime/core/config/ip_prefix.cpp runtime/live/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
-            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime json_test_schemas
+            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
             SCHEMAS tests/runtime/core/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)

@@ -6,8 +6,8 @@
 set -uf
 if [ "${1:-}" = --list ]; then
   cd "$(dirname "$0")/../.." || exit 2
-  git grep -ho 'bug::[a-z_]*' -- actors apps/kv/commands apps/kv/scans 'runtime/*/*' ':!actors/admin/http' ':!runtime/live' ':!runtime/live/net' \
-    ':!runtime/live/posix' ':!runtime/storage/rocks' | cut -c6- | sort -u
+  git grep -ho 'bug::[a-z_]*' -- actors apps/kv/commands apps/kv/scans 'runtime/*/*' ':!actors/admin/http' ':!runtime/live' \
+    ':!runtime/core/net' ':!runtime/storage/rocks' | cut -c6- | sort -u
   exit
 fi
 [ $# -ge 3 ] || { echo "usage: swarm.sh BUILD SECONDS BUG..." >&2; exit 2; }

@@ -1,9 +1,9 @@
 understudy_benchmark(kv_throughput_bench
   SOURCES throughput_bench.cpp load_series.cpp closed_loop.cpp
-  LINK understudy::processes Threads::Threads)
+  LINK test_support Threads::Threads)
 understudy_benchmark(kv_idle_bench
   SOURCES idle_bench.cpp
-  LINK understudy::processes Threads::Threads)
+  LINK test_support Threads::Threads)
 
 # kv_etcd_load runs the same loads against etcd. The target requires gRPC (Debian: libgrpc++-dev,
 # libprotobuf-dev and protobuf-compiler-grpc).

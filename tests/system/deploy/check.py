@@ -38,7 +38,7 @@ def find_kubernetes_tools(prefix):
         run("micromamba", "create", "--yes", "--prefix", prefix, "--override-channels", "-c", "conda-forge", *CONDA_PACKAGES)
 
 
-def check(build, parts):
+def check(build, directory, parts):
     work = build / "check-deploy/work"
     shutil.rmtree(work, ignore_errors=True)
     work.mkdir(parents=True)
@@ -47,7 +47,7 @@ def check(build, parts):
     if "chart" in parts:
         find_kubernetes_tools(work.parent / "tools")
 
-    packages = Packages(build, work)
+    packages = Packages(build, directory, work)
     packages.bootstrap()
     shop = packages.build_starter() if parts & {"machines", "chart"} else None
     system = packages.install_programs() if parts & {"machines", "nginx"} else None
@@ -70,7 +70,8 @@ def check(build, parts):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=Path, help="a build directory in which `make package orders` has run")
+    parser.add_argument("build", type=Path, help="a build directory that has kv and orders")
+    parser.add_argument("packages", type=Path, help="the directory into which `make package` has written")
     parser.add_argument("--only", choices=PARTS, help="skip the other parts")
     options = parser.parse_args()
     build = options.build.resolve()
@@ -80,15 +81,15 @@ def main():
         sys.exit("the check creates namespaces and Debian systems: run the check as root")
     if missing:
         sys.exit(f"programs are missing: run apt-get install {' '.join(missing)}")
-    if not list(build.glob("packages/*.deb")):
-        sys.exit(f"{build}/packages has no packages: run make package BUILD={options.build}")
+    if not list(options.packages.glob("*.deb")):
+        sys.exit(f"{options.packages} has no packages: run make package")
     if os.getppid() != 1 or "UNDERSTUDY_CHECK_ISOLATED" not in os.environ:
         # The shell is process 1, which reaps the orphans.
         os.environ["UNDERSTUDY_CHECK_ISOLATED"] = "1"
         os.execvp("unshare", ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
                               "sh", "-c", '"$@"; exit $?', "sh", sys.executable, *sys.argv])
     try:
-        check(build, {options.only} if options.only else set(PARTS))
+        check(build, options.packages.resolve(), {options.only} if options.only else set(PARTS))
     except Failure as failure:
         sys.exit(f"FAILED: {failure}\nThe systems and the logs are in {build}/check-deploy/work.")
 

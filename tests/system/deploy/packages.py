@@ -10,8 +10,8 @@ APT_INSTALL = "apt-get update && apt-get install -y --no-install-recommends"
 
 
 class Packages:
-    def __init__(self, build, work):
-        self.directory = build / "packages"
+    def __init__(self, build, directory, work):
+        self.directory = directory
         self.orders = build / "bin/orders"
         self.work = work
         self.base = work.parent / "debian"  # Kept for the next run.

@@ -1,41 +1,42 @@
 # Tests of the documentation: links, example configurations, example programs and shell commands.
-understudy_schemas(TARGET docs_schemas FILES bank.capnp)
-understudy_test(docs_programs_test LABEL sim SOURCES pages_test.cpp bank_test.cpp
-                LINK understudy::testkit understudy::checkers docs_schemas)
-
-add_test(NAME docs_links_test COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh ${PROJECT_SOURCE_DIR})
-add_test(NAME docs_settings_test
-         COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/settings_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
-add_test(NAME docs_reference_test
-         COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/reference
-                 -P ${PROJECT_SOURCE_DIR}/cmake/BuildReference.cmake)
-set_tests_properties(docs_links_test docs_settings_test docs_reference_test PROPERTIES LABELS unit)
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
+understudy_test_run(docs_links_test LABEL unit COMMAND sh ${here}/links_test.sh ${PROJECT_SOURCE_DIR})
+understudy_test_run(docs_settings_test LABEL cluster NEEDS balance counter guard kv router_echo throttle
+                    COMMAND sh ${here}/settings_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+understudy_test_run(docs_reference_test LABEL tools
+                    COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/reference
+                            -P ${PROJECT_SOURCE_DIR}/cmake/BuildReference.cmake)
 
 set(page_timeout 300)
 if(UNDERSTUDY_SANITIZE)
   set(page_timeout 1800)
 endif()
 
-# A page test needs private Linux namespaces. The test is skipped in a container that forbids
-# namespaces.
-foreach(page README start/first-service start/lab write/actors write/testing patterns/active-active patterns/active-passive patterns/conflicts
-             patterns/dns patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy
-             operate/monitoring operate/scaling operate/security reference/redis)
-  set(file docs/${page}.md)
-  if(page STREQUAL README)
-    set(file README.md)
-  endif()
-  get_filename_component(name ${page} NAME)
-  understudy_test_run(docs_${name}_test LABEL cluster
-                      COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
-  set_tests_properties(docs_${name}_test PROPERTIES TIMEOUT ${page_timeout} SKIP_RETURN_CODE 77)
-endforeach()
+# page_tests(label pages...) follows the instructions of each page. Such a test needs private Linux namespaces, and is skipped in
+# a container that forbids them.
+function(page_tests label)
+  foreach(page IN LISTS ARGN)
+    get_filename_component(name ${page} NAME_WE)
+    understudy_test_run(docs_${name}_test LABEL ${label} NEEDS ${page_programs}
+                        COMMAND sh ${here}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${page})
+    set_tests_properties(docs_${name}_test PROPERTIES TIMEOUT ${page_timeout})
+  endforeach()
+endfunction()
+
+set(page_programs counter)
+page_tests(smoke README.md docs/start/first-service.md)
+
+set(page_programs auction balance counter guard kv lab orders router_echo singleton_desk tags throttle workers)
+set(pages start/lab write/actors write/testing patterns/active-active patterns/active-passive patterns/conflicts patterns/dns
+          patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy operate/monitoring
+          operate/scaling operate/security reference/redis)
+list(TRANSFORM pages REPLACE ".+" "docs/\\0.md")
+page_tests(cluster ${pages})
 # The page's lease lasts 60 ms, so the load of other tests would cause a failover.
 set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)
 
 # package_test installs the package, and builds the starter project against it.
-add_test(NAME docs_examples_test
-         COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/examples_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/package/installed
-                 ${CMAKE_BINARY_DIR}/schemas ${CMAKE_CXX_COMPILER})
-set_tests_properties(docs_examples_test PROPERTIES LABELS package TIMEOUT 300)
+understudy_test_run(docs_examples_test LABEL package NEEDS apps_test
+                    COMMAND sh ${here}/examples_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/package/installed
+                            ${CMAKE_BINARY_DIR}/schemas ${CMAKE_CXX_COMPILER})
 set_tests_properties(docs_first-service_test docs_examples_test PROPERTIES FIXTURES_REQUIRED starter)

@@ -8,7 +8,7 @@
 set -eu
 cd "$1"
 
-pages=$(find README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs -name '*.md')
+pages=$(find README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs apps actors/README.md messages/README.md runtime/README.md tests/README.md -name build -prune -o -name '*.md' -print)
 
 # The first pass collects the anchors of all headings. The second pass checks the links.
 awk '
@@ -74,7 +74,7 @@ grep -rhozE 'make_(counter|gauge|histogram)\(\s*"understudy_[a-z_]+"' runtime ac
 done
 
 # Every configuration key must occur on some page.
-grep -ohE '"[a-z]+_[a-z_]+"' runtime/config/*_config.[ch]pp runtime/config/config.cpp runtime/config/check_reader.cpp apps/*/*_config.cpp |
+grep -ohE '"[a-z]+_[a-z_]+"' runtime/core/config/*_config.[ch]pp runtime/config/config.cpp runtime/config/check_reader.cpp apps/*/*_config.cpp |
   tr -d '"' | sort -u | while read -r key; do
   grep -rqw -- "$key" docs || { echo "no page documents the key $key"; exit 1; }
 done

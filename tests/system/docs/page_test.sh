@@ -47,7 +47,7 @@ trap finish EXIT
 cd "$work"
 mkdir build steps
 ln -s "$build/bin" "$build/tests" build/
-ln -s "$source/apps" "$source/demo.toml" .
+ln -s "$source/apps" .
 # The tutorial works in a copy of the starter project, which the package test has built.
 [ "$page" != docs/start/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/samples/starter/shop.toml .; }
 : >cluster.log
@@ -60,7 +60,7 @@ awk '/^<!-- (file|run|prints)/ {mark = substr($0, 6, length($0) - 9); next}
 
 # Removes the `make` commands from a step, because the project is already built.
 without_make() {
-  sed -e 's/^make run$/build\/bin\/kv cluster --config apps/demo/demo.toml/' -e '/^make /d' "$1"
+  sed -e 's,^make run$,build/bin/kv cluster --config apps/demo/demo.toml,' -e '/^make /d' "$1"
 }
 numbers_aside() {
   sed -E -e 's/[0-9]+/N/g' -e 's/[[:space:]]+/ /g' -e 's/^ //' -e 's/ $//'

@@ -1,11 +1,14 @@
 # Builds apps/samples/starter with find_package(understudy) against an installation.
 if(TARGET us_app AND TARGET counter)
-  understudy_test_run(package_test LABEL package COST 90 PROCESSORS 2
+  understudy_test_run(package_test LABEL package COST 90 PROCESSORS 2 NEEDS lab package_libraries
                       COMMAND ${CMAKE_COMMAND} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
-                              -DBUILD_TYPE=${CMAKE_BUILD_TYPE}
                               -DCOMPILER=${CMAKE_CXX_COMPILER} "-DSANITIZE=${UNDERSTUDY_SANITIZE}"
                               -P ${CMAKE_CURRENT_SOURCE_DIR}/package_test.cmake)
   set_tests_properties(package_test PROPERTIES FIXTURES_SETUP starter)
+  understudy_test_run(installed_headers LABEL tools COST 50 NEEDS lab package_libraries
+                      COMMAND ${CMAKE_COMMAND} -DCOMPILER=${CMAKE_CXX_COMPILER} -DBUILD=${CMAKE_BINARY_DIR}
+                              -DWORK=${CMAKE_BINARY_DIR}/package/headers -P ${CMAKE_CURRENT_SOURCE_DIR}/check_headers.cmake)
+  set_tests_properties(package_test installed_headers PROPERTIES RESOURCE_LOCK staged_headers)
   understudy_test_run(starter_restarts LABEL package
                       COMMAND ${PROJECT_SOURCE_DIR}/tests/system/programs/restarts_test.py ${CMAKE_BINARY_DIR}/package/shop/build/shop)
   set_tests_properties(starter_restarts PROPERTIES FIXTURES_REQUIRED starter)

@@ -1,9 +1,12 @@
-# cmake -DCOMPILER=g++ -DPREFIX=installation -DWORK=dir -P check_headers.cmake
+# cmake -DCOMPILER=g++ -DBUILD=build -DWORK=dir -P check_headers.cmake
 #
 # Checks that an installation holds only the public headers and their includes, and that each public header compiles
 # without a preceding include.
 cmake_minimum_required(VERSION 3.22)
 include(${CMAKE_CURRENT_LIST_DIR}/../../../cmake/PublicHeaders.cmake)
+set(PREFIX ${WORK}/installed)
+file(REMOVE_RECURSE ${WORK})
+execute_process(COMMAND ${CMAKE_COMMAND} --install ${BUILD} --prefix ${PREFIX} OUTPUT_QUIET COMMAND_ERROR_IS_FATAL ANY)
 set(installed ${PREFIX}/include/understudy)
 
 file(GLOB top_level RELATIVE ${PREFIX}/include ${PREFIX}/include/*)

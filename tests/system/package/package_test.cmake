@@ -16,14 +16,12 @@ file(REMOVE_RECURSE ${prefix} ${shop})
 file(COPY ${SOURCE}/apps/samples/starter/ DESTINATION ${shop} PATTERN build EXCLUDE PATTERN data EXCLUDE)
 
 run(${CMAKE_COMMAND} --install ${BUILD} --prefix ${prefix})
-run(${CMAKE_COMMAND} -DCOMPILER=${COMPILER} -DPREFIX=${prefix} -DWORK=${BUILD}/package/headers
-    -P ${SOURCE}/tests/system/package/check_headers.cmake)
 set(flags)
 if(SANITIZE)
   set(flags "-fsanitize=${SANITIZE}")
 endif()
 set(make ${CMAKE_COMMAND} -E env CXX=${COMPILER} CXXFLAGS=${flags} UNDERSTUDY_SEEDS=3
-         make PREFIX=${prefix} BUILD_TYPE=${BUILD_TYPE})
+         make PREFIX=${prefix} BUILD_TYPE=RelWithDebInfo)
 run(${make} shop test lab)
 if(NOT output MATCHES "leader-follower quorum, active-active +[0-9]")
   message(FATAL_ERROR "no table:\n${output}")

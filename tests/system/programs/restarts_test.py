@@ -229,7 +229,7 @@ ROWS = {
     "throttle": service("apps/samples/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
     "workers": Workers,
 }
-WITHOUT_NODES = {"cli", "demo", "lab"}
+WITHOUT_NODES = {"cli", "demo", "lab", "samples"}
 
 
 class Walk:
@@ -289,7 +289,7 @@ def walk(program):
         Walk(row).run()
 
 
-folders = {each.name for each in (ROOT / "apps").iterdir() if each.is_dir()} - WITHOUT_NODES
+folders = {each.name for each in [*ROOT.glob("apps/*"), *ROOT.glob("apps/samples/*")] if each.is_dir()} - WITHOUT_NODES
 assert folders == set(ROWS), f"these programs need a row, or no longer exist: {folders ^ set(ROWS)}"
 programs = [path for each in sys.argv[1:] if (path := pathlib.Path(each)).name not in WITHOUT_NODES]
 with concurrent.futures.ThreadPoolExecutor(len(programs)) as pool:  # The rows mostly wait for elections and leases.

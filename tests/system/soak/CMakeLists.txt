@@ -1,5 +1,5 @@
 understudy_schemas(TARGET soak_bank_schemas FILES bank.capnp)
-understudy_test_program(soak_bank SOURCES bank_main.cpp LINK understudy::app understudy::kv_frontend soak_bank_schemas)
+understudy_test_program(soak_bank SOURCES bank_main.cpp LINK understudy::app understudy::kv_parts soak_bank_schemas)
 if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer has its own operator new.
   target_sources(soak_bank PRIVATE live_bytes.cpp)
 endif()

@@ -12,6 +12,10 @@
 add_custom_target(test_programs)
 add_custom_target(system_test_programs)
 
+# For testing::TempDir(). In /tmp, a file with a fixed name could belong to another user or another build.
+set(test_scratch ${CMAKE_BINARY_DIR}/tests/tmp/)
+file(MAKE_DIRECTORY ${test_scratch})
+
 find_package(GTest REQUIRED)
 understudy_precompile(us_precompiled_for_tests ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
 target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
@@ -88,7 +92,7 @@ endfunction()
 function(understudy_test_run name)
   cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "NEEDS;COMMAND" ${ARGN})
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
-      UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
+      TEST_TMPDIR=${test_scratch} UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
   if(UNDERSTUDY_SANITIZE)
     list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/fail_on_sanitizer_reports.sh)
   endif()

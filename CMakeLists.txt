@@ -9,11 +9,13 @@ endif()
 if(NOT CMAKE_CXX_FLAGS_QUICK)
   set(CMAKE_CXX_FLAGS_QUICK "-O1 -g1 -DNDEBUG")
 endif()
-foreach(flags CMAKE_CXX_FLAGS_RELEASE CMAKE_CXX_FLAGS_RELWITHDEBINFO)
-  if(${flags} MATCHES "^(-O3|-O2 -g) -DNDEBUG$")  # CMake's defaults, so the user has not set any flags.
-    set(${flags} "-O2 -g1 -DNDEBUG")
-  endif()
-endforeach()
+# Replaces only the defaults of CMake, and no flags of the user.
+if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_FLAGS_RELEASE STREQUAL "-O3 -DNDEBUG")
+  set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG")
+endif()
+if(CMAKE_CXX_FLAGS_RELWITHDEBINFO STREQUAL "-O2 -g -DNDEBUG")
+  set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
+endif()
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

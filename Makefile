@@ -23,7 +23,7 @@ PROGRAMS = kv auction orders chat counter embedded tags throttle workers guard b
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
-TEST_PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 make openssl python3 redis-server
+TEST_PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang-format doxygen iputils-ping libcap2-bin nftables \
   python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)

@@ -31,6 +31,9 @@ endfunction()
 # The peak memory of GCC 12 for a unit, measured with the largest library. A test file needs as much as three of the product.
 set(unit_mb 1400)
 set(file_mb 15)
+if(CMAKE_BUILD_TYPE STREQUAL Debug OR UNDERSTUDY_SANITIZE)  # A margin for the debug information and the instrumentation.
+  set(file_mb 30)
+endif()
 set(smallest_group 30)
 
 understudy_clamp(jobs "${memory_mb} / (${unit_mb} + ${smallest_group} * ${file_mb})" 1 ${cores})

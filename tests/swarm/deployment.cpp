@@ -187,14 +187,17 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   if (!listed.users.empty()) listed.file_users = first_users();
   auto application = make_application(listed, outside);
   add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
-  auto started = is_foreign ? listed : configure(*node, listed, node_language_of(application, {}));
+  run_options options;
+  options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
+  auto started =
+      is_foreign ? listed : configure(*node, listed, node_language_of(application, options));
   const auto valid =
       started ? validate_data_directory(*started, *node->ports.disk) : started.error();
   if (!valid) throw std::runtime_error{valid.error().text};
   if (std::ranges::count(versions_, started->shared_settings, &cluster_config::shared_settings) ==
       0)
     versions_.push_back(*started);
-  started->accepted_schema_change = machines.at(node->name).accepted_schema_change;
+  started->accepted_schema_change = options.accepted_schema_change;
   apply_config(*std::const_pointer_cast<node_context>(node), *started);
   if (is_foreign) {
     for (auto& each : started->services) each.addresses.reset();

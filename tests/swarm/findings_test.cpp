@@ -480,5 +480,16 @@ TEST(Findings, AnInitialMemberJoinsAfterTheOthersAreGone) {
   expect_no_finding(plan_with_crash_in_first_start(26ms), 2);
 }
 
+// The second version creates the cluster on new disks, so the nodes refuse the first, and name the
+// option that overrides the check. The simulated `run` did not pass that option to its first check.
+TEST(Findings, AVersionThatNeverRanStartsWithTheOverride) {
+  auto plan = plan_for("ab", {{"service.shop", {}}, {"cluster", {{"auto_init", "false"}}}});
+  plan.starts_early = true;
+  plan.length = 8s;
+  plan.faults = {{2s, 100ms, fault_kind::replace, {"a", "b"}}};
+  plan.commands = {{4ms, "upgrade", 0}, {3s, "init", 0}, {6s, "upgrade", 0}};
+  expect_no_finding(plan);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -8,6 +8,7 @@
 #include "runtime/live/net/http/request_parser.hpp"
 #include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/tls_acceptor.hpp"
+#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 

@@ -5,6 +5,7 @@
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
+#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/settings/user_directory.hpp"

@@ -6,8 +6,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 list_client::list_client(caf::actor_config& config, node_ptr node, std::shared_ptr<workload> work,
                          int number)
     : node_actor(config, std::move(node)), work_(std::move(work)), number_(number) {}

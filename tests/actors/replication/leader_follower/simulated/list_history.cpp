@@ -7,8 +7,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 std::size_t list_history::begin(std::string key, std::uint64_t item, bool conditional, duration now,
                                 bool is_async, const read_policy& reads) {
   operations_.push_back(

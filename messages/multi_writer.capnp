@@ -68,6 +68,7 @@ struct SyncStatus {
   # A time that the sender's clock has reached, in milliseconds since 1970. The two vectors cover
   # all requests that the sender has executed before this time.
   horizons @26 :List(Horizon);
+  directoryId @27 :UInt64;  # The id of the sender's data directory. See former_member_mark.hpp.
 
   struct Horizon {
     # Which renewals of another replica the sender may lack. See crdt::peer_horizon.

@@ -169,6 +169,7 @@ void anti_entropy::send_status(channel& to) {
     status.setIncarnation(peers_.incarnation());
     status.setAssignmentVersion(group_.assignment.version);
     status.setOrigin(store_.origin().value);
+    status.setDirectoryId(self_.node().identity->directory_id());
     status.setHeartbeat(history_.number());
     status.setRound(round_);
     status.setAckedIncarnation(remote.incarnation);
@@ -195,7 +196,7 @@ void anti_entropy::send_status(channel& to) {
   };
   (void)self_.send_frame<message::SyncStatus>(
       {remote.id, self_.key()}, {}, fill,
-      28 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
+      29 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
 }
 
 void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {

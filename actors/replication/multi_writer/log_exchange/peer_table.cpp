@@ -110,6 +110,7 @@ void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const 
 
 void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader status) const {
   remote.origin = {status.getOrigin()};
+  remote.directory_id = status.getDirectoryId();
   if (remote.initialized != status.getInitialized()) remote.adoption_vector.reset();
   remote.initialized = status.getInitialized();
   remote.serving = status.getServing();
@@ -262,11 +263,23 @@ peer_table::summary peer_table::summarize() const {
 
 /// A retiring peer may still have concurrent entries. A joining peer writes only after a switch,
 /// and then has the stable entries.
+///
+/// So may an abandoned directory. Suppose that nodes a and b boot without their volumes, so that no
+/// view can name their new directories and refuse the old ones. If the replicas compacted their
+/// counters meanwhile, the increments on the volume of b would count twice after its return.
 std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
+  const auto view = node_.view();
+  const auto is_named = [&](node_id node, std::uint64_t directory) {
+    const auto* entry = view->find(node);
+    // Only the directories of nodes that start from a file have ids.
+    return !node_.settings || entry == nullptr ||
+           (directory != 0 && directory == entry->directory_id);
+  };
+  if (!is_named(node_.id, node_.identity->directory_id())) return std::nullopt;
   auto stable = store_.log().durable_vector();
   for (const auto& each : peers_) {
     if (each.role == replica_role::joining) continue;
-    if (!each.vector_known_since || !is_current(each) ||
+    if (!each.vector_known_since || !is_current(each) || !is_named(each.id, each.directory_id) ||
         !store_.records().applied().covers(each.durable_vector))
       return std::nullopt;
     stable.intersect(each.durable_vector);

@@ -45,6 +45,7 @@ struct peer_state {
   time_point acked_at{};
   crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
   std::uint64_t assignment_version = 0;  ///< The assignment that the peer follows.
+  std::uint64_t directory_id = 0;        ///< See cluster_identity::directory_id().
 
   std::uint64_t heartbeat = 0;        ///< The peer's newest heartbeat.
   std::uint64_t acked_heartbeat = 0;  ///< The newest local heartbeat that the peer has received.
@@ -149,6 +150,7 @@ class peer_table {
 
   /// Returns the entries that are durable on all replicas. Returns nullopt unless the local replica
   /// has applied all entries of all peers, because a missing entry could be concurrent.
+  /// Also returns nullopt while a replica runs on a data directory that the view does not name.
   std::optional<crdt::version_vector> compute_stable_vector() const;
   /// Returns the index up to which the local log is durable on a majority. Never decreases.
   log_index majority_index() const;

@@ -35,6 +35,8 @@ struct Manifest {
       proposedNodes @18 :List(Text);
       foundGroups @19 :List(Text);
     }
+    distrustedAddresses @20 :List(Text);
+    # The file "cluster_id/DISTRUSTED"; see distrusted_addresses.hpp.
   }
 
   struct Member {

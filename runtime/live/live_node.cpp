@@ -202,6 +202,9 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   live->disk_->measure_syncs(*context->metrics);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
+  context->distrusted = std::make_shared<distrusted_addresses>(**disk, cluster, self_config.name);
+  // A node with a full disk must still start. The view agent repeats a failed write.
+  (void)context->distrusted->follow(**disk, *context->view());
   context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
   context->loop = system.loop();
   context->threads = std::make_shared<thread_clocks>();

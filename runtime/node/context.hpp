@@ -12,6 +12,7 @@
 #include "runtime/node/cluster/address_table.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "runtime/node/cluster/link_table.hpp"
 #include "runtime/node/cluster/speed_table.hpp"
 #include "runtime/node/findings/notice_board.hpp"
@@ -89,6 +90,8 @@ struct node_context {
   std::shared_ptr<application_observer> observer;
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
+  /// The addresses in the view that may belong to the cluster from which this node was copied.
+  std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
   /// The event loop that runs this node's actors. In a live node, the same thread serves the
   /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
   /// the actors.

@@ -47,6 +47,8 @@ void apply_config(node_context& node, const cluster_config& config) {
   node.views = std::make_shared<view_cell>();
   node.views->publish(std::move(listed));
   if (auto stored = load_view(*node.ports.disk)) node.views->publish(std::move(*stored));
+  node.distrusted = std::make_shared<distrusted_addresses>(*node.ports.disk, config, node.name);
+  (void)node.distrusted->follow(*node.ports.disk, *node.view());
   node.timing = config.timing;
   node.users = std::make_shared<user_directory>(node.ports.clock, node.ports.log, node.metrics);
   node.settings = std::make_shared<node_settings>(config, repair{}, node.users, node.ports.log);

@@ -122,6 +122,9 @@ void send_view(const routed_request& call) {
   auto view = *node.view();
   view.tokens.clear();
   view.users = {};
+  // A command for a copy of a cluster must not reach the original nodes.
+  for (auto& each : view.nodes)
+    if (node.distrusted->contains(each.address)) each.admin.clear();
   const auto encoded = encode_view(view);
   capnp::MallocMessageBuilder arena;
   auto out = arena.initRoot<message::ViewDescription>();

@@ -190,7 +190,8 @@ class view_agent final : public node_actor {
     if (mutant(bug::view_used_before_stored)) change_view(node(), *view);
     is_storing_ = true;
     const auto job = [view, disk = node().ports.disk, identity = node().identity,
-                      is_first = node().view()->is_provisional] {
+                      distrusted = node().distrusted, is_first = node().view()->is_provisional] {
+      if (auto followed = distrusted->follow(*disk, *view); !followed) return followed;
       return is_first ? store_first_view(*disk, *identity, *view) : store_view(*disk, *view);
     };
     run_job(lane::sync, job, [this, view](const status& stored) { on_stored(*view, stored); });

@@ -127,8 +127,12 @@ config_schema node_language_of(const app& application, const run_options& option
 
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
   const auto request = member_request(own);
+  // A node at a new address may be a copy, and has yet to find out which addresses to distrust.
+  const auto* entry = stored.find(node_id_of(own.name));
+  const auto address = parse_endpoint(own.keys.at("address"));
+  const bool has_moved = entry != nullptr && address && entry->address != to_string(*address);
   return load_repair(storage).applied_to(
-      request ? refresh_view(storage, stored, *request, own.seeds) : stored);
+      request && !has_moved ? refresh_view(storage, stored, *request, own.seeds) : stored);
 }
 
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,

@@ -81,7 +81,7 @@ discovered_cluster with_nodes_of(const seed_response& chosen, cluster_config con
     const auto answer =
         std::ranges::find(answers, each.name, [](const seed_response& x) { return x.seed.name; });
     if (answer != answers.end()) node.admin = admin_endpoint(answer->seed);
-    if (listed != nullptr && node.admin.port == 0) node.admin = listed->admin;
+    if (listed != nullptr && node.admin.port == 0) node.admin = admin_endpoint(*listed);
     if (listed != nullptr && node.certificate_name.empty())
       node.certificate_name = listed->certificate_name;
     node.tls = tls;

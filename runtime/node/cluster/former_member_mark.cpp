@@ -51,6 +51,11 @@ std::uint64_t load_directory_id(disk& storage) {
   return stored ? stored->content.getDirectoryId() : 0;
 }
 
+bool is_copied_directory(disk& storage) {
+  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  return stored && stored->is_copy;
+}
+
 result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
                                          std::uint64_t random) {
   const auto id = ((directory_generation(previous) + 1) << 32) | (random >> 32);

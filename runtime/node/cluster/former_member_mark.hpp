@@ -38,6 +38,8 @@ constexpr std::uint64_t directory_generation(std::uint64_t id) {
 bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id);
 /// Returns the id of the data directory, or 0 if the id is missing or unreadable.
 std::uint64_t load_directory_id(disk& storage);
+/// Returns true if the files are copies, and open_directory_id() has not renewed the id since.
+bool is_copied_directory(disk& storage);
 /// Gives the data directory an id that succeeds `previous`. Returns that id once it is durable.
 result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
                                          std::uint64_t random);

@@ -7,6 +7,7 @@
 #include "runtime/live/net/links/link_hello.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/posix/live_random.hpp"
+#include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
@@ -201,11 +202,15 @@ status store_membership(live_disk& storage, const std::string& name,
 cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,
                           std::vector<endpoint> seeds) {
   request.known = std::make_shared<const cluster_view>(stored);
-  for (const auto& each : stored.nodes)
-    if (const auto address = parse_endpoint(each.address); address && each.id != request.node.id)
-      seeds.push_back(*address);
-    else if (address)
+  const auto distrusted = load_distrusted_addresses(storage);
+  for (const auto& each : stored.nodes) {
+    const auto address = parse_endpoint(each.address);
+    if (!address || distrusted.contains(each.address)) continue;
+    if (each.id == request.node.id)
       request.listen = *address;
+    else
+      seeds.push_back(*address);
+  }
   const auto own_id = load_cluster_id(storage);
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {

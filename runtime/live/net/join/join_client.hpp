@@ -59,7 +59,7 @@ result<joined_cluster> commit_join(const endpoint& seed, const join_request& req
 status store_membership(live_disk& storage, const std::string& name, const joined_cluster& cluster);
 
 /// Fetches the current view for a member, so that the node starts with the current settings and
-/// users. Asks `seeds` and then the nodes of `stored`, for about 3 s at most.
+/// users. Asks `seeds` and then the trusted addresses of `stored`, for about 3 s at most.
 /// @returns the newer view, which is then in `storage`, or else `stored`.
 cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,
                           std::vector<endpoint> seeds);

@@ -83,7 +83,8 @@ frame make_peer_addresses(const node_context& self, const endpoint& address,
           if (const auto* known = directory.find(each.id))
             if (const auto& learned = known->addresses[peer_directory::from_peer])
               nodes[i].setAddress(to_string(*learned));
-          if (!nodes[i].hasAddress()) nodes[i].setAddress(each.address);
+          if (!nodes[i].hasAddress() && !self.distrusted->contains(each.address))
+            nodes[i].setAddress(each.address);
         }
       });
 }

@@ -44,7 +44,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
     : broker(config),
       node_(setup->node),
       setup_(std::move(setup)),
-      directory_(setup_->cluster, node_->id),
+      directory_(setup_->cluster, node_->id, node_->distrusted),
       joins_(std::in_place, node_, *setup_->threads),
       seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
       admission_(std::in_place, node_, directory_),
@@ -361,6 +361,7 @@ void link_broker::send_last_frame(const link_connection_ptr& connection, const f
 void link_broker::on_valid_hello(const link_connection_ptr& connection, const hello& received) {
   const auto id = node_id_of(received.node);
   const bool outbound = connection->dialed != nullptr;
+  node_->distrusted->confirm(received.address);
   if (directory_.find(id) == nullptr)
     directory_.add_guest(received.node, received.address, received.view_version);
   else if (!outbound && !received.id.is_none())
@@ -489,8 +490,10 @@ void link_broker::on_seed_answered(const seed_answered& answer) {
   seeds_.on_answered();
   if (answer.rejection) admission_->report_rejection(answer.seed, answer.seed, *answer.rejection);
   for (const auto& [node, address] : answer.addresses)
-    if (const auto* other = find_peer(node); other != nullptr && !other->connection())
+    if (const auto* other = find_peer(node); other != nullptr && !other->connection()) {
+      node_->distrusted->confirm(address);
       directory_.learn(node, address);
+    }
   update_peers();
 }
 
@@ -525,8 +528,20 @@ void link_broker::poll_peers() {
 }
 
 void link_broker::dial(link_peer& other) {
-  if (other.connection() || !other.reconnect().begin_connect()) return;
-  const auto connect = [id = other.id(), address = directory_.dial_address(other.id()),
+  if (other.connection()) return;
+  const auto address = directory_.dial_address(other.id());
+  if (address.port == 0 && !node_->distrusted->empty()) {
+    const auto error =
+        "the stored address of " + other.name() + " is not dialed, because the address of " +
+        node_->name +
+        " has changed and its data directory may be a copy; to rejoin that cluster, list " +
+        other.name() + " in the configuration file, or pass its address to --join";
+    other.log_dial_error(error, severity::warning);
+    setup_->network->set_dial_error(other.id(), error);
+    return dial_after_backoff(other);
+  }
+  if (!other.reconnect().begin_connect()) return;
+  const auto connect = [id = other.id(), address,
                         options =
                             dial_options{setup_->threads->local(), other.last_known_address()},
                         is_doubted = other.is_address_doubted(),

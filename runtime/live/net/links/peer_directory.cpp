@@ -7,8 +7,12 @@
 
 namespace understudy {
 
-peer_directory::peer_directory(const cluster_config& cluster, node_id self)
-    : cluster_(cluster.name), self_(self), view_(std::make_shared<const cluster_view>()) {
+peer_directory::peer_directory(const cluster_config& cluster, node_id self,
+                               std::shared_ptr<const distrusted_addresses> distrusted)
+    : cluster_(cluster.name),
+      self_(self),
+      distrusted_(std::move(distrusted)),
+      view_(std::make_shared<const cluster_view>()) {
   // The other nodes of a received configuration only repeat an earlier view.
   if (cluster.is_received) return;
   for (const auto& each : cluster.nodes) configured_[each.name] = each;
@@ -100,7 +104,14 @@ const peer_directory::entry* peer_directory::find(node_id node) const {
 
 endpoint peer_directory::dial_address(node_id node) const {
   const auto& known = peers_.at(node);
-  return known.addresses[known.dialed].value_or(endpoint{});
+  for (std::size_t step = 0; step < source_count; ++step) {
+    const auto origin = (known.dialed + step) % source_count;
+    const auto& address = known.addresses[origin];
+    // A copied log may have addresses of the original cluster that the view does not list.
+    if (!address || (origin == from_log && !distrusted_->empty())) continue;
+    if (origin == from_file || !distrusted_->contains(to_string(*address))) return *address;
+  }
+  return {};
 }
 
 const endpoint* peer_directory::expected_address(node_id node, const std::string& announced) const {

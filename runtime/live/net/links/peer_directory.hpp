@@ -7,11 +7,12 @@
 ///
 /// Addresses are hints. A peer can have four: from the configuration file, from the view, from a
 /// Raft log, and from the peer's own Hello or a seed. After a failed attempt, the next one is
-/// dialed.
+/// dialed. Distrusted addresses (distrusted_addresses.hpp) are skipped.
 
 #include <understudy/config.hpp>
 
 #include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/cluster/distrusted_addresses.hpp"
 
 #include <array>
 #include <map>
@@ -36,7 +37,9 @@ class peer_directory {
   };
 
   /// Creates an empty directory for the node `self` of `cluster`.
-  peer_directory(const cluster_config& cluster, node_id self);
+  peer_directory(const cluster_config& cluster, node_id self,
+                 std::shared_ptr<const distrusted_addresses> distrusted =
+                     std::make_shared<distrusted_addresses>());
 
   /// Adds, updates and removes peers according to `view`. Returns false if `view` is not new.
   bool follow(const view_ptr& view);
@@ -55,7 +58,7 @@ class peer_directory {
   /// Returns the peer `node`, or null.
   const entry* find(node_id node) const;
   std::size_t size() const { return peers_.size(); }
-  /// Returns the address at which to dial `node`. The port is 0 if no address is known.
+  /// Returns the address at which to dial `node`. The port is 0 if no trusted address is known.
   endpoint dial_address(node_id node) const;
   /// Returns the address that `node` should announce, or null if the node is no peer. If several
   /// sources disagree, prefers a configured address that matches `announced`, and then the view.
@@ -69,6 +72,7 @@ class peer_directory {
 
   std::string cluster_;
   node_id self_;
+  std::shared_ptr<const distrusted_addresses> distrusted_;
   std::map<std::string, node_config> configured_;  ///< By node name.
   view_ptr view_;
   std::map<node_id, entry> peers_;

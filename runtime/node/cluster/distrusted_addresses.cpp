@@ -1,0 +1,95 @@
+#include "runtime/node/cluster/distrusted_addresses.hpp"
+
+#include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/manifest.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr const char* distrusted_path = "cluster_id/DISTRUSTED";
+
+status store_distrusted_addresses(disk& storage, const std::vector<std::string>& addresses) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return write_manifest(storage, distrusted_path, [&](message::Manifest::Builder content) {
+    write_names(addresses,
+                content.initDistrustedAddresses(static_cast<unsigned>(addresses.size())));
+  });
+}
+
+}  // namespace
+
+std::set<std::string> load_distrusted_addresses(disk& storage) {
+  auto stored = read_manifest(storage, distrusted_path, message::Manifest::DISTRUSTED_ADDRESSES);
+  if (!stored) return {};
+  const auto addresses = read_names(stored->content.getDistrustedAddresses());
+  return {addresses.begin(), addresses.end()};
+}
+
+distrusted_addresses::distrusted_addresses(disk& storage, const cluster_config& cluster,
+                                           const std::string& self)
+    : self_(node_id_of(self)), addresses_(load_distrusted_addresses(storage)) {
+  for (const auto& each : cluster.nodes)
+    if (each.name == self)
+      own_address_ = to_string(each.address);
+    else if (!cluster.is_received)  // The nodes of a received configuration come from the view.
+      listed_[node_id_of(each.name)] = to_string(each.address);
+  for (const auto& each : cluster.seeds) seeds_.insert(to_string(each));
+  is_sole_founder_ = !cluster.is_received && listed_.empty() && !is_copied_directory(storage);
+}
+
+/// Returns true if the node's own configuration names the cluster of `view`, and no other place.
+/// The first node of a cluster that has grown by joins names nobody, but must still be able to
+/// move.
+bool distrusted_addresses::agrees_with(const cluster_view& view) const {
+  bool names_a_peer = is_sole_founder_;
+  for (const auto& each : view.nodes) {
+    const auto listed = listed_.find(each.id);
+    if (listed != listed_.end() && listed->second != each.address) return false;
+    names_a_peer = names_a_peer || listed != listed_.end() || seeds_.contains(each.address);
+  }
+  return names_a_peer;
+}
+
+status distrusted_addresses::follow(disk& storage, const cluster_view& view) {
+  const auto* own = view.find(self_);
+  const bool has_moved = own != nullptr && !own->address.empty() && own->address != own_address_;
+  std::unique_lock lock{mutex_};
+  if (has_moved && !agrees_with(view))
+    for (const auto& each : view.nodes) {
+      const auto listed = listed_.find(each.id);
+      if (each.id == self_ || confirmed_.contains(each.address) ||
+          (listed != listed_.end() && listed->second == each.address))
+        continue;
+      if (addresses_.insert(each.address).second) has_unstored_ = true;
+    }
+  if (!std::exchange(has_unstored_, false)) return done{};
+  const std::vector<std::string> all{addresses_.begin(), addresses_.end()};
+  lock.unlock();
+  const auto stored = store_distrusted_addresses(storage, all);
+  lock.lock();
+  if (!stored) has_unstored_ = true;
+  return stored;
+}
+
+void distrusted_addresses::confirm(const std::string& address) {
+  std::lock_guard lock{mutex_};
+  if (addresses_.erase(address) > 0) confirmed_.insert(address);
+}
+
+bool distrusted_addresses::contains(const std::string& address) const {
+  std::lock_guard lock{mutex_};
+  return addresses_.contains(address);
+}
+
+bool distrusted_addresses::empty() const {
+  std::lock_guard lock{mutex_};
+  return addresses_.empty();
+}
+
+}  // namespace understudy

@@ -120,9 +120,40 @@ std::vector<std::string_view> argument_views(argument_list args) {
   return views;
 }
 
-// Looks up the command and checks the argument count. On failure, sets an error reply and returns
-// null.
-const command* resolve_command(argument_list args, Reply::Builder reply) {
+/// Returns the name of the command, with the option if any, if it picks one winner among concurrent
+/// clients. Otherwise returns an empty string. Such a command writes only under a condition, or
+/// hands the old value to one client. With several writers, each node can pick its own winner.
+std::string condition_of(const command& spec, argument_list args) {
+  const auto is_one_of = [&spec](std::initializer_list<std::string_view> names) {
+    return std::ranges::find(names, spec.name) != names.end();
+  };
+  const auto find_option = [&args](std::initializer_list<std::string_view> options) {
+    for (unsigned i = 3; i < args.size(); ++i)
+      for (const auto each : options)
+        if (equals_ignore_case(as_text(args[i]), each)) return each;
+    return std::string_view{};
+  };
+  const auto with = [&spec](std::string_view option) {
+    return option.empty() ? "" : "'" + std::string{spec.name} + "' with " + std::string{option};
+  };
+  if (spec.name == "set") return with(find_option({"NX", "XX", "GET"}));
+  if (is_one_of({"expire", "pexpire", "expireat", "pexpireat"}))
+    return with(find_option({"NX", "XX", "GT", "LT"}));
+  if (spec.name == "copy") return find_option({"REPLACE"}).empty() ? "'copy' without REPLACE" : "";
+  return is_one_of({"setnx", "msetnx", "renamenx", "getset", "getdel", "watch"})
+             ? "'" + std::string{spec.name} + "'"
+             : "";
+}
+
+void refuse_condition(const std::string& condition, Reply::Builder reply) {
+  reply.setError(("ERR " + condition +
+                  " needs replication = \"leader-follower\": with several writers, two clients can "
+                  "both win. To accept that, set allow_two_winners = true in the table [kv]")
+                     .c_str());
+}
+
+// Looks up the command and checks its arguments. On failure, sets an error reply and returns null.
+const command* resolve_command(argument_list args, Reply::Builder reply, bool refuses_conditions) {
   if (args.size() == 0) {
     reply.setError("ERR empty command");
     return nullptr;
@@ -132,8 +163,13 @@ const command* resolve_command(argument_list args, Reply::Builder reply) {
     reply.setError(unknown_command_text(argument_views(args)).c_str());
     return nullptr;
   }
-  if (spec->accepts_argument_count(args.size())) return spec;
-  reply.setError(wrong_arity_text(spec->name).c_str());
+  if (!spec->accepts_argument_count(args.size())) {
+    reply.setError(wrong_arity_text(spec->name).c_str());
+    return nullptr;
+  }
+  const auto condition = refuses_conditions ? condition_of(*spec, args) : "";
+  if (condition.empty()) return spec;
+  refuse_condition(condition, reply);
   return nullptr;
 }
 
@@ -144,9 +180,9 @@ void run_command(understudy::records<Value>& records, const command& spec, argum
 }
 
 void execute_command(understudy::records<Value>& records, Command::Reader request,
-                     Reply::Builder reply) {
+                     Reply::Builder reply, bool refuses_conditions) {
   const auto args = request.getArguments();
-  const auto* spec = resolve_command(args, reply);
+  const auto* spec = resolve_command(args, reply, refuses_conditions);
   if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
   if (spec == nullptr) return;
   if ((spec->flags & command::write) != 0) understudy::require_write_access();
@@ -154,15 +190,20 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
 }
 
 // Executes a transaction. As in Redis, a failed command does not roll back earlier commands. An
-// unknown command or a wrong argument count fails the transaction before any command runs.
+// unknown or refused command or a wrong argument count fails the transaction before any command
+// runs.
 void execute_transaction(understudy::records<Value>& records, Transaction::Reader request,
-                         Reply::Builder reply) {
+                         Reply::Builder reply, bool refuses_conditions) {
+  if (refuses_conditions && request.getWatched().size() > 0) {
+    refuse_condition("'watch'", reply);
+    return records.read_only();
+  }
   std::vector<const command*> specs;
   bool read_only = true;
   unsigned scans = 0;
   const auto commands = request.getCommands();
   for (auto each : commands) {
-    specs.push_back(resolve_command(each.getArguments(), reply));
+    specs.push_back(resolve_command(each.getArguments(), reply, refuses_conditions));
     if (specs.back() == nullptr) return records.read_only();
     if ((specs.back()->flags & command::not_queued) != 0) {
       reply.setError("ERR Command not allowed inside a transaction");
@@ -253,22 +294,27 @@ std::string unknown_command_text(std::span<const std::string_view> arguments) {
 }
 
 understudy::service make_service() {
+  return make_service_with([] { return false; });
+}
+
+understudy::service make_service_with(std::function<bool()> refuses_conditions) {
   understudy::service service{"kv"};
   service.partition_by(hash_tag);
-  service.on<Command, Reply>(
-      [](understudy::records<Value>& records, Command::Reader request, Reply::Builder reply) {
-        execute_command(records, request, reply);
-      });
+  service.on<Command, Reply>([refuses_conditions](understudy::records<Value>& records,
+                                                  Command::Reader request, Reply::Builder reply) {
+    execute_command(records, request, reply, refuses_conditions());
+  });
   service.declare_keys<Command>(
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
   service.audit<Command>(destructive_name);
   service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
     return make_key_paginator(request, partitions, next_random_seed() * 0x9e3779b97f4a7c15u);
   });
-  service.on<Transaction, Reply>(
-      [](understudy::records<Value>& records, Transaction::Reader request, Reply::Builder reply) {
-        execute_transaction(records, request, reply);
-      });
+  service.on<Transaction, Reply>([refuses_conditions](understudy::records<Value>& records,
+                                                      Transaction::Reader request,
+                                                      Reply::Builder reply) {
+    execute_transaction(records, request, reply, refuses_conditions());
+  });
   service.declare_keys<Transaction>([](Transaction::Reader request) {
     understudy::key_set touched_keys;
     for (auto each : request.getWatched()) touched_keys.keys.emplace_back(as_text(each.getKey()));

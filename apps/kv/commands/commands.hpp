@@ -9,6 +9,7 @@
 #include <understudy/service.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -88,7 +89,10 @@ std::string wrong_arity_text(std::string_view command_name);
 std::string unknown_command_text(std::span<const std::string_view> arguments);
 
 /// Returns the service "kv", which executes Command and Transaction requests on Value records and
-/// returns a Reply.
+/// returns a Reply. While `refuses_conditions()` returns true, the service refuses the commands
+/// that pick one winner among concurrent clients, such as SET NX and WATCH.
+understudy::service make_service_with(std::function<bool()> refuses_conditions);
+/// Returns the service "kv" with all commands.
 understudy::service make_service();
 
 }  // namespace kv

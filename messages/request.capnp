@@ -44,8 +44,8 @@ struct SubmitBatch {
   # Leaderless only, and required unless readOnly is set. Names the only replica that may execute
   # the batch. Retries name the same replica, so a write is executed at most once.
   explicitReads @12 :Bool;
-  # Leaderless only. If true, ReadMode.leader requests a read quorum. If false, that mode selects
-  # the service's configured level.
+  # If true, ReadMode.leader needs a majority: a read quorum under leaderless replication, and a
+  # confirmed leader under leader-follower. If false, that mode selects the service's default.
   clientCoordinates @13 :Bool;
   # Leaderless only. True if the client has sent the batch to all replicas and counts their
   # WriteAck messages.
@@ -66,12 +66,11 @@ struct WriteAck {
 enum ReadMode {
   # Selects which replicas may serve a batch. In all modes except `leader`, the batch is read-only
   # and needs no session. Under leaderless replication, the mode selects R, also for writes.
-  leader @0;                 # The leader serves the batch. Reads are linearizable.
+  leader @0;                 # The leader serves the batch. See SubmitBatch.explicitReads.
   bounded @1;                # Any replica whose staleness is known to be within stalenessMicros.
   local @2;                  # The replica on the client's node, however stale.
   all @3;
-  # Under leaderless replication, the executing replica serves the batch after querying all
-  # replicas. Otherwise the same as `bounded` with a staleness of 0.
+  # Leaderless only. The executing replica serves the batch after querying all replicas.
 }
 
 enum Acknowledge {  # Selects how durable a write must be before the client receives the reply.

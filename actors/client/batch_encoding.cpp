@@ -21,8 +21,9 @@ message::Acknowledge encode_acknowledge(std::optional<acknowledgement> level) {
 void encode_read_policy(message::SubmitBatch::Builder out, const read_policy& policy) {
   using std::chrono::microseconds;
   switch (policy.mode) {
-    case read_policy::kind::configured: return;
-    case read_policy::kind::linearizable: return out.setExplicitReads(true);
+    case read_policy::kind::configured: break;
+    case read_policy::kind::linearizable:
+    case read_policy::kind::quorum: out.setExplicitReads(true); break;
     case read_policy::kind::local: out.setReads(message::ReadMode::LOCAL); break;
     case read_policy::kind::all: out.setReads(message::ReadMode::ALL); break;
     case read_policy::kind::bounded:

@@ -77,10 +77,12 @@ void refuse_batch(const node_context& node, const execute_batch& batch, message:
 
 actor_key gateway_key(const std::string& service);
 
-/// Spawns the actor that submits the node's requests to `service`. The parameters `target`
-/// and `final_rejections` set the fields of the same names in service_client::options.
+/// Spawns the actor that submits the node's requests to `service`. The parameters `target`,
+/// `final_rejections` and `replication` set the fields of the same names in
+/// service_client::options.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
                          actor_key target = {}, bool final_rejections = false,
-                         partitioning partitions = {});
+                         partitioning partitions = {},
+                         std::optional<replication_pattern> replication = {});
 
 }  // namespace understudy

@@ -141,14 +141,19 @@ request_sequence service_client::submit(
     std::size_t count, const std::function<void(std::size_t, message::Request::Builder)>& fill,
     std::size_t words_hint, const submit_options& batch_options) {
   const auto first = batches_.reserve(count);
+  const auto reject_all = [&](message::Reason reason, const std::string& text) {
+    for (std::size_t i = 0; i < count; ++i)
+      on_outcome_({first.value + i}, failure_outcome(outcome_kind::rejected, reason, text));
+    return first;
+  };
+  if (options_.replication)
+    if (const auto error = unsupported_option_error(*options_.replication, batch_options);
+        !error.empty())
+      return reject_all(message::Reason::MALFORMED, error);
   if (batches_.request_count() + count > options_.pending_max) {
     channel_.node().failures->record_failure(group_, "too many requests wait for an outcome",
                                              /*lacks_room=*/true, channel_.now());
-    for (std::size_t i = 0; i < count; ++i)
-      on_outcome_({first.value + i},
-                  failure_outcome(outcome_kind::rejected, message::Reason::OVERLOADED,
-                                  "too many requests wait for an outcome"));
-    return first;
+    return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
   pending_batch batch{first, count};
   batch.withdrawal_count = channel_.node().withdrawal_count();

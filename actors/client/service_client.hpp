@@ -31,6 +31,7 @@
 #include "actors/client/pending_batches.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
+#include "runtime/core/config/patterns.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/context.hpp"
 
@@ -72,6 +73,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
     std::optional<acknowledgement> acknowledge = {};
     /// The partition under whose name the status reports failed requests.
     partition_id partition = {};
+    /// If set, the client rejects the options that this pattern cannot keep.
+    std::optional<replication_pattern> replication = {};
   };
   /// Receives the sequence number and the outcome of a request. Runs once per request, in any
   /// order, in the context of the actor that owns the client. The callback may call `submit`.
@@ -87,7 +90,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   std::vector<typed_handler> handlers();
 
   /// Submits `count` requests as one batch. The outcome callback runs before this function returns
-  /// only if the client is overloaded.
+  /// only if the client is overloaded or rejects the options.
   /// @param count the number of requests.
   /// @param fill a function `fill(i, request)` that sets the type and body of request `i`.
   /// @param words_hint the expected size of the batch in 8-byte words.

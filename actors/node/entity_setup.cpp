@@ -17,11 +17,6 @@ namespace understudy {
 
 namespace {
 
-bool has_several_writers(const service_config& settings) {
-  return settings.replication == replication_pattern::leader_leader ||
-         settings.replication == replication_pattern::leaderless;
-}
-
 std::vector<detail::receiver_info> plain_actors_of(const app& application) {
   std::vector<detail::receiver_info> all;
   for (const auto& each : application.actors)
@@ -49,10 +44,10 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         "service " + service + " has the entity type " + entity.name +
         ", which needs stored state: choose another replication than \"none\""};
   const char* feature = single_writer_feature(entity);
-  if (has_several_writers(settings) && feature != nullptr)
+  if (has_several_writers(settings.replication) && feature != nullptr)
     throw std::invalid_argument{"service " + service + " has several writers, but " + entity.name +
                                 " has " + feature + ": use replication = \"leader-follower\""};
-  if (has_several_writers(settings) && needs_exactly_once(entity))
+  if (has_several_writers(settings.replication) && needs_exactly_once(entity))
     throw std::invalid_argument{
         "service " + service + " has several writers, so the messages and timers of " +
         entity.name +
@@ -200,8 +195,9 @@ app attach_entities(const app& application, const cluster_config& config,
       .node = &node};
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());
-    settings.services.push_back(
-        {each, configured.partitions, has_several_writers(configured), configured.acknowledge});
+    settings.services.push_back({each, configured.partitions,
+                                 has_several_writers(configured.replication),
+                                 configured.acknowledge});
   }
   node.entity_host = std::make_shared<entities::entity_host>(std::move(settings));
 

@@ -83,10 +83,15 @@ child_spec router_child(const node_ptr& node, const service& definition) {
   return {.name = "router " + definition.name(), .start = start_with(spawn_router, node, options)};
 }
 
-child_spec gateway_child(const node_ptr& node, const std::string& name, actor_key target,
-                         bool final_rejections, const partitioning& partitions) {
+child_spec gateway_child(const node_ptr& node, const service& definition,
+                         const service_config& settings) {
+  const auto& name = definition.name();
+  const bool is_stateless = settings.replication == replication_pattern::none;
   return {.name = "gateway " + name,
-          .start = start_with(spawn_gateway, node, name, target, final_rejections, partitions)};
+          .start =
+              start_with(spawn_gateway, node, name, is_stateless ? router_key(name) : actor_key{},
+                         /*final_rejections=*/is_stateless,
+                         make_partitioning(definition, settings.partitions), settings.replication)};
 }
 
 singleton_config singleton_settings(const node_context& node, const node_plan& plan,
@@ -157,11 +162,9 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (service.addresses) spec.children.push_back(address_child(node, plan, service));
   for (const auto& service : application.services) {
     const auto settings = settings_of(config, service.name());
-    const bool is_stateless = settings.replication == replication_pattern::none;
-    if (is_stateless) spec.children.push_back(router_child(node, service));
-    spec.children.push_back(gateway_child(
-        node, service.name(), is_stateless ? router_key(service.name()) : actor_key{},
-        /*final_rejections=*/is_stateless, make_partitioning(service, settings.partitions)));
+    if (settings.replication == replication_pattern::none)
+      spec.children.push_back(router_child(node, service));
+    spec.children.push_back(gateway_child(node, service, settings));
   }
   for (const auto& service : node->entity_host->services())
     if (service.has_entities())

@@ -88,9 +88,11 @@ class client_actor final : public node_actor {
 }  // namespace
 
 simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
-                                   partitioning partitions)
+                                   partitioning partitions,
+                                   std::optional<replication_pattern> replication)
     : simulated_client(host, std::move(service), client_index, actor_key{}) {
   partitions_ = std::move(partitions);
+  replication_ = replication;
 }
 
 simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
@@ -120,8 +122,10 @@ void simulated_client::connect() {
   node_.spawn([&](caf::actor_system& system, const node_ptr& context) {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
-        service_client::options{
-            .service = service_, .target = target_, .final_rejections = !target_.is_none()},
+        service_client::options{.service = service_,
+                                .target = target_,
+                                .final_rejections = !target_.is_none(),
+                                .replication = replication_},
         partitions_.count, name));
   });
 }

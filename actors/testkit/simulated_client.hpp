@@ -43,9 +43,11 @@ class simulated_client final : public caller, private detail::call_transport {
   using request_builder = std::function<void(message::Request::Builder)>;
 
   /// Creates a client of `service` on the node `host`, which must outlive the client.
-  /// `client_index` distinguishes the clients of one node.
+  /// `client_index` distinguishes the clients of one node. With `replication`, the client rejects
+  /// the options that the pattern cannot keep, as a node's gateway does.
   simulated_client(sim::node& host, std::string service, unsigned client_index,
-                   partitioning partitions = {});
+                   partitioning partitions = {},
+                   std::optional<replication_pattern> replication = {});
   /// Creates a client that sends to the local actor `target`, such as a router, instead
   /// of the service's replica. The client treats rejections from `target` as final (see
   /// service_client::options::final_rejections).
@@ -110,6 +112,7 @@ class simulated_client final : public caller, private detail::call_transport {
   /// The local actor that receives the requests. None selects the service's replica.
   actor_key target_;
   partitioning partitions_;
+  std::optional<replication_pattern> replication_;
   std::uint64_t connection_count_ = 0;
   std::shared_ptr<connection> connection_;
   /// The calls that wait in queue(). The events hold weak pointers, because they can outlive the

@@ -287,8 +287,9 @@ bool simulated_membership::wait_for_moves(duration limit) {
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
   auto& client = clients_[{std::string{node}, client_index, ""}];
   if (!client)
-    client =
-        std::make_unique<simulated_client>(sim_.node(node), service_, client_index, partitions_);
+    client = std::make_unique<simulated_client>(
+        sim_.node(node), service_, client_index, partitions_,
+        instruments_ ? std::optional{replication_} : std::nullopt);
   return *client;
 }
 

@@ -390,9 +390,8 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
                    "Acknowledgement policy: async, quorum or all (default: the service's setting)")
       ->check(CLI::IsMember({"async", "quorum", "all"}));
   call->add_option("--reads", cli.call.reads,
-                   "Lets the contacted node serve a read-only request, with a maximum staleness "
-                   "(such as 50ms or 2s) or with any staleness (local); "
-                   "default: linearizable");
+                   "How current the reads are: linearizable, quorum, all, local, or a maximum "
+                   "staleness such as 50ms (default: the service's setting)");
   auto* as = call->add_option("--as", cli.call.caller,
                               "Act for this end user, whom an entity sees as the caller");
   call->add_option("--group", cli.call.groups, "A group of the end user")

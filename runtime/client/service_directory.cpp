@@ -3,6 +3,7 @@
 #include "runtime/client/responses.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/core/config/patterns.hpp"
 #include "runtime/core/net/entity_path.hpp"
 #include "runtime/core/printable.hpp"
 
@@ -39,14 +40,17 @@ result<routed_call> with_options(http_request request, const encoded_call& call,
     request.headers["traceparent"] = parent;
   if (replication == "none") return routed_call{std::move(request), resend_rule::never};
   const auto& options = call.options;
-  auto reads = options.reads;
-  // The parameter `reads` makes a node reject writes, except in a leaderless service. A request
-  // counts as a read only if the node enforces that the request does not write.
-  const bool is_leaderless = replication == "leaderless";
-  const bool forbids_writes = !is_leaderless && (options.read_only || !reads.allows_writes());
+  const auto& reads = options.reads;
+  // The parameter `reads` makes a node reject writes, unless it selects R in a leaderless service.
+  // A request counts as a read only if the node enforces that the request does not write.
   const bool has_level = reads.mode != read_policy::kind::configured;
-  if (!has_level && replication == "leader-leader") reads.mode = read_policy::kind::local;
-  if (forbids_writes || (is_leaderless && has_level))
+  const bool selects_r = has_level && replication == "leaderless";
+  if (selects_r && options.read_only && !cannot_write)
+    return failure{errc::invalid_input,
+                   "read_only: a leaderless service takes either this option or reads from a "
+                   "client outside the cluster; omit one of them"};
+  const bool forbids_writes = !selects_r && (options.read_only || !reads.allows_writes());
+  if (forbids_writes || selects_r || (has_level && cannot_write))
     request.query.emplace("reads", to_string(reads));
   if (auto token = format_read_token(reads.min_index, reads.min_vector); !token.empty())
     request.query.emplace("after", std::move(token));
@@ -102,12 +106,23 @@ result<routed_call> service_directory::route(const encoded_call& call) const {
 result<routed_call> service_directory::apply_options(http_request request, const encoded_call& call,
                                                      const service_entry& service,
                                                      bool cannot_write) {
+  for (const auto& each : all_patterns())
+    if (each.name == service.replication)
+      if (auto error = unsupported_option_error(each.pattern, call.options); !error.empty())
+        return failure{errc::invalid_input, std::move(error)};
   auto routed = with_options(std::move(request), call, service.replication, cannot_write);
-  const auto reads = call.options.reads.mode;
-  if (routed)
-    routed->suits_any_node =
-        service.suits_any_node && call.options.acknowledge != acknowledgement::async &&
-        (reads == read_policy::kind::configured || reads == read_policy::kind::linearizable);
+  if (!routed) return routed;
+  const auto& acknowledge = call.options.acknowledge;
+  const bool is_async =
+      acknowledge ? acknowledge == acknowledgement::async : !service.suits_any_node;
+  routed->suits_any_node =
+      service.suits_any_node && !is_async && call.options.reads.allows_writes();
+  // A request that may write cannot carry `reads`, so it asks for the majority as a write does.
+  if (routed->resend == resend_rule::deduplicated && is_async &&
+      call.options.reads.mode != read_policy::kind::configured) {
+    routed->request.query.erase("acknowledge");
+    routed->request.query.emplace("acknowledge", "quorum");
+  }
   return routed;
 }
 

@@ -69,17 +69,27 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   return pattern;
 }
 
+/// Stored settings of a leaderless service may still have "linearizable", which counts as "quorum".
 read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern,
-                             acknowledgement acknowledge) {
+                             acknowledgement acknowledge, bool is_stored) {
+  const bool is_async = acknowledge == acknowledgement::async;
   if (!pattern.has_read_policy) {
-    (void)from.choice_or("reads", {"linearizable", "quorum", "local"}, "local");
+    if (from.choice_or("reads", {"linearizable", "quorum", "local"}, "local") != "local" &&
+        is_async && !is_stored)
+      from.fail("reads",
+                "with acknowledge = \"async\", a replaced leader may still serve reads; remove "
+                "this key, or write acknowledge = \"quorum\"");
     return {};
   }
-  const auto policy = parse_read_policy(
-      from.string_or("reads", acknowledge == acknowledgement::async ? "local" : "quorum"));
+  const auto policy = parse_read_policy(from.string_or("reads", is_async ? "local" : "quorum"));
   if (!policy)
     from.fail("reads", "must be quorum, all, local, or a staleness bound such as 50ms or 2s");
-  return *policy;
+  if (policy->mode != read_policy::kind::linearizable) return *policy;
+  if (!is_stored)
+    from.fail("reads",
+              "\"linearizable\" needs replication = \"leader-follower\", because two replicas can "
+              "overwrite the same version; write \"quorum\" to see all acknowledged writes");
+  return {.mode = read_policy::kind::quorum};
 }
 
 /// Returns the fsync interval, or 0 for `durability = "fsync"`, which syncs before acknowledging.
@@ -154,7 +164,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service_config service{.name = name,
                          .replication = pattern.pattern,
                          .acknowledge = read_acknowledge(from, pattern.acknowledge)};
-  service.reads = read_read_policy(from, pattern, service.acknowledge);
+  service.reads = read_read_policy(from, pattern, service.acknowledge, is_stored);
   if (from.choice_or("conflicts", {"newest", "siblings"}, "newest") == "siblings")
     service.conflicts = conflict_policy::siblings;
   service.client_coordinated =
@@ -472,6 +482,11 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
 }
 
 }  // namespace
+
+void check_services_as_in_file(const toml_reader& file, const timing& timing) {
+  for (const auto& [name, from] : file.tables_of("service"))
+    (void)read_service(name, from, timing, {}, /*is_stored=*/false);
+}
 
 std::string default_profile_of(const toml_reader& file) {
   const auto is_local = [](const toml_reader& node) {

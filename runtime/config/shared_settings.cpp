@@ -63,6 +63,10 @@ std::map<std::string, std::string> shared_values_of(const std::string& text) {
   erase_check_commands(table);
   std::map<std::string, std::string> values;
   flatten_settings(table, "", values);
+  // Wherever a service accepts both words, they select the same reads.
+  for (auto& [key, value] : values)
+    if (key.starts_with("service.") && key.ends_with(".reads") && value == "\"linearizable\"")
+      value = "\"quorum\"";
   return values;
 }
 
@@ -91,6 +95,15 @@ result<cluster_config> parse_settings_as(const std::string& text, const config_s
   } catch (const config_error& error) {
     return failure{errc::invalid_config, error.what()};
   }
+}
+
+/// Fails if a service in `text` has a value that only stored settings may have.
+status check_no_retired_values(const std::string& text, const timing& timing) try {
+  const std::string file = "the settings";
+  check_services_as_in_file({parse_or_empty(text), "", file}, timing);
+  return done{};
+} catch (const config_error& error) {
+  return failure{errc::invalid_config, error.what()};
 }
 
 }  // namespace
@@ -195,6 +208,9 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
   if (before->name != after->name)
     return failure{errc::invalid_config,
                    "the cluster's name is " + before->name + ", and cannot change; check the file"};
+  if (const auto checked = check_no_retired_values(next, after->timing);
+      !checked && check_no_retired_values(previous, before->timing))
+    return checked.error();
   for (const auto& each : before->services) {
     const auto* changed = after->find_service(each.name);
     // A stateless service has no data yet.

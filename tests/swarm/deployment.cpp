@@ -523,9 +523,10 @@ simulated_client& deployment::client(const std::string& node) {
   auto& found = clients_[node];
   if (found) return *found;
   const auto first = make_application(config(), outside).services.front();
-  found = std::make_unique<simulated_client>(
-      world_.node(node), first.name(), 0,
-      make_partitioning(first, config().find_service(first.name())->partitions));
+  const auto settings = *config().find_service(first.name());
+  found = std::make_unique<simulated_client>(world_.node(node), first.name(), 0,
+                                             make_partitioning(first, settings.partitions),
+                                             settings.replication);
   return *found;
 }
 

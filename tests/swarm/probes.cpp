@@ -31,11 +31,11 @@ std::string key_in_partition(std::uint32_t index, std::uint32_t count) {
     if (auto key = "probe" + std::to_string(i); partition_of(key, count) == index) return key;
 }
 
-/// Sends a request with `options` through each of `nodes` to each group for which `is_wanted`
-/// holds.
+/// Sends a request with `wanted` through each of `nodes` to each group for which `is_wanted`
+/// holds. Leader-leader replication has no read quorum, and keeps its default reads.
 std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
                                       const std::function<bool(const std::string&)>& is_wanted,
-                                      const submit_options& options) {
+                                      const submit_options& wanted) {
   const auto results = std::make_shared<std::deque<probe_result>>();
   const auto pending = std::make_shared<int>(0);
   for (const auto& node : nodes) {
@@ -55,6 +55,8 @@ std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
         const auto key = key_in_partition(i, service.partitions);
         const auto group = group_name(service.name, {i, service.partitions});
         if (!is_wanted(group)) continue;
+        auto options = wanted;
+        if (service.replication == replication_pattern::leader_leader) options.reads = {};
         if (service.name == "kv") add(group, call_kv(client, {"INCR", key}, options));
         if (service.name == "shop")
           add(group, client.call<Add>(
@@ -284,9 +286,9 @@ std::string find_unserved_group(deployment& cluster, names nodes,
   std::erase_if(nodes, [&, reachable = cluster.reachable()](const auto& each) {
     return std::ranges::count(reachable, each) == 0 || cluster.damage.recovering.contains(each);
   });
-  for (const auto& each : probe_groups(
-           cluster, nodes, [&](const auto& group) { return groups.contains(group); },
-           {.acknowledge = acknowledgement::quorum, .reads = {read_policy::kind::linearizable}}))
+  for (const auto& each :
+       probe_groups(cluster, nodes, [&](const auto& group) { return groups.contains(group); },
+                    {.acknowledge = acknowledgement::quorum, .reads = {read_policy::kind::quorum}}))
     if (!each.error.empty() && each.reason != message::Reason::FROZEN) return each.describe();
   return {};
 }

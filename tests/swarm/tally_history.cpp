@@ -53,7 +53,8 @@ bool has_lasting_result(const tally_operation& op, const tally_promises& promise
 bool reads_quorum(const tally_operation& op, const tally_promises& promised) {
   if (promised.pattern == replication_pattern::leader_leader || !promised.has_fresh_reads)
     return false;
-  return (op.reads.mode == read_level::linearizable || op.reads.mode == read_level::all) &&
+  return (op.reads.mode == read_level::linearizable || op.reads.mode == read_level::quorum ||
+          op.reads.mode == read_level::all) &&
          (op.acknowledge != acknowledgement::async || (!is_raft(promised) && !op.digit));
 }
 

@@ -202,8 +202,9 @@ void workload::draw_levels(request& next, const service_config& service, bool is
     next.options.acknowledge =
         one_of<acknowledgement>(random_, {acknowledgement::async, acknowledgement::quorum,
                                           acknowledgement::quorum, acknowledgement::all});
-    const auto mode = one_of<level>(random_, {level::linearizable, level::linearizable,
-                                              level::bounded, level::local, level::all});
+    const auto mode =
+        one_of<level>(random_, {is_leaderless ? level::quorum : level::linearizable, level::quorum,
+                                level::bounded, level::local, level::all});
     if (is_leaderless || (is_read && mode != level::all &&
                           service.replication == replication_pattern::leader_follower))
       next.options.reads = {
@@ -217,11 +218,16 @@ void workload::draw_levels(request& next, const service_config& service, bool is
 default_levels workload::levels_of(const request& sent, duration invoked_at) const {
   auto levels = cluster_.weakest_levels(sent.of->group, invoked_at);
   levels.acknowledge = sent.options.acknowledge.value_or(levels.acknowledge);
-  if (sent.options.reads.mode != read_policy::kind::configured)
+  const bool is_leaderless = cluster_.config().find_service(sent.of->group)->replication ==
+                             replication_pattern::leaderless;
+  const bool has_level = sent.options.reads.mode != read_policy::kind::configured;
+  if (has_level)
     levels.reads = sent.options.reads;
-  else if (cluster_.config().find_service(sent.of->group)->replication !=
-           replication_pattern::leaderless)
+  else if (!is_leaderless)
     levels.reads = {read_policy::kind::linearizable};
+  // A leader confirms an explicit `linearizable` or `quorum` with a majority, even under `async`.
+  if (has_level && !is_leaderless && levels.reads.allows_writes())
+    levels.acknowledge = std::max(levels.acknowledge, acknowledgement::quorum);
   return levels;
 }
 

@@ -71,10 +71,9 @@ result<submit_options> parse_submit_options(const http_request& request,
   if (const auto parameter = query.find("reads"); parameter != query.end()) {
     const auto policy = parse_read_policy(parameter->second);
     if (!policy)
-      return failure{
-          errc::invalid_input,
-          "reads: must be linearizable, quorum, all, local, or a maximum staleness such as 50ms "
-          "or 2s"};
+      return failure{errc::invalid_input,
+                     "reads: must be default, linearizable, quorum, all, local, or a maximum "
+                     "staleness such as 50ms or 2s"};
     options.reads = *policy;
     options.read_only = true;
   }
@@ -92,11 +91,14 @@ result<submit_options> parse_submit_options(const http_request& request,
   return options;
 }
 
-/// In a leaderless service, `reads` selects R, and the request may still write. The default is this
-/// node's configured level, even if the request is forwarded to a node with another setting.
+/// In a leaderless service, a level in `reads` selects R, and the request may still write. The
+/// default is this node's configured level, even if the request is forwarded to a node with another
+/// setting.
 void adapt_to_leaderless(submit_options& options, const read_policy& configured) {
-  options.read_only = false;
-  if (options.reads.mode != read_policy::kind::configured) return;
+  if (options.reads.mode != read_policy::kind::configured) {
+    options.read_only = false;
+    return;
+  }
   options.reads.mode = configured.mode;
   options.reads.staleness = configured.staleness;
 }
@@ -444,15 +446,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
     return reject_call(
         call, 400,
         name + " is not replicated: omit acknowledge, reads, after, If-Match and Idempotency-Key");
-  using reads = read_policy::kind;
   const auto* settings = find_config(name);
-  const bool needs_other_replicas =
-      (*options).reads.mode == reads::linearizable || (*options).reads.mode == reads::all;
-  if (request.query.contains("reads") && needs_other_replicas && settings != nullptr &&
-      settings->replication == replication_pattern::leader_leader)
-    return reject_call(call, 400,
-                       "reads: every node leads " + name +
-                           ", so another leader may have a newer write; omit this parameter");
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))

@@ -26,7 +26,7 @@ constexpr std::string_view openapi_frame = R"json({
     "parameters": {
       "key": {"in": "path", "required": true, "description": "The key of the entity."},
       "acknowledge": {"in": "query", "description": "Which replicas must store the write: async, quorum or all."},
-      "reads": {"in": "query", "description": "How current the reads are, such as linearizable, local or 50ms."},
+      "reads": {"in": "query", "description": "How current the reads are: default, local, a staleness bound such as 50ms, linearizable (leader-follower only), quorum (not leader-leader) or all (leaderless only)."},
       "after": {"in": "query", "description": "The Understudy-Index of a write that the request must see."},
       "request": {"in": "query", "description": "The request as JSON."},
       "cursor": {"in": "query", "description": "The cursor of the previous page."},

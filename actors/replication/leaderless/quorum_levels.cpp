@@ -12,7 +12,7 @@ using level = read_policy::kind;
 read_policy requested_reads(message::SubmitBatch::Reader batch, const read_policy& service_reads) {
   switch (batch.getReads()) {
     case message::ReadMode::LEADER:
-      return batch.getExplicitReads() ? read_policy{level::linearizable} : service_reads;
+      return batch.getExplicitReads() ? read_policy{level::quorum} : service_reads;
     case message::ReadMode::BOUNDED:
       return {level::bounded, std::chrono::microseconds{batch.getStalenessMicros()}};
     case message::ReadMode::LOCAL: return {level::local};

@@ -42,7 +42,8 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
       listeners_(std::move(listeners)),
       meter_(node->telemetry),
       clients_(*this, [this] { run_iteration(); }),
-      batcher_(partitions, options_.leaderless, std::bind_front(&redis_broker::on_outcome, this)),
+      batcher_(partitions, options_.replication == understudy::replication_pattern::leaderless,
+               std::bind_front(&redis_broker::on_outcome, this)),
       scans_(*this, clients_, batcher_, meter_, options_, partitions),
       backpressure_(*this, clients_, batcher_, server_, options_, partitions),
       io_(*this, clients_, backpressure_, scans_, server_, options_),
@@ -57,7 +58,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.batch_reply_bytes_max =
       std::min(server_.batch_reply_bytes_max, options_.buffer_bytes_max / 16);
   server_.default_reads = options_.reads;
-  server_.leaderless = options_.leaderless;
+  server_.replication = options_.replication;
   server_.started_at = node->ports.clock->now();
   server_.now = [this] { return local_node()->ports.clock->now(); };
   if (node->memory) server_.memory = [memory = node->memory] { return memory->status().sample; };

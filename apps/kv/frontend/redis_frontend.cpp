@@ -39,7 +39,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
                                               const understudy::endpoint& address,
                                               const understudy::service_config& service) {
   options.reads = service.reads;
-  options.leaderless = service.replication == understudy::replication_pattern::leaderless;
+  options.replication = service.replication;
   auto listeners = understudy::listen_on_all(address, "redis");
   if (!listeners) return listeners.error();
   for (const auto& each : *listeners) (void)::listen(each.get(), listen_backlog);

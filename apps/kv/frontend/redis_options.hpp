@@ -1,6 +1,7 @@
 #pragma once
 /// The limits and defaults of the Redis frontend.
 
+#include <understudy/config.hpp>
 #include <understudy/options.hpp>
 
 #include <cstddef>
@@ -26,8 +27,9 @@ struct redis_options {
   /// The read policy of new connections. The frontend copies the policy from the service's
   /// configuration.
   understudy::read_policy reads = {};
-  /// True if the service is leaderless, so that the read level applies to writes as well.
-  bool leaderless = false;
+  /// The service's pattern, which determines the valid read levels. In a leaderless service, the
+  /// level applies to writes as well.
+  understudy::replication_pattern replication = understudy::replication_pattern::leader_follower;
 };
 
 }  // namespace kv

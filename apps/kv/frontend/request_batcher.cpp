@@ -18,9 +18,9 @@ using understudy::message::Reason;
 understudy::submit_options submit_options_for(const session& client, bool read_only,
                                               bool leaderless) {
   understudy::submit_options options{.acknowledge = client.acknowledge};
-  // Only a leaderless service applies the read level to writes. Elsewhere, a stale read after WATCH
-  // could make EXEC write a value that is derived from older data than WATCH has seen.
-  if (!leaderless && (client.reads.allows_writes() || !read_only || client.watched.size() > 0))
+  // Only a leaderless service applies a weak read level to writes. Elsewhere, a stale read after
+  // WATCH could make EXEC write a value that is derived from older data than WATCH has seen.
+  if (!leaderless && !client.reads.allows_writes() && (!read_only || client.watched.size() > 0))
     return options;
   options.reads = client.reads;
   if (options.reads.mode != understudy::read_policy::kind::bounded) return options;

@@ -116,7 +116,7 @@ class request_batcher {
   std::vector<bool> find_overwritten() const;
 
   std::uint32_t partitions_;
-  bool leaderless_;  ///< See redis_options::leaderless.
+  bool leaderless_;  ///< See redis_options::replication.
   understudy::partitioned_client::outcome_callback on_outcome_;
   std::shared_ptr<understudy::partitioned_client> service_;
   open_batch open_;

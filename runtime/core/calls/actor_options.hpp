@@ -6,16 +6,20 @@
 
 namespace understudy::detail {
 
-/// Throws `rejected` if `options` has a setting that needs a replicated state. If such a setting
-/// were ignored, a retry with an idempotency key would run the handler twice.
+/// Returns the name of a setting in `options` that needs a replicated state, or null. If such a
+/// setting were ignored, a retry with an idempotency key would run the handler twice.
+inline const char* find_replication_option(const submit_options& options) {
+  return options.idempotency_key != 0     ? "idempotency_key"
+         : options.if_match != 0          ? "if_match"
+         : options.acknowledge            ? "acknowledge"
+         : options.read_only              ? "read_only"
+         : options.reads != read_policy{} ? "reads"
+                                          : nullptr;
+}
+
+/// Throws `rejected` if `options` has a setting that needs a replicated state.
 inline void check_actor_options(const submit_options& options) {
-  const char* unsupported = options.idempotency_key != 0     ? "idempotency_key"
-                            : options.if_match != 0          ? "if_match"
-                            : options.acknowledge            ? "acknowledge"
-                            : options.read_only              ? "read_only"
-                            : options.reads != read_policy{} ? "reads"
-                                                             : nullptr;
-  if (unsupported != nullptr)
+  if (const char* unsupported = find_replication_option(options))
     throw rejected{std::string{"a plain actor is not replicated: omit "} + unsupported};
 }
 

@@ -13,8 +13,9 @@ constexpr duration staleness_max = 1h;
 }  // namespace
 
 std::optional<read_policy> parse_read_policy(std::string_view text) {
-  if (text == "linearizable" || text == "quorum")
-    return read_policy{.mode = read_policy::kind::linearizable};
+  if (text == "default") return read_policy{};
+  if (text == "linearizable") return read_policy{.mode = read_policy::kind::linearizable};
+  if (text == "quorum") return read_policy{.mode = read_policy::kind::quorum};
   if (text == "all") return read_policy{.mode = read_policy::kind::all};
   if (text == "local") return read_policy{.mode = read_policy::kind::local};
   std::uint32_t number = 0;
@@ -29,8 +30,9 @@ std::optional<read_policy> parse_read_policy(std::string_view text) {
 
 std::string to_string(const read_policy& policy) {
   switch (policy.mode) {
-    case read_policy::kind::configured:
+    case read_policy::kind::configured: return "default";
     case read_policy::kind::linearizable: return "linearizable";
+    case read_policy::kind::quorum: return "quorum";
     case read_policy::kind::local: return "local";
     case read_policy::kind::all: return "all";
     case read_policy::kind::bounded: break;

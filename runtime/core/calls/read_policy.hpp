@@ -15,12 +15,16 @@ namespace understudy {
 struct read_policy {
   /// The consistency levels.
   enum class kind : unsigned char {
-    /// Selects the `reads` setting of a leaderless service. Equals `linearizable` in other
-    /// services.
+    /// The service's default: the `reads` setting of a leaderless service, the local replica with
+    /// leader-leader replication, and otherwise the leader.
     configured,
-    /// The read is confirmed by a majority and sees every write that a majority acknowledged before
-    /// the read. In a leaderless service, this level is a quorum read.
+    /// Leader-follower only: the leader serves the request, and replies once a majority has
+    /// confirmed the leadership. This holds even with the acknowledgement level `async`.
     linearizable,
+    /// The request sees every write that a majority had stored before. In a leaderless service, the
+    /// request queries a majority of the replicas. A leader-follower service serves this level as
+    /// `linearizable`, which is stronger. Leader-leader replication refuses it.
+    quorum,
     /// Bounded staleness: any replica may serve the read. The read sees every write that was
     /// acknowledged at least `staleness` before the read arrived.
     bounded,
@@ -43,14 +47,16 @@ struct read_policy {
   /// read-your-writes. Other replication patterns use `min_index`.
   std::string min_vector{};
 
-  /// Returns true if the level allows writes in every replication pattern. The other levels allow
-  /// writes only in a leaderless service, where the level selects R for any request.
-  bool allows_writes() const { return mode == kind::configured || mode == kind::linearizable; }
+  /// Returns true if the level allows writes in every replication pattern that has the level. The
+  /// other levels allow writes only in a leaderless service, where they select R for any request.
+  bool allows_writes() const {
+    return mode == kind::configured || mode == kind::linearizable || mode == kind::quorum;
+  }
 
   friend bool operator==(const read_policy&, const read_policy&) = default;
 };
 
-/// Parses "linearizable", its synonym "quorum", "all", "local", or a staleness bound of at most one
+/// Parses "default", "linearizable", "quorum", "all", "local", or a staleness bound of at most one
 /// hour, written as an integer with the unit "ms" or "s". Returns nullopt for any other text.
 std::optional<read_policy> parse_read_policy(std::string_view text);
 /// Formats the level of `policy` in the syntax of parse_read_policy().

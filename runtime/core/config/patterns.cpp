@@ -1,5 +1,7 @@
 #include "runtime/core/config/patterns.hpp"
 
+#include "runtime/core/calls/actor_options.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -111,6 +113,31 @@ std::span<const pattern_traits> all_patterns() {
 
 const pattern_traits& traits_of(replication_pattern pattern) {
   return *std::ranges::find(patterns, pattern, &pattern_traits::pattern);
+}
+
+std::string unsupported_option_error(replication_pattern pattern, const submit_options& options) {
+  using level = read_policy::kind;
+  if (pattern == replication_pattern::none) {
+    const char* option = detail::find_replication_option(options);
+    return option == nullptr ? ""
+                             : option + std::string{": the service is not replicated; omit it"};
+  }
+  const auto needs = [pattern](std::string option, std::string_view patterns) {
+    return option.append(" needs replication = ").append(patterns) + ", but the service is " +
+           std::string{traits_of(pattern).name};
+  };
+  const auto& reads = options.reads;
+  if (reads.mode == level::all && pattern != replication_pattern::leaderless)
+    return needs("reads: all", "\"leaderless\"");
+  if (reads.mode == level::quorum && pattern == replication_pattern::leader_leader)
+    return needs("reads: quorum", "\"leader-follower\" or \"leaderless\"");
+  if (!has_several_writers(pattern))
+    return reads.min_vector.empty()
+               ? ""
+               : needs("after: a session token", "\"leader-leader\" or \"leaderless\"");
+  if (reads.mode == level::linearizable) return needs("reads: linearizable", "\"leader-follower\"");
+  if (options.if_match != 0) return needs("If-Match: a precondition", "\"leader-follower\"");
+  return {};
 }
 
 }  // namespace understudy

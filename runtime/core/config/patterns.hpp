@@ -12,6 +12,8 @@
 
 namespace understudy {
 
+struct submit_options;
+
 /// How a service's records are replicated (the key `replication`).
 enum class replication_pattern : unsigned char {
   none,             ///< The service stores no records, and every node executes requests.
@@ -81,5 +83,15 @@ struct pattern_traits {
 std::span<const pattern_traits> all_patterns();
 /// Returns the properties of `pattern`.
 const pattern_traits& traits_of(replication_pattern pattern);
+
+/// Returns true if several nodes may write the same record concurrently under `pattern`.
+constexpr bool has_several_writers(replication_pattern pattern) {
+  return pattern == replication_pattern::leader_leader ||
+         pattern == replication_pattern::leaderless;
+}
+
+/// Returns why `pattern` cannot keep what `options` ask for, or an empty string. The text starts
+/// with the name of the option, and says what to use instead.
+std::string unsupported_option_error(replication_pattern pattern, const submit_options& options);
 
 }  // namespace understudy

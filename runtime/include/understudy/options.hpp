@@ -18,13 +18,14 @@ namespace understudy {
 /// which means no key, only for an empty text.
 std::uint64_t idempotency_key(std::string_view text);
 
-/// The consistency, durability and deduplication options of one batch of requests.
+/// The consistency, durability and deduplication options of one batch of requests. An option that
+/// the service's replication pattern cannot keep is rejected with the reason `malformed`.
 struct submit_options {
   /// Which replicas must store a write before the reply is sent. nullopt selects the default of the
   /// client or of the service.
   std::optional<acknowledgement> acknowledge = {};
   /// The consistency level of reads. In a leaderless service, the level selects R for reads and
-  /// writes alike. In other services, the levels `bounded`, `local` and `all` make the batch
+  /// writes alike. In other services, the levels `bounded` and `local` make the batch
   /// read-only; a request that may write is rejected with the reason `notReadOnly`. Such a batch
   /// needs no client session, and no leader as long as some replica is recent enough.
   read_policy reads = {};

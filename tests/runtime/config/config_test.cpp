@@ -203,10 +203,10 @@ TEST(Config, DerivesLeaderlessReadLevelFromAcknowledge) {
     EXPECT_TRUE(config) << config.error().text;
     return config ? config->services.front().reads.mode : level::configured;
   };
-  EXPECT_EQ(level_with(""), level::linearizable);
-  EXPECT_EQ(level_with("acknowledge = \"all\"\n"), level::linearizable);
+  EXPECT_EQ(level_with(""), level::quorum);
+  EXPECT_EQ(level_with("acknowledge = \"all\"\n"), level::quorum);
   EXPECT_EQ(level_with("acknowledge = \"async\"\n"), level::local);
-  EXPECT_EQ(level_with("acknowledge = \"async\"\nreads = \"quorum\"\n"), level::linearizable);
+  EXPECT_EQ(level_with("acknowledge = \"async\"\nreads = \"quorum\"\n"), level::quorum);
 }
 
 }  // namespace

@@ -117,7 +117,10 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   std::vector<reply_type> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
-  const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
+  auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
+  // With `async`, a leader that has been replaced would reply without its successor's writes.
+  if (submitted.getExplicitReads() || submitted.getMinIndex() != 0)
+    mode = std::max(mode, acknowledgement::quorum);
   limits.read_only = submitted.getReadOnly();
   limits.is_pinned = !from.epoch.is_none();
   limits.marker_reason = marker_reason(uncommitted_.get(restore_marker_key));

@@ -139,9 +139,11 @@ void client_reads(local_call& c) {
   const auto policy = understudy::parse_read_policy(to_lower(c.arguments[2]));
   if (!policy)
     return c.writer.error(
-        "ERR CLIENT READS takes LINEARIZABLE, QUORUM, ALL, LOCAL, or a maximum staleness "
+        "ERR CLIENT READS takes DEFAULT, LINEARIZABLE, QUORUM, ALL, LOCAL, or a maximum staleness "
         "such as 50ms or 2s");
-  c.client.reads = *policy;
+  const auto error = understudy::unsupported_option_error(c.server.replication, {.reads = *policy});
+  if (!error.empty()) return c.writer.error("ERR " + error);
+  c.client.reads = *policy == understudy::read_policy{} ? c.server.default_reads : *policy;
   c.client.record_change(session_settings::read_mode, true);
   c.writer.ok();
 }
@@ -161,12 +163,6 @@ void client_reply(local_call& c) {
     c.client.replies = mode::skip_next;
 }
 
-void client_no_evict(local_call& c) {
-  if (!equals_ignore_case(c.arguments[2], "ON") && !equals_ignore_case(c.arguments[2], "OFF"))
-    return c.writer.error(text::syntax);
-  c.writer.ok();  // The option has no effect.
-}
-
 constexpr std::string_view client_help_lines[] = {
     "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "ACKNOWLEDGE [SERVICE|ASYNC|QUORUM|ALL]",
@@ -181,14 +177,12 @@ constexpr std::string_view client_help_lines[] = {
     "    Returns information about this connection.",
     "LIST",
     "    Returns information about each connection to this node.",
-    "READS [LINEARIZABLE|QUORUM|ALL|LOCAL|<age>]",
+    "READS [DEFAULT|LINEARIZABLE|QUORUM|ALL|LOCAL|<age>]",
     "    Sets the read consistency of this connection. LOCAL reads from this node at any "
     "staleness.",
     "    <age> (50ms, 2s) reads from this node if its data is no staler than that.",
     "REPLY (ON|OFF|SKIP)",
     "    Turns replies on or off, or skips the reply to the next command.",
-    "NO-EVICT (ON|OFF)",
-    "    Accepted for compatibility. Has no effect.",
     "SETINFO (LIB-NAME|LIB-VER) <value>",
     "    Sets the name or version of the client library.",
     "SETNAME <name>",
@@ -210,7 +204,6 @@ constexpr subcommand client_commands[] = {
     {"INFO", 2, [](local_call& c) { c.writer.verbatim(describe_session(c.client, c.server)); }},
     {"LIST", -2, client_list},
     {"SETINFO", 4, client_setinfo},
-    {"NO-EVICT", 3, client_no_evict},
     {"HELP", 2, [](local_call& c) { write_help(c, client_help_lines); }},
 };
 

@@ -36,10 +36,10 @@ struct server_info {
   /// The expected size of the replies at which a batch of one client's commands ends.
   std::size_t batch_reply_bytes_max = 8u << 20;
   understudy::time_point started_at{};
-  /// The read policy of new connections and of connections after RESET.
+  /// The read policy of new connections and of connections after RESET or CLIENT READS DEFAULT.
   understudy::read_policy default_reads;
-  bool leaderless = false;  ///< See redis_options::leaderless.
-  bool loading = false;     ///< The node is still loading its data and rejects commands on keys.
+  understudy::replication_pattern replication = understudy::replication_pattern::leader_follower;
+  bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// The time for the local commands of one client, after which the other clients have their turn.
   understudy::duration local_turn = std::chrono::milliseconds{5};

@@ -72,8 +72,6 @@ constexpr std::string_view config_help_lines[] = {
     "    Returns the parameters that match a glob-like pattern, and their values.",
     "SET <directive> <value>",
     "    Not supported. Edit the configuration file instead.",
-    "RESETSTAT",
-    "    Accepted for compatibility. Has no effect.",
     "HELP",
     "    Prints this help.",
 };
@@ -81,7 +79,6 @@ constexpr std::string_view config_help_lines[] = {
 constexpr subcommand config_commands[] = {
     {"GET", -3, config_get},
     {"SET", -4, config_set},
-    {"RESETSTAT", 2, [](local_call& c) { c.writer.ok(); }},
     {"HELP", 2, [](local_call& c) { write_help(c, config_help_lines); }},
 };
 

@@ -177,7 +177,8 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
   // The batch ends if a read from the local replica could overtake a write at the leader. In a
   // leaderless service, all commands take the same path, unless a staleness bound applies.
   const bool bounded = session_.reads.mode == understudy::read_policy::kind::bounded;
-  return !busy() || session_.reads.allows_writes() || (server.leaderless && !bounded);
+  const bool leaderless = server.replication == understudy::replication_pattern::leaderless;
+  return !busy() || session_.reads.allows_writes() || (leaderless && !bounded);
 }
 
 /// Ends the batch if the command changes the submit options while commands are in flight, because

@@ -84,7 +84,7 @@ TEST_F(AdminApi, PassesOnTheRequestedReadMode) {
   EXPECT_EQ(send({{"reads", "linearizable"}}).status, 200);
   EXPECT_EQ(script->reads, understudy::message::ReadMode::LEADER);
   EXPECT_THAT(send({{"reads", "soon"}}).body,
-              HasSubstr("reads: must be linearizable, quorum, all, local, or"));
+              HasSubstr("reads: must be default, linearizable, quorum, all, local, or"));
   EXPECT_THAT(send({{"reads", "1s"}, {"after", "x"}}).body,
               HasSubstr("after: must be the Understudy-Index"));
 }

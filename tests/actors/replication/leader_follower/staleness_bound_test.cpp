@@ -63,7 +63,7 @@ TEST(StalenessBound, ServesReadAccordingToPolicy) {
 
 TEST(ReadPolicy, ParsesAndFormatsText) {
   EXPECT_EQ(parse_read_policy("linearizable"), (read_policy{.mode = kind::linearizable}));
-  EXPECT_EQ(parse_read_policy("quorum"), (read_policy{.mode = kind::linearizable}));
+  EXPECT_EQ(parse_read_policy("quorum"), (read_policy{.mode = kind::quorum}));
   EXPECT_EQ(parse_read_policy("all"), (read_policy{.mode = kind::all}));
   EXPECT_EQ(parse_read_policy("local"), (read_policy{.mode = kind::local}));
   EXPECT_EQ(parse_read_policy("50ms"), within(50ms));
@@ -71,7 +71,7 @@ TEST(ReadPolicy, ParsesAndFormatsText) {
   EXPECT_EQ(parse_read_policy("0ms"), within(0ms));
   for (const auto* wrong : {"", "ms", "5", "5m", "-5ms", "4000s", "99999999999ms", "5 ms", "none"})
     EXPECT_FALSE(parse_read_policy(wrong)) << wrong;
-  for (const auto* text : {"linearizable", "all", "local", "50ms"})
+  for (const auto* text : {"default", "linearizable", "quorum", "all", "local", "50ms"})
     EXPECT_EQ(to_string(*parse_read_policy(text)), text);
 }
 

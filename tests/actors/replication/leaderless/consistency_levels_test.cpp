@@ -7,7 +7,7 @@ namespace {
 using namespace std::chrono_literals;
 
 const read_policy local_reads{read_policy::kind::local};
-const read_policy quorum_reads{read_policy::kind::linearizable};
+const read_policy quorum_reads{read_policy::kind::quorum};
 const read_policy all_reads{read_policy::kind::all};
 
 TEST(LeaderlessLevels, EveryNodeAcceptsRequestsWithOrWithoutAReplica) {

@@ -320,7 +320,7 @@ TEST(RedisFrontend, UsesTheAcknowledgementModeOfTheConnection) {
 TEST(RedisFrontend, UsesTheReadModeOfTheConnection) {
   frontend_node node;
   raw_client one{node.port()};
-  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$7\r\ndefault\r\n");
   one.send(
       "SET k 1\r\nCLIENT READS 50ms\r\nGET k\r\nSET k 2\r\nGET k\r\nCLIENT READS Local\r\nGET k\r\n"
       "CLIENT READS\r\n");
@@ -330,8 +330,9 @@ TEST(RedisFrontend, UsesTheReadModeOfTheConnection) {
             (std::vector<std::string>{"leader", "bounded 50000 after 1", "leader",
                                       "bounded 50000 after 3", "local after 0"}));
   EXPECT_EQ(round_trip(one, "CLIENT READS sometimes\r\n").substr(0, 23), "-ERR CLIENT READS takes");
+  EXPECT_EQ(round_trip(one, "CLIENT READS all\r\n").substr(0, 21), "-ERR reads: all needs");
   EXPECT_EQ(round_trip(one, "RESET\r\n"), "+RESET\r\n");
-  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$12\r\nlinearizable\r\n");
+  EXPECT_EQ(round_trip(one, "CLIENT READS\r\n"), "$7\r\ndefault\r\n");
 }
 
 TEST(RedisFrontend, BatchesClientsWithDifferentModesSeparately) {

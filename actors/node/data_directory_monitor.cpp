@@ -10,7 +10,6 @@
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/last_copy.hpp"
 #include "runtime/storage/quarantine.hpp"
-#include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -185,12 +184,9 @@ class data_directory_monitor final : public node_actor {
     check_last_copies();
     if (in_place) announce_id();
     if (in_place) return schedule_check();
-    node().ports.log->write(
-        severity::event,
-        "the data directory of " + node().name +
-            " was deleted or replaced while the node was running: the node gives up "
-            "leadership and restarts with the current contents of the directory");
-    fail("the data directory was deleted or replaced");
+    quit(permanent_failure("the data directory of " + node().name +
+                           " was deleted or replaced while the node was running; start the node "
+                           "again, which then uses the present directory"));
   }
 
   std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
@@ -202,15 +198,7 @@ class data_directory_monitor final : public node_actor {
 
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
-  const bool is_replaced = !disk.is_in_place();
-  if (is_replaced) {
-    if (node->redo) node->redo->abandon_files();
-    if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
-      throw std::runtime_error{claimed.error().text};
-  }
   node->identity->set_origin(load_origin(disk));
-  if (is_replaced && node->view()->generation() > 0 && !load_view(disk))
-    (void)store_first_view(disk, *node->identity, *node->view());
   const auto id = open_directory_id(disk, *node->ports.random);
   node->identity->set_directory_id(id);
   if (names_newer_directory(*node->view(), node->id, id)) {

@@ -107,14 +107,6 @@ class disk {
   virtual disk_activity activity() const { return {}; }
   /// Returns false if the data directory has been deleted or replaced since the disk was opened.
   virtual bool is_in_place() { return true; }
-  /// Takes over the directory that is now at the configured data path, for example after the old
-  /// directory was deleted, and marks the directory as belonging to `node` of `cluster`. Creates
-  /// the directory if necessary. Returns wrong_owner if the directory is in use or belongs to
-  /// another node.
-  virtual status claim(const std::string& cluster, const std::string& node) {
-    (void)cluster, (void)node;
-    return done{};
-  }
   /// Returns the operating system's path for `path`, for libraries that open files directly.
   /// Returns an empty string if the disk has no real files, as in a simulation.
   virtual std::string real_path(const std::string& path) const {

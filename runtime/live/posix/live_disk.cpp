@@ -223,18 +223,6 @@ void live_disk::untrack(const std::string& directory) {
     below = tracked_directories_.erase(below);
 }
 
-status live_disk::claim(const std::string& cluster, const std::string& node) {
-  {
-    std::lock_guard guard{mutex_};
-    tracked_directories_.clear();
-  }
-  if (holds_current_lock()) return done{};
-  auto lock = lock_directory(root_);
-  if (!lock) return lock.error();
-  lock_ = std::move(*lock);
-  return claim_directory(*this, cluster, node);
-}
-
 std::string live_disk::full_path(const std::string& path) const {
   return path.empty() ? root_ : root_ + "/" + path;
 }

@@ -59,7 +59,6 @@ class live_disk final : public disk {
   /// Returns false if the data directory's lock file has been deleted or replaced, or if a
   /// directory that make_directory() created has disappeared.
   bool is_in_place() override;
-  status claim(const std::string& cluster, const std::string& node) override;
   /// Returns a hash of the kernel's boot_id, or 0 if the boot_id is not readable.
   std::uint64_t boot_id() override;
   std::string real_path(const std::string& path) const override { return full_path(path); }

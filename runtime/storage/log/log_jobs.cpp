@@ -139,7 +139,7 @@ void check_job::run() noexcept {
     outcome = files->allocation_gate.enter([this]() -> status {
       auto checked = check();
       if (checked) marks->restore_if_missing();
-      // The node must claim a deleted data directory again before a replica creates files in it.
+      // The node is about to exit, and a restarted replica must not recreate a deleted directory.
       return checked || files->storage->is_in_place() ? checked : done{};
     });
   } catch (const std::bad_alloc&) {

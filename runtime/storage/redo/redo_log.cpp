@@ -199,11 +199,6 @@ void redo_log::on_log_closed(const std::shared_ptr<log_files>& files) {
                  {}, {});
 }
 
-void redo_log::abandon_files() {
-  const std::lock_guard lock{write_mutex_};
-  phase_ = phase::needs_replay;
-}
-
 bool redo_log::holds_writes_of(const std::string& directory) const {
   const std::lock_guard lock{write_mutex_};
   return std::ranges::any_of(halves_,

@@ -54,9 +54,6 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   status flush(const std::string& directory);
   /// Starts a checkpoint for a log that was closed, and redo logs no further write of the log.
   void on_log_closed(const std::shared_ptr<log_files>& files);
-  /// Stops using the redo log's open files, because the data directory was deleted or replaced. The
-  /// next flush() replays the redo log that the data directory holds by then.
-  void abandon_files();
 
  private:
   enum class phase : unsigned char { needs_replay, without_files, creating_files, appending };

@@ -93,12 +93,11 @@ TEST_F(DataDirectory, DetectsExternalDeletionOfItselfOrASubdirectory) {
   EXPECT_TRUE(user->is_in_place()) << "a removal through the disk port is not an external deletion";
   std::filesystem::remove_all(path + "/kv/log");
   EXPECT_FALSE(user->is_in_place());
-  ASSERT_TRUE(user->claim("demo", "a"));
+  user.reset();
+  user = opened();
   EXPECT_TRUE(user->is_in_place());
   std::filesystem::remove_all(path);
   EXPECT_FALSE(user->is_in_place());
-  ASSERT_TRUE(user->claim("demo", "a"));
-  EXPECT_TRUE(user->is_in_place());
 }
 
 TEST_F(DataDirectory, CanBeOpenedAgainAfterRelease) {

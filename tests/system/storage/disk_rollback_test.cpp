@@ -112,12 +112,14 @@ INSTANTIATE_TEST_SUITE_P(All, DeletedDirectory, testing::Values("a", "a/kv", "a/
                            return "Of" + std::to_string(param_info.index);
                          });
 
-TEST_P(DeletedDirectory, MakesTheLeaderStepDown) {
+TEST_P(DeletedDirectory, EndsTheNodeUntilItsNextStart) {
   cluster_.start_all();
   make_leader("a");
   ASSERT_TRUE(writes_.write_until_acknowledged("a", 20));
   fs::remove_all(data(GetParam()));
+  ASSERT_EQ(cluster_.wait_for_exit("a", 30s), 1) << cluster_.output("a");
   EXPECT_TRUE(wait_for_log("a", "was deleted or replaced")) << cluster_.output("a");
+  cluster_.start("a");
   EXPECT_TRUE(wait_for_log("a", "has caught up and counts toward the quorum again"))
       << cluster_.output("a");
   EXPECT_TRUE(fs::exists(data("a") / "MANIFEST"));

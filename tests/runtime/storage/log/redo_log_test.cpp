@@ -489,19 +489,6 @@ TEST_F(RedoLog, ReplayNeedsNoFreeSpace) {
   EXPECT_TRUE(open_all());
 }
 
-TEST_F(RedoLog, ADeletedRedoLogIsNotWrittenAfterTheLogsAreReopened) {
-  for_many_disks([](node_with_redo_log& node) {
-    for (const auto& name : node.redo_files()) ASSERT_TRUE(node.image.remove("_redo/" + name));
-    node.image.sync_directory(redo_directory);
-    node.options.redo->abandon_files();
-    ASSERT_TRUE(node.open_all());
-    node.run();
-    node.write_to_all(5);
-    node.lose_power();
-    EXPECT_TRUE(node.open_all());
-  });
-}
-
 TEST_F(RedoLog, APowerLossAtAnyDiskOperationLosesNoDurableEntry) {
   for (std::uint64_t operations = 0; !HasFailure(); ++operations) {
     SCOPED_TRACE(operations);

@@ -14,6 +14,11 @@ std::string canonical_host(const std::string& host) {
   return host == "localhost" ? "127.0.0.1" : without_final_dot(host);
 }
 
+/// Returns a text that is equal for the nodes that are known to run on the same machine.
+std::string machine_of(const node_config& node) {
+  return node.address.is_loopback() ? "127.0.0.1" : canonical_host(node.address.host);
+}
+
 }  // namespace
 
 void check_name(const config_location& place, const std::string& name) {
@@ -68,7 +73,7 @@ void node_validator::add_certificate(const toml_reader& from, const node_config&
 // Two nodes may listen on the wildcard address with the same port, because the nodes may be on
 // different machines. Within one node, the wildcard address conflicts with every address on the
 // same port. Other nodes never connect to `listen`, so `listen` can conflict only within its node.
-// There, `listen` takes the place of `address`.
+// There, `listen` takes the place of `address`. Each machine has its own loopback addresses.
 void node_validator::add_listener(const toml_reader& from, const node_config& node,
                                   const std::string& key, const endpoint& address) {
   for (const auto& other : listeners_) {
@@ -77,6 +82,7 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
     if (same_node ? other.key == "address" && node.listen.port != 0
                   : key == "listen" || other.key == "listen")
       continue;
+    if (address.is_loopback() && other.machine != machine_of(node)) continue;
     auto same_host = canonical_host(other.address.host) == canonical_host(address.host);
     auto overlaps = is_wildcard(other.address) || is_wildcard(address);
     if (same_node ? same_host || overlaps : same_host && !overlaps)
@@ -89,14 +95,13 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
                        " is not a loopback address: set tls in each [[node]] (see "
                        "docs/operate/security.md), or insecure = true in [cluster] on a network "
                        "that you trust");
-  listeners_.push_back({node.name, key, address});
+  listeners_.push_back({node.name, key, address, machine_of(node)});
 }
 
 void node_validator::add_data_directory(const toml_reader& from, const node_config& node) {
   auto directory = std::filesystem::path{node.data}.lexically_normal().string();
   if (directory.size() > 1 && directory.back() == '/') directory.pop_back();
-  auto host = node.address.is_loopback() ? std::string{"127.0.0.1"} : node.address.host;
-  auto [it, added] = data_directories_.emplace(std::pair{host, directory}, node.name);
+  auto [it, added] = data_directories_.emplace(std::pair{machine_of(node), directory}, node.name);
   if (!added)
     from.fail("data", "\"" + node.data + "\" is node " + it->second +
                           "'s directory; each node needs its own");

@@ -43,6 +43,7 @@ class node_validator {
     std::string node;
     std::string key;
     endpoint address;
+    std::string machine;
   };
   void add_certificate(const toml_reader& from, const node_config& node);
   void add_listener(const toml_reader& from, const node_config& node, const std::string& key,

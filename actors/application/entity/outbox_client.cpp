@@ -37,28 +37,33 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   auto request = body->initRoot<message::OutboxRequest>();
   request.setPartition(partition);
   fill(request);
-  auto on_outcome =
-      [this, on_reply = std::move(on_reply), group = service + '/' + std::to_string(partition),
-       is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
-       kind = service + '/' + std::to_string(partition) + '/' +
-              std::to_string(static_cast<int>(request.which()))](const call_outcome& result) {
-        --pending_count_;
-        if (result.kind != outcome_kind::done) {
-          // A scan is expected to fail while the local replica starts.
-          if (is_scan ? result.reason == message::Reason::FAILED ||
-                            result.reason == message::Reason::INTERNAL_ERROR
-                      : result.reason != message::Reason::STOPPING &&
-                            result.code != multi_writer::outdated_replica_code)
-            report_blocked(group + ": " + result.text, {}, kind);
-          return on_reply(nullptr);
-        }
-        const outbox_reply reply{result.reply};
-        if (!only_reclaims && !reply->getIsPostponed()) forget_failures(kind);
-        for (const auto event : reply->getEvents())
-          relay_.node().ports.log->write(severity::event, event.cStr());
-        if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
-        on_reply(&reply);
-      };
+  auto on_outcome = [this, on_reply = std::move(on_reply),
+                     group = service + '/' + std::to_string(partition),
+                     is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
+                     kind = service + '/' + std::to_string(partition) + '/' +
+                            std::to_string(static_cast<int>(request.which()))](
+                        const call_outcome& result) {
+    --pending_count_;
+    if (result.kind != outcome_kind::done) {
+      if (result.reason == message::Reason::FROZEN || result.reason == message::Reason::RESTORING) {
+        suspended_until_ = obstacle_expiry();
+        return on_reply(nullptr);
+      }
+      // A scan is expected to fail while the local replica starts.
+      if (is_scan ? result.reason == message::Reason::FAILED ||
+                        result.reason == message::Reason::INTERNAL_ERROR
+                  : result.reason != message::Reason::STOPPING &&
+                        result.code != multi_writer::outdated_replica_code)
+        report_blocked(group + ": " + result.text, {}, kind);
+      return on_reply(nullptr);
+    }
+    const outbox_reply reply{result.reply};
+    if (!only_reclaims && !reply->getIsPostponed()) forget_failures(kind);
+    for (const auto event : reply->getEvents())
+      relay_.node().ports.log->write(severity::event, event.cStr());
+    if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
+    on_reply(&reply);
+  };
   ++pending_count_;
   // The steps that run handlers have a lane each, so that they hold up no other step.
   request_flow flow;
@@ -79,9 +84,12 @@ void outbox_client::report_blocked(const std::string& reason, duration retry_del
                                    "messages of " + owner_.name() + " are waiting: " + text);
     owner_.index.set_blocked(text);
   }
-  obstacles_[reason] = {
-      relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2},
-      failed_request, text, std::move(is_current)};
+  obstacles_[reason] = {obstacle_expiry() + retry_delay, failed_request, text,
+                        std::move(is_current)};
+}
+
+time_point outbox_client::obstacle_expiry() const {
+  return relay_.now() + relay_.node().timing.request_timeout + std::chrono::seconds{2};
 }
 
 void outbox_client::forget_failures(const std::string& request) {
@@ -90,7 +98,7 @@ void outbox_client::forget_failures(const std::string& request) {
 }
 
 void outbox_client::report_stuck(const std::string& symptom, std::function<bool()> is_current) {
-  if (obstacles_.size() == obstacles_.count(symptom))
+  if (obstacles_.size() == obstacles_.count(symptom) && relay_.now() >= suspended_until_)
     report_blocked(symptom, {}, {}, {}, std::move(is_current));
 }
 

@@ -55,12 +55,16 @@ class outbox_client {
   };
 
   void forget_failures(const std::string& request);
+  /// Returns the time by which an obstacle that persists has been reported again.
+  time_point obstacle_expiry() const;
 
   node_actor& relay_;
   const hosted_service& owner_;
   gateway_client gateways_;
   std::size_t pending_count_ = 0;
   std::map<std::string, obstacle> obstacles_;  ///< By reason.
+  /// Until then, a freeze or a restore explains any lack of progress. Both have their own finding.
+  time_point suspended_until_{};
 };
 
 }  // namespace understudy::entities

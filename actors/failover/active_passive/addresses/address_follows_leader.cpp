@@ -126,11 +126,14 @@ class leader_watcher final : public node_actor {
 
   selection select(node_id chosen) const {
     if (chosen.is_none()) return {false, "no leader of " + service_ + " is known"};
-    const auto subject = chosen == node().id ? "this node" : node().name_of(chosen);
-    return {chosen == node().id,
-            chosen == leader_.leader
-                ? subject + " leads " + service_ + ", epoch " + to_string(leader_.epoch)
-                : subject + " stands in for " + node().name_of(leader_.leader)};
+    const bool is_own = chosen == node().id;
+    const auto subject = is_own ? "this node" : node().name_of(chosen);
+    if (chosen != leader_.leader)
+      return {is_own, subject + " stands in for " + node().name_of(leader_.leader)};
+    if (has_single_leader())
+      return {is_own, subject + " leads " + service_ + ", epoch " + to_string(leader_.epoch)};
+    // With leader-leader, every node selects itself, so only its role explains who has the address.
+    return {is_own, is_own ? "" : subject + " serves " + service_};
   }
 
   /// Returns why the node `id` could not take the address, or an empty string if it could.

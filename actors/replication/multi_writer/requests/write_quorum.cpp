@@ -39,9 +39,10 @@ std::string describe_shortfall(const executed_batch& batch, const replication_pr
     return "too few replicas have stored the data that the request read";
   const auto copies = progress.copies_of(batch.written);
   const auto needed = copies_needed(batch, progress);
-  return batch.required.all_reachable && copies >= needed
+  if (copies < needed) return replica_acks_text(copies, needed);
+  return progress.durable.covers(batch.written)
              ? "a majority has stored the write, but not every reachable replica"
-             : replica_acks_text(copies, needed);
+             : "other replicas have stored the write, but the disk of the executing node has not";
 }
 
 }  // namespace

@@ -181,8 +181,9 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   const supervision::planned_restart next{name_, entry.spec.name,
                                           exit_reason_text(system(), reason), attempt, delay};
   supervision::log_restart(node(), next);
-  if (!may_escalate && supervision::is_crash_loop(attempt))
-    supervision::report_crash_loop(node(), next, policy_);
+  // The long window of a root supervisor would keep the notice for minutes after the cure.
+  if (supervision::is_crash_loop(attempt))
+    supervision::report_crash_loop(node(), next, may_escalate ? restart_policy{} : policy_);
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else

@@ -11,8 +11,8 @@
 /// - A down message restarts the child after a backoff, according to the restart type and the
 ///   strategy. A factory that throws or returns no actor counts as a failed child. If the restarts
 ///   exceed the policy's limit, the supervisor terminates with an error, which escalates the
-///   failure to the parent. An isolated child never causes that. While such a child keeps failing,
-///   the supervisor posts a notice, so that the cluster's verdict names the child and its error.
+///   failure to the parent. An isolated child never causes that. While any child keeps failing, the
+///   supervisor posts a notice, so that the cluster's verdict names the child and its error.
 ///
 /// Invariants: each child has at most one running actor. A child is restarted only after the
 /// previous actor has terminated and thereby released the resources that it held. Stale and

@@ -6,6 +6,8 @@
 #include "apps/cli/admin_client.hpp"
 #include "runtime/core/json/json.hpp"
 
+#include <capnp/message.h>
+
 #include <algorithm>
 #include <map>
 
@@ -29,17 +31,17 @@ bool fetch_document(const discovered_cluster& cluster, cluster_status::Builder o
 
 /// Derives the findings and the nodes' states from the statuses in `out`, and drops the contact's
 /// opinion of the services.
-void reassess(const discovered_cluster& cluster, cluster_status::Builder out) {
+void reassess(const discovered_cluster& cluster, cluster_layout layout,
+              cluster_status::Builder out) {
   std::vector<node_observation> observations;
   for (auto node : out.asReader().getNodes()) {
     // A node without an admin address was not asked.
     if (const auto* listed = cluster.config.find_node(node.getNode().cStr());
         !node.getReachable() && listed != nullptr && listed->admin.port == 0)
       continue;
-    observations.push_back({node.getNode()});
+    observations.push_back({node.getNode(), {}, node.getError(), node.getForeign()});
     if (node.getReachable()) observations.back().status = node.getStatus();
   }
-  auto layout = layout_of(cluster.config);
   layout.adopt(cluster.view);
   const auto health = assess_cluster(layout, observations);
   write_findings(out, health);
@@ -52,6 +54,18 @@ void reassess(const discovered_cluster& cluster, cluster_status::Builder out) {
     node.setState(name_of(found->presence));
     node.setMember(found->is_member);
     node.setStale(!node.getReachable());
+  }
+}
+
+/// Appends an entry without a status for each of `nodes`.
+void append_nodes(const std::vector<node_config>& nodes, cluster_status::Builder out) {
+  auto i = out.getNodes().size();
+  auto list = out.disownNodes();
+  list.truncate(i + static_cast<unsigned>(nodes.size()));
+  out.adoptNodes(std::move(list));
+  for (const auto& each : nodes) {
+    out.getNodes()[i].setName(each.name);
+    out.getNodes()[i++].setNode(each.name);
   }
 }
 
@@ -69,8 +83,7 @@ status query_node_status(const cluster_config& config, const node_config& node,
     return failure{errc::not_permitted,
                    "access denied: the status needs the role read for all keys; check the "
                    "user's rights with `users list`"};
-  if (response->status != 200)
-    return failure{errc::unreachable, "the node responded with " + response->body};
+  if (response->status != 200) return failure{errc::unreachable, explanation_in(*response)};
   return from_json(response->body, out.initStatus(), unknown_fields::skip);
 }
 
@@ -81,16 +94,17 @@ std::string total_failure_of(cluster_status::Reader cluster) {
   return std::string{"node "} + first.getNode().cStr() + ": " + first.getError().cStr();
 }
 
-void collect_cluster_status(const discovered_cluster& cluster, cluster_status::Builder out) {
-  const auto& config = cluster.config;
+void collect_cluster_status(const discovered_cluster& cluster, cluster_status::Builder out,
+                            std::optional<cluster_layout> layout) {
+  auto config = cluster.config;
   bool is_assessed = fetch_document(cluster, out);
   if (!is_assessed) {
     out.setCluster(config.name);
-    for (unsigned i = 0; auto node : out.initNodes(static_cast<unsigned>(config.nodes.size()))) {
-      node.setName(config.nodes[i].name);
-      node.setNode(config.nodes[i++].name);
-    }
+    out.initNodes(0);
+    append_nodes(config.nodes, out);
   }
+  append_nodes(cluster.outsiders, out);
+  config.nodes.insert(config.nodes.end(), cluster.outsiders.begin(), cluster.outsiders.end());
   for (auto node : out.getNodes()) {
     if (node.hasStatus()) continue;
     const auto* listed = config.find_node(node.getNode().cStr());
@@ -104,7 +118,39 @@ void collect_cluster_status(const discovered_cluster& cluster, cluster_status::B
     node.setAccessDenied(queried.error().code == errc::not_permitted);
   }
   exclude_foreign_nodes(out);
-  if (!is_assessed) reassess(cluster, out);
+  if (!is_assessed) reassess(cluster, layout.value_or(layout_of(cluster.config)), out);
+}
+
+status check_listed_nodes(const cluster_config& config) {
+  capnp::MallocMessageBuilder arena;
+  auto all = arena.initRoot<cluster_status>();
+  collect_cluster_status({config}, all);
+  const auto nodes = all.asReader().getNodes();
+  const auto refuse = [](const std::string& text) { return failure{errc::invalid_config, text}; };
+  message::NodeStatus::Reader newest;
+  for (const auto node : nodes) {
+    if (node.getForeign()) return refuse(node.getError());
+    if (node.getStatus().getViewVersion() > newest.getViewVersion()) newest = node.getStatus();
+  }
+  const auto unknown_to = [&](message::NodeStatus::Reader node) {
+    std::vector<std::string> names;
+    for (const auto& each : config.nodes) names.push_back(each.name);
+    for (const auto each : node.getNodes()) std::erase(names, each.getName().cStr());
+    return names;
+  };
+  if (newest.getViewVersion() >= first_view_version(1)) {
+    const auto names = unknown_to(newest);
+    if (names.empty()) return done{};
+    return refuse(join_names(names) + (names.size() == 1 ? " is" : " are") +
+                  " in the file, but not in the cluster of " + newest.getNode().cStr() +
+                  "; add new nodes with `run --join`, or correct the file");
+  }
+  for (const auto node : nodes)
+    if (node.getReachable() && (node.getStatus().getNodes().size() != config.nodes.size() ||
+                                !unknown_to(node.getStatus()).empty()))
+      return refuse(std::string{"the files of "} + node.getNode().cStr() +
+                    " and of this command list different nodes");
+  return done{};
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
@@ -123,11 +169,10 @@ void exclude_foreign_nodes(cluster_status::Builder cluster) {
     const auto& [others_id, others] = id == largest->first ? *nodes_by_id.rbegin() : *largest;
     node.setForeign(true);
     node.setReachable(false);
-    node.setError(
-        "the node belongs to another cluster named " + std::string{cluster.getCluster().cStr()} +
-        " (id " + id + ") than " + others.front() + " (" + others_id +
-        "): correct its address in the configuration file, or its data directory if it was "
-        "taken from the other cluster");
+    node.setError(std::string{node.getNode().cStr()} + " and " + others.front() +
+                  " belong to different clusters named " + cluster.getCluster().cStr() + " (ids " +
+                  id + " and " + others_id +
+                  "); correct an address in the file, or a data directory");
     node.disownStatus();
   }
 }

@@ -4,6 +4,7 @@
 
 #include <understudy/config.hpp>
 
+#include "actors/admin/status/cluster_health.hpp"
 #include "apps/cli/commands/discovery.hpp"
 
 #include <optional>
@@ -23,8 +24,14 @@ status query_node_status(const cluster_config& config, const node_config& node,
 
 /// Reads the document from the node that discovery has chosen. The nodes whose status that document
 /// lacks are asked one by one, because the contact may be cut off from them. A node that does not
-/// respond is listed as unreachable, with the error.
-void collect_cluster_status(const discovered_cluster& cluster, message::ClusterStatus::Builder out);
+/// respond is listed as unreachable, with the error. `layout` is for a program whose groups are
+/// not in the configuration.
+void collect_cluster_status(const discovered_cluster& cluster, message::ClusterStatus::Builder out,
+                            std::optional<cluster_layout> layout = {});
+
+/// Fails if `config` lists a node outside the cluster of its other nodes. While no node has a
+/// cluster, fails if the file of a node lists other nodes than `config`. Skips silent nodes.
+status check_listed_nodes(const cluster_config& config);
 
 /// Marks the nodes that belong to another cluster with the same name as unreachable, and discards
 /// their status. The cluster id that the most nodes report counts as the correct id. If two ids

@@ -22,8 +22,6 @@
 #include <string>
 #include <thread>
 
-#include "actors/admin/http/api.capnp.h"
-
 namespace guard {
 
 namespace {
@@ -47,7 +45,7 @@ class node_report {
       error_ = queried.error().text;
   }
 
-  understudy::node_observation observation() const { return {name_, status_}; }
+  understudy::node_observation observation() const { return {name_, status_, error_}; }
   bool is_active() const { return group().getRole() == Role::ACTIVE; }
   /// Returns why the node could not take over or, if it is active, why it does not serve.
   std::string obstacle() const { return status_ ? group().getObstacle().cStr() : error_; }
@@ -64,15 +62,6 @@ class node_report {
     if (const auto warning = status_->getCertificate().getWarning(); warning.size() > 0)
       text += fmt::format("{:12}  {}\n", "", printable(warning.cStr()));
     return text;
-  }
-
-  /// Returns the node's status, or the node's name and the error.
-  std::string json() const {
-    if (status_) return understudy::to_json(*status_);
-    return understudy::make_json<understudy::message::UnreachableNode>([this](auto out) {
-      out.setNode(name_);
-      out.setError(error_);
-    });
   }
 
  private:
@@ -147,20 +136,33 @@ std::string verdict_lines(const config& settings, const std::vector<node_report>
   return text;
 }
 
+/// Prints the status document of the first node that responds.
+int print_status_document(const config& settings) {
+  understudy::discovered_cluster cluster{settings.cluster};
+  for (const auto& node : settings.cluster.nodes)
+    if (cluster.contact.empty() && node_report{settings, node}.observation().status)
+      cluster.contact = node.name;
+  capnp::MallocMessageBuilder arena;
+  auto document = arena.initRoot<understudy::message::ClusterStatus>();
+  collect_cluster_status(cluster, document, layout_of(settings));
+  understudy::print_document(understudy::to_json_document(document.asReader()));
+  int active = 0;
+  for (const auto node : document.asReader().getNodes())
+    for (const auto group : node.getStatus().getServices())
+      active += group.getRole() == Role::ACTIVE;
+  return active == 1 ? exit_ok : exit_failed;
+}
+
 }  // namespace
 
 int show_status(const config& settings, bool json) {
+  if (json) return print_status_document(settings);
   std::vector<node_report> reports;
   std::string rows =
       fmt::format("{:12}  {:11}  {:6}  {:12}  REASON\n", "NODE", "ROLE", "EPOCH", "ACTIVE");
-  std::string objects;
-  for (const auto& node : settings.cluster.nodes) {
-    const auto& report = reports.emplace_back(settings, node);
-    rows += report.rows();
-    objects += (objects.empty() ? "" : ",") + report.json();
-  }
-  understudy::print_document(json ? "[" + objects + "]\n"
-                                  : rows + verdict_lines(settings, reports));
+  for (const auto& node : settings.cluster.nodes)
+    rows += reports.emplace_back(settings, node).rows();
+  understudy::print_document(rows + verdict_lines(settings, reports));
   return std::ranges::count_if(reports, &node_report::is_active) == 1 ? exit_ok : exit_failed;
 }
 

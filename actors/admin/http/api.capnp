@@ -102,7 +102,7 @@ struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Prot
   view @3 :Data;             # The node's view as encoded by encode_view(), without the join tokens.
 }
 
-struct UnreachableNode {     # In the output of `guard status --json`, in place of a NodeStatus.
+struct UnreachableNode {     # Unused. The frozen schemas still list it.
   node @0 :Text;
   error @1 :Text;
 }

@@ -3,6 +3,7 @@
 #include "actors/cluster/metadata/recovery_plan.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 #include "runtime/config/failure_domains.hpp"
+#include "runtime/core/net/tls_credentials.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -89,7 +91,9 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
         {.name = each.name,
          .presence = each.status ? node_presence::up : node_presence::unreachable,
          .status = each.status,
-         .has_stalled_disk = each.status && has_notice(*each.status, finding_code::disk_stalled)});
+         .has_stalled_disk = each.status && has_notice(*each.status, finding_code::disk_stalled),
+         .error = each.error,
+         .is_foreign = each.is_foreign});
   for (const auto& name : layout.nodes) add(name);
   for (const auto& each : observations) {
     if (!each.status) continue;
@@ -102,6 +106,30 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
     }
   }
   return nodes;
+}
+
+bool is_revoked(const cluster_view& view, const peer& node) {
+  const auto prefix = node_certificate_name("", node.name);
+  const auto revoked = view.revoked_names.lower_bound(prefix);
+  return revoked != view.revoked_names.end() && revoked->first.starts_with(prefix) &&
+         node.file_keys.empty() &&
+         (node.key_hash.empty() || !view.accepts_key(node.key_hash, false));
+}
+
+/// Adds what the view and the other nodes know about the absence of a node. A peer's dial error
+/// concerns the links, so it explains more than the error of the query.
+void explain_absences(const cluster_view& view, std::vector<node_health>& nodes) {
+  for (const auto& reporter : nodes | std::views::reverse)
+    for (const auto other : reporter.status.value_or(message::NodeStatus::Reader{}).getNodes())
+      if (const auto at = other.hasDialError() ? position_of(nodes, other.getName()) : std::nullopt;
+          at && nodes[*at].presence == node_presence::unreachable && !nodes[*at].is_foreign)
+        nodes[*at].error = other.getDialError();
+  for (auto& node : nodes) {
+    const auto* known = view.find(node_id_of(node.name));
+    node.is_in_cluster = known != nullptr || view.generation() == 0 || view.nodes.empty();
+    node.is_revoked = known != nullptr && is_revoked(view, *known);
+    if (node.is_revoked) node.error = "its keys are revoked";
+  }
 }
 
 /// Returns the reports about each partition of `service`.
@@ -390,9 +418,6 @@ class partition_assessor {
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
               missing, lost.empty() ? "" : detail, health_.needed - health_.counting};
     if (service_.has_holder()) return {finding_code::no_holder};
-    if (detail.empty() && health_.counting >= health_.needed && (health_.leader || !is_raft()))
-      detail = stalled_.empty() ? "the replicas cannot reach each other"
-                                : "too few replicas can store writes";
     if (is_raft())
       return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};
     return {health_.departed > 0 ? finding_code::awaits_rebuild : finding_code::too_few_replicas,
@@ -602,6 +627,7 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations) {
   cluster_health health{assess_nodes(layout, observations)};
+  explain_absences(*layout.view, health.nodes);
   const node_links links{health.nodes};
   for (const auto& service : layout.services) {
     auto& partitions = health.services.emplace_back(service_health{&service}).partitions;

@@ -88,6 +88,8 @@ struct node_observation {
   std::string name;
   /// The node's current status with `per_partition`, or nullopt if the node did not respond.
   std::optional<message::NodeStatus::Reader> status = {};
+  std::string error = {};   ///< Why the query has failed, if that is known.
+  bool is_foreign = false;  ///< True if the node has responded, but belongs to another cluster.
 };
 
 enum class node_presence {
@@ -104,6 +106,10 @@ struct node_health {
   std::optional<message::NodeStatus::Reader> status = {};
   bool is_member = false;  ///< False if no service uses the node, for example after a drain.
   bool has_stalled_disk = false;
+  std::string error = {};     ///< Why the node is silent or unreachable, if that is known.
+  bool is_foreign = false;    ///< See node_observation.
+  bool is_revoked = false;    ///< True if the cluster refuses the node's keys, so no restart helps.
+  bool is_in_cluster = true;  ///< False if only the file of a command lists the node.
 };
 
 /// Returns true if the node of `status` has a notice with `code`.

@@ -44,6 +44,23 @@ std::string some_of(const name_list& names, std::size_t count) {
                                : fmt::format("{} of {}", count, join_names(names));
 }
 
+/// Returns the first known reason for the absence of one of `names`, as in "c: its keys are
+/// revoked".
+std::string first_error_of(const cluster_health& health, const name_list& names) {
+  for (const auto& node : health.nodes)
+    if (!node.error.empty() && std::ranges::count(names, node.name) > 0)
+      return node.name + ": " + node.error;
+  return {};
+}
+
+/// Returns `names` without the revoked nodes, or all of them if no other node would remain.
+name_list startable_of(const cluster_health& health, const name_list& names) {
+  auto kept = names;
+  for (const auto& node : health.nodes)
+    if (node.is_revoked) std::erase(kept, node.name);
+  return kept.empty() ? names : kept;
+}
+
 // -- Partitions
 
 /// The partitions of all services that have the same kind of outage.
@@ -75,8 +92,9 @@ finding outage_finding(const cluster_health& health, const shared_outage& all) {
           all.outage.nodes,
           {join_names(all.subjects), all.is_plural ? "have" : "has", all.outage.detail,
            all.needs_recovery ? health.recover_command : "",
-           some_of(all.outage.nodes, all.outage.lacking), all.quorum,
-           join_names(health.recently_heard), all.is_plural ? "their" : "its"}};
+           some_of(startable_of(health, all.outage.nodes), all.outage.lacking), all.quorum,
+           join_names(health.recently_heard), all.is_plural ? "their" : "its",
+           first_error_of(health, all.outage.nodes)}};
 }
 
 void add_outages(const cluster_health& health, findings& found) {
@@ -238,15 +256,11 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
 // -- Nodes and links
 
 void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& found) {
-  const auto members_with = [&](node_presence presence) {
-    return names_where(health, [&](std::size_t i) {
-      return health.nodes[i].is_member && health.nodes[i].presence == presence;
-    });
-  };
-  if (const auto silent = members_with(node_presence::silent); !silent.empty())
-    found.push_back({finding_code::node_silent, silent});
-  const auto missing = members_with(node_presence::unreachable);
-  if (missing.empty()) return;
+  const auto silent = names_where(health, [&](std::size_t i) {
+    return health.nodes[i].is_member && health.nodes[i].presence == node_presence::silent;
+  });
+  if (!silent.empty())
+    found.push_back({finding_code::node_silent, silent, {first_error_of(health, silent)}});
   name_list at_risk;
   bool has_outage = false;
   for (const auto& [service, partitions] : health.services) {
@@ -259,15 +273,34 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& 
   }
   const bool can_remove =
       has_cluster && health.metadata.replicas > 0 && !health.metadata.has_lost_majority();
-  const bool is_one = missing.size() == 1;
-  found.push_back(
-      {finding_code::node_unreachable,
-       missing,
-       {has_outage ? "" : join_names(at_risk), has_outage || !at_risk.empty() ? "" : "all requests",
-        !can_remove ? ""
-        : is_one    ? missing[0]
-                    : "a node",
-        is_one ? missing[0] : "NAME"}});
+  for (const bool is_revoked : {false, true}) {
+    const auto missing = names_where(health, [&](std::size_t i) {
+      const auto& node = health.nodes[i];
+      return node.is_member && node.presence == node_presence::unreachable &&
+             node.is_revoked == is_revoked;
+    });
+    if (missing.empty()) continue;
+    const bool is_one = missing.size() == 1;
+    found.push_back(
+        {finding_code::node_unreachable,
+         missing,
+         {has_outage ? "" : join_names(at_risk),
+          has_outage || !at_risk.empty() ? "" : "all requests",
+          !can_remove || is_revoked ? ""
+          : is_one                  ? missing[0]
+                                    : "a node",
+          is_one ? missing[0] : "NAME", first_error_of(health, missing),
+          is_revoked ? "" : join_names(missing), is_revoked ? join_names(missing) : ""}});
+  }
+}
+
+/// Returns the finding for a cluster of which no node has reported.
+finding no_response_finding(const cluster_health& health) {
+  const auto foreign = std::ranges::find(health.nodes, true, &node_health::is_foreign);
+  if (foreign != health.nodes.end()) return {finding_code::no_response, {}, {foreign->error}};
+  const auto error = first_error_of(health, names_where(health, [](auto) { return true; }));
+  return {
+      finding_code::no_response, {}, {"no node responds" + (error.empty() ? "" : "; " + error)}};
 }
 
 bool is_deaf_to(const node_health& listener, const std::string& speaker) {
@@ -353,7 +386,10 @@ void add_notices(const node_health& node, bool has_cluster, findings& found) {
   for (unsigned i = 0; i < std::min<std::size_t>(notices.size(), assessed_nodes_max); ++i) {
     found.push_back(read_notice(notices[i]));
     if (has_cluster && found.back().code == finding_code::not_initialized)
-      found.back() = {finding_code::awaits_cluster, {node.name}};
+      found.back() = {
+          finding_code::awaits_cluster,
+          {node.name},
+          node.is_in_cluster ? name_list{"the cluster", ""} : name_list{"", "the cluster"}};
   }
 }
 
@@ -474,13 +510,17 @@ void write_finding(message::ClusterStatus::Finding::Builder out, const finding& 
 }  // namespace
 
 std::vector<finding> findings_of(const cluster_health& health) {
-  if (std::ranges::none_of(health.nodes, [](const auto& each) { return each.status.has_value(); }))
-    return {finding{finding_code::no_response}};
+  const auto reporter =
+      std::ranges::find_if(health.nodes, [](const auto& each) { return each.status.has_value(); });
+  if (reporter == health.nodes.end()) return {no_response_finding(health)};
   const bool has_cluster = std::ranges::any_of(health.nodes, [](const node_health& each) {
     return each.status && !has_notice(*each.status, finding_code::not_initialized);
   });
   auto found = backend_findings(health);
   for (const auto& node : health.nodes) {
+    // The nodes themselves report a foreign node that has the name of a member.
+    if (node.is_foreign && !node.is_in_cluster)
+      found.push_back({finding_code::foreign_node, {reporter->name}, {node.name, node.error}});
     if (!node.status) continue;
     add_notices(node, has_cluster, found);
     add_resource_findings(node, found);

@@ -151,9 +151,8 @@ class founder final : public node_actor {
         node(), [](auto out) { out.setDescribe(); },
         [command, text](const auto& reply) {
           if (reply) return command.on_done(text);
-          command.on_done(
-              failure{errc::unreachable,
-                      "the cluster is not complete; check that all nodes run, and repeat init"});
+          command.on_done(failure{errc::unreachable, "the cluster is not complete: " +
+                                                         reply.error().text + "; repeat init"});
         });
   }
 
@@ -275,8 +274,13 @@ class founder final : public node_actor {
   std::string describe_other_file(const std::string& other) const {
     return "the files of " + other + " and " + node().name + " list different nodes";
   }
-  static std::string describe_silence(const std::vector<std::string>& names) {
-    return "no reply from " + join_names(names) + ", but all nodes of the file must run";
+  std::string describe_silence(const std::vector<std::string>& names) const {
+    std::string error;
+    for (const auto& each : names)
+      if (error.empty() && node().ports.network)
+        error = node().ports.network->dial_error(node_id_of(each));
+    return "no reply from " + join_names(names) + (error.empty() ? "" : ": " + error) +
+           "; init needs every node of the file, started without --join";
   }
 
   const bool auto_init_;

@@ -35,8 +35,7 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
       call_node(config, seed, {"GET", std::string{view_path}, ""}, view_query_timeout);
   if (!response) return response.error();
   const auto& body = (*response).body;
-  if ((*response).status != 200)
-    return failure{errc::unreachable, "the node responded with " + body};
+  if ((*response).status != 200) return failure{errc::not_permitted, explanation_in(*response)};
   auto words = kj::heapArray<capnp::word>(body.size() / sizeof(capnp::word));
   std::copy_n(body.begin(), words.asChars().size(), words.asChars().begin());
   capnp::FlatArrayMessageReader reader{words};
@@ -122,25 +121,21 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
     threads.emplace_back(std::move(query));
   }
   std::vector<seed_response> answers;
-  for (auto& each : queries)
-    if (auto answer = each.get()) answers.push_back(std::move(*answer));
+  std::vector<std::pair<node_config, cluster_id>> running;
+  for (std::size_t i = 0; const auto* each : admin_nodes(config)) {
+    auto answer = queries[i++].get();
+    // A node without data may refuse the query.
+    if (answer || answer.error().code == errc::not_permitted)
+      running.emplace_back(*each, answer ? answer->id : cluster_id{});
+    if (answer) answers.push_back(std::move(*answer));
+  }
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
-  return with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
-}
-
-status check_listed_nodes(const cluster_config& config) {
-  const auto is_listed = [&](const peer& node) { return config.find_node(node.name) != nullptr; };
-  for (const auto* each : admin_nodes(config))
-    if (auto answer = query_view(config, *each)) {
-      const auto& nodes = answer->view.nodes;
-      if (answer->view.generation() > 0 ||
-          (nodes.size() == config.nodes.size() && std::ranges::all_of(nodes, is_listed)))
-        return done{};
-      return failure{errc::invalid_config,
-                     "the files of " + each->name + " and of this command list different nodes"};
-    }
-  return done{};
+  auto found =
+      with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
+  for (const auto& [node, id] : running)
+    if (id != chosen->id && !found.config.find_node(node.name)) found.outsiders.push_back(node);
+  return found;
 }
 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
@@ -150,9 +145,7 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
   node_config seed;
   seed.address = seed.admin = *address;
   const auto answer = query_view(config, seed);
-  if (!answer)
-    return failure{errc::unreachable,
-                   answer.error().text + "; pass the admin address of a running node to --admin"};
+  if (!answer) return failure{errc::unreachable, "--admin " + admin + ": " + answer.error().text};
   const auto& found = *answer;
   if (!config.name.empty() && config.name != found.cluster)
     return failure{errc::invalid_config, admin + " belongs to the cluster " + found.cluster +

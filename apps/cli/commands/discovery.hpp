@@ -16,6 +16,8 @@ struct discovered_cluster {
   view_ptr view = std::make_shared<const cluster_view>();
   /// The node that has returned `view`, or an empty string.
   std::string contact = {};
+  /// The nodes of the file that have responded, but are not in `view` and lack its cluster id.
+  std::vector<node_config> outsiders = {};
 };
 
 /// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the
@@ -27,9 +29,5 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
 /// address or a node of another cluster or program, and unreachable.
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
                                                const config_schema& schema);
-
-/// Fails if the first node of `config` that responds waits for `init`, with a file that lists other
-/// nodes than `config`. The nodes themselves only compare their files with each other.
-status check_listed_nodes(const cluster_config& config);
 
 }  // namespace understudy

@@ -113,10 +113,10 @@ INSTANTIATE_TEST_SUITE_P(Patterns, Init,
 TEST(RefusedInit, NamesTheObstacleAndHasNoLaterEffect) {
   simulated_cluster cluster{manual(), record_counter_service};
   cluster.node("a").crash();
-  EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("no reply from a,"));
+  EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("no reply from a;"));
   cluster.node("a").start();
   cluster.node("c").crash();
-  EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("no reply from c,"));
+  EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("no reply from c;"));
   cluster.node("c").start();
   cluster.advance(2s);
   EXPECT_TRUE(is_waiting(cluster, "a"));

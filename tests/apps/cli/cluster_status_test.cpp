@@ -48,7 +48,7 @@ TEST_F(ClusterStatusTest, ExcludesNodesOfAnotherClusterWithTheSameName) {
   EXPECT_FALSE(c.getReachable());
   EXPECT_FALSE(c.hasStatus());
   EXPECT_THAT(c.getError().cStr(),
-              HasSubstr("the node belongs to another cluster named demo (id 2) than a (1)"));
+              HasSubstr("c and a belong to different clusters named demo (ids 2 and 1)"));
   EXPECT_THAT(foreign_nodes({"1", "", "2"}), ElementsAre("a", "c"))
       << "neither cluster id has a majority";
 }

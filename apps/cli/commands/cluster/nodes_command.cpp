@@ -4,6 +4,7 @@
 #include "actors/admin/status/verdict.hpp"
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "apps/cli/admin_client.hpp"
+#include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
@@ -37,9 +38,7 @@ std::vector<const node_config*> contacts_of(const cluster_config& config, const 
 }
 
 failure no_node_responds(const failure& cause) {
-  return {cause.code,
-          "no node responds (" + cause.text +
-              "); start a node, or pass the admin address of a running node to --admin"};
+  return {cause.code, "no node responds: " + cause.text};
 }
 
 /// Fetches the status document from the first of `nodes` that responds, and moves that node to the
@@ -303,11 +302,14 @@ int control_moves(const cluster_config& config, const std::string& action) {
 
 int run_init_command(const cluster_config& config) {
   if (const auto agreed = check_listed_nodes(config); !agreed)
-    return report_failure("the cluster was not created: " + agreed.error().text);
+    return report_failure("nothing was changed: " + agreed.error().text);
   const auto response = call_first_reachable(
       config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
   if (!response) return report_failure(no_node_responds(response.error()).text);
   if ((*response).status != 200) return report_failure(explanation_in(*response));
+  // A node may have started since the first check.
+  if (const auto agreed = check_listed_nodes(config); !agreed)
+    return report_failure(agreed.error().text);
   print_line("{}", explanation_in(*response));
   return exit_ok;
 }

@@ -320,12 +320,14 @@ class entities_client {
     if (options_.abandon) request.query.emplace("abandon", "true");
     // call_first_reachable() would try the next node after the timeout page of a proxy.
     const auto nodes = admin_nodes(config_);
+    std::string error;
     const auto alive = std::ranges::find_if(nodes, [&](const node_config* node) {
       auto probe = call_node(config_, *node, {"GET", "/healthz", ""}, call_timeout(config_));
-      return probe && probe->status == 200;
+      if (probe && probe->status == 200) return true;
+      if (error.empty()) error = ": " + (probe ? explanation_in(*probe) : probe.error().text);
+      return false;
     });
-    if (alive == nodes.end())
-      throw command_failure{"no node responds; `status` shows the cause", exit_failed};
+    if (alive == nodes.end()) throw command_failure{"no node responds" + error, exit_failed};
     auto response = call_node(config_, **alive, request, 2 * call_timeout(config_));
     if (response && response->status == 200)
       return print_line(

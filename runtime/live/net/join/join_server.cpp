@@ -153,6 +153,11 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
     return granted_join{*local};
   if (known && request.getIsMember())
     return failure{errc::unreachable, "node " + self.name + " has no cluster view yet"};
+  if (known && local->is_provisional && local->find(node_id_of(join.getNode().getName().cStr())))
+    return failure{
+        errc::unreachable,
+        "node " + self.name +
+            " has no cluster yet; if init is to create one, start this node without --join"};
   // A new token may be missing in this node's view.
   if (!known && !join.hasTokenSecret()) return known.error();
   // Ask first, so that a cluster without a controller is not left with a join of unknown outcome.

@@ -194,7 +194,20 @@ TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) 
 }
 
 TEST_F(Verdict, IsUnavailableIfNoNodeResponds) {
-  EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds |"));
+  observations[1].error = "certificate has expired";
+  EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds; b: certificate has expired |"));
+}
+
+TEST_F(Verdict, SaysWhyANodeIsUnreachable) {
+  place_kv("abc");
+  report("a", "ab", raft("leader", "a")).getNodes()[2].setDialError("certificate has expired");
+  report("b", "ab", raft("follower", "a"));
+  EXPECT_THAT(verdict(), HasSubstr("; c: certificate has expired | start or restart c"));
+  view.revoked_names["c.node.demo"] = 1;
+  EXPECT_THAT(verdict(), HasSubstr("; c: its keys are revoked | give c an empty directory"));
+  view.nodes[2].file_keys = {"the key of a new machine"};
+  EXPECT_THAT(verdict(), HasSubstr("| start or restart c"));
 }
 
 TEST_F(Verdict, WarnsThatRaftToleratesNoFurtherFailure) {
@@ -522,7 +535,8 @@ TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {
       verdict(),
       "degraded: node d is unreachable; the other nodes serve all requests | start or restart d, "
       "or repair "
-      "the network; if d is lost for good, add a node with run --join, and run nodes remove d");
+      "the network; if d is lost for good, start a new machine under its name, or add a node with "
+      "run --join, and run nodes remove d");
   view.nodes.back().membership = node_membership::draining;
   EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "a drained node may be stopped";
   EXPECT_THAT(node_list(nullptr),

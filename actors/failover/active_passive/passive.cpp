@@ -97,8 +97,9 @@ class passive_actor final : public role_base {
                      defer_to_candidates_until()});
   }
 
+  /// Addresses that a peer has just released need no probe, as in a handover.
   bool is_blocked() {
-    return !current_active().is_none() || probing_ ||
+    return !current_active().is_none() || probing_since_ > view().peer_released_at ||
            ((!view().has_met_group || view().connected_at) && takeover().startup_obstacle());
   }
 
@@ -210,7 +211,7 @@ class passive_actor final : public role_base {
   /// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
   /// would create a duplicate address.
   void on_conflict_probe_result(const std::vector<hardware_address>& holders) {
-    probing_ = false;
+    probing_since_.reset();
     view().conflict_probe_done = true;
     auto& conflict = view().address_conflict = find_address_conflict(holders);
     if (conflict.empty()) return check_takeover();
@@ -220,7 +221,7 @@ class passive_actor final : public role_base {
 
   void probe_for_conflict() {
     if (view().conflict_probe_done) return;
-    probing_ = true;
+    probing_since_ = now();
     const auto timeout = takeover_timing().timeout();
     vip().probe(timeout, handle(), [this, timeout](const auto& holders) {
       if (is_ending()) return;
@@ -237,7 +238,7 @@ class passive_actor final : public role_base {
   time_point handover_requested_at_{};  ///< The time of the last HandoverRequest.
   /// Incremented per takeover timer, so that earlier takeover timers are ignored.
   std::uint64_t timer_generation_ = 0;
-  bool probing_ = false;
+  std::optional<time_point> probing_since_;  ///< Set while the conflict probe runs.
   bool was_selected_ = true;
   time_point reluctant_until_{};  ///< See defer_to_candidates_until().
 };

@@ -232,7 +232,10 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   peer.last_contact = now();
   peer.left_at.reset();
   if (heartbeat.getLeaving()) peer.left_at = now();
-  if (was_active && peer.role != message::FailoverRole::ACTIVE) view().peer_released_at = now();
+  // Only the active role says farewell without having stopped.
+  if (was_active ? peer.role != message::FailoverRole::ACTIVE
+                 : heartbeat.getLeaving() && !heartbeat.getStopped())
+    view().peer_released_at = now();
   const auto mac = heartbeat.getMacAddress();
   if (mac.size() == peer.mac_address.size())
     std::copy(mac.begin(), mac.end(), peer.mac_address.begin());

@@ -216,6 +216,8 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
     return fail(record.error().text);
   }
   granter_.emplace(*this, group_, *record, [this] { follow_granter(); });
+  behind_until_ = now() + (group_->safety == safety::lease ? group_->timing.lease
+                                                           : group_->timing.heartbeat_timeout());
   follow_view();
   if (group_->timing.disk_probe_interval > duration{0}) probe_disk();
   conditions_.maintenance = pending_maintenance_.value_or((*record).maintenance);
@@ -347,6 +349,22 @@ obstacle role_supervisor::current_obstacle() const {
   return {obstacle_kind::workload, workload.error};
 }
 
+/// Returns whether the group can count on this node if the node `active` stops.
+///
+/// After a start, the node is behind until it hears the active node and grants the lease to it.
+/// Before that, it would miss the handover, or reject the successor for the sake of its stored
+/// grant. The state ends for good when that grant expires or, without a lease, after a heartbeat
+/// timeout, so readiness never depends on an election.
+vote_state role_supervisor::update_vote(node_id active) {
+  if (!granter_) return vote_state::UNKNOWN;
+  const bool follows_active = !active.is_none() && (group_->safety == safety::heartbeat ||
+                                                    granter_->current_holder() == active);
+  if (follows_active || !granter_->counts()) behind_until_ = {};
+  if (granter_->granters().has_replica(node().id) && !granter_->counts())
+    return vote_state::ABSTAINS;
+  return now() < behind_until_ ? vote_state::BEHIND : vote_state::CURRENT;
+}
+
 void role_supervisor::send_status(const understudy::sender& from) {
   // A node that is not a granter hears only the active node, and so misses that node's step down.
   if ((!granter_ || group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
@@ -361,14 +379,15 @@ void role_supervisor::send_status(const understudy::sender& from) {
                                          : static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
         status.setCaughtUp(true);
-        const bool abstains =
-            granter_ && granter_->granters().has_replica(node().id) && !granter_->counts();
-        status.setIncomplete(abstains);
         const auto active = current_role() == role::active ? node().id : active_node_;
+        const auto vote = update_vote(active);
+        status.setIncomplete(vote == vote_state::ABSTAINS);
         if (!active.is_none()) status.setLeader(node().name_of(active));
         status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
                              ? transition_reason_
                              : conditions_.selection.reason);
+        if (vote == vote_state::BEHIND && current_role() == role::passive)
+          status.setReason("the node has just started, and does not follow an active node yet");
         if (current_role() == role::ineligible && !conditions_.exclusion.empty())
           status.setReason(conditions_.exclusion);
         if (const auto found = current_obstacle();
@@ -377,9 +396,7 @@ void role_supervisor::send_status(const understudy::sender& from) {
           status.setObstacleAdvice(found.next_step);
         }
         write_condition(status, condition_of({.role = current_role(),
-                                              .grant = !granter_  ? vote_state::UNKNOWN
-                                                       : abstains ? vote_state::ABSTAINS
-                                                                  : vote_state::CURRENT,
+                                              .grant = vote,
                                               .is_witness = group_->witness,
                                               .has_obstacle = status.hasObstacle(),
                                               .hears_holder = !active.is_none()}));

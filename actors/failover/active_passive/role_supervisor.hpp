@@ -26,6 +26,7 @@
 #include "actors/failover/active_passive/roles.hpp"
 #include "actors/failover/active_passive/standby_report.hpp"
 #include "actors/replication/replica/basic_role_supervisor.hpp"
+#include "actors/replication/replica/condition.hpp"
 
 #include <map>
 #include <optional>
@@ -63,6 +64,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void track_heartbeat(const frame& f);
   void check_node_liveness();
   obstacle current_obstacle() const;
+  vote_state update_vote(node_id active);
   void send_status(const understudy::sender& from);
 
   group_ptr group_;
@@ -82,6 +84,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   standby_report report_;
   std::optional<bool> pending_maintenance_;  ///< A mode that was set before the file was loaded.
   bool has_disk_responded_ = false;  ///< True once the first read of the lease file has ended.
+  time_point behind_until_{};        ///< See update_vote().
   std::map<node_id, node_status> nodes_;
   std::map<node_id, duration> peer_timeouts_;  ///< The heartbeat timeout of each of `nodes_`.
 };

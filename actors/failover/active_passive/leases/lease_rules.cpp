@@ -14,6 +14,9 @@ grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point n
                                       lease_purpose purpose) {
   const auto promise = promise_for(requested);
   if (purpose == lease_purpose::election && promise != requested) return grant_decision::rejected;
+  if (purpose == lease_purpose::renewal && requested.epoch > durable_.epoch &&
+      !current_.holder.is_none())
+    expires_at_ = std::min(expires_at_, now);
   // Another node may still rely on the current grant. After a restart, that node is the holder
   // stored on disk.
   if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;

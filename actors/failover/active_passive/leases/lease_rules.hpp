@@ -17,6 +17,12 @@
 /// written, so a restarted granter cannot tell whether the lease has expired. For one lease
 /// duration after the restart, it grants the lease only to the recorded holder.
 ///
+/// A renewal in a newer epoch than the promise ends the running grant. Suppose that a hands over to
+/// b in epoch 2 and restarts, with epoch 1 for itself on its disk. Only the winner of an election
+/// renews, and b could not have won while the lease of epoch 1 was valid. So a supports b at once,
+/// and can elect b's successor. A grant without a known holder, as after a restore of the file,
+/// always runs to its end, because its epoch may be outdated.
+///
 /// A promise rules out *elections* in older epochs, but no renewals. Suppose that a is active in
 /// epoch 1, while b is cut off, campaigns in vain, and promises epoch 3 to itself. If b rejected a
 /// from then on, the lease would depend on c alone. So b promises epoch 4 to a, as if a had asked

@@ -262,16 +262,17 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
 }
 
 /// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
-/// hook and crashed. Node a learns nothing but the restart. Only a peer that was known to be
-/// stopped cannot have become active unnoticed, as long as a lease, a fence or its listening time
-/// prevented that.
+/// hook and crashed. Node a learns nothing but the restart. A lease or a fence rules that out if b
+/// was last heard in the epoch in which a is still active, or was known to be stopped. Without
+/// either, only the listening time after a stop does.
 bool role_base::may_have_run_hook(const tracked_peer& peer,
                                   message::FailoverHeartbeat::Reader heartbeat) {
   if (timing().hook_timeout == duration{0}) return false;
   if (heartbeat.getNonce() == peer.nonce) return heartbeat.getHookRuns() > peer.hook_runs;
   const bool was_kept_passive =
-      peer.stopped_at && (group_->fence || group_->safety == safety::lease ||
-                          now() - *peer.stopped_at < timing().startup_listen);
+      group_->fence || group_->safety == safety::lease
+          ? peer.stopped_at || peer.epoch >= epoch_
+          : peer.stopped_at && now() - *peer.stopped_at < timing().startup_listen;
   return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
 }
 

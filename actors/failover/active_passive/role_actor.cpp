@@ -209,7 +209,7 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                          heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
   const auto peer_state = peer;  // Copy, because the handler may modify the view.
-  adopt_stopped_peers(heartbeat);
+  if (peer.hears_this_node) adopt_stopped_peers(heartbeat);
   follow_startup();
   const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
                        advertised_role_ == message::FailoverRole::INELIGIBLE;
@@ -258,7 +258,8 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   else if (peer.open_claim <= sender_epoch)
     peer.open_claim.reset();
   peer.stopped_at.reset();
-  if (heartbeat.getStopped() && !peer.open_claim) peer.stopped_at = now();
+  if (heartbeat.getStopped() && !peer.open_claim && takeover().may_rely_on_shutdown(peer))
+    peer.stopped_at = now();
 }
 
 /// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
@@ -276,12 +277,12 @@ bool role_base::may_have_run_hook(const tracked_peer& peer,
   return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
 }
 
-/// Takes over what the active node knows about stopped peers, so that no peer is fenced twice.
+/// Takes over what the active node knows about stopped peers, also from before this node's start.
 void role_base::adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat) {
-  const auto uptime = static_cast<std::uint64_t>((now() - view().started_at) / microseconds{1});
+  constexpr std::uint64_t ago_micros_max = std::uint64_t{1} << 50;  // Fits into a time_point.
   for (const auto each : heartbeat.getStoppedPeers()) {
     const node_id id{each.getNode()};
-    if (id == node().id || !node().has_node(id) || each.getAgoMicros() >= uptime) continue;
+    if (id == node().id || !node().has_node(id) || each.getAgoMicros() > ago_micros_max) continue;
     const time_point stopped_at = now() - microseconds{each.getAgoMicros()};
     if (auto& peer = view().peers[id]; !peer.stopped_at && peer.last_contact < stopped_at)
       peer.stopped_at = stopped_at;

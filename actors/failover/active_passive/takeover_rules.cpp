@@ -37,6 +37,12 @@ bool takeover_rules::is_vouched_down(node_id peer) const {
          state_of(peer).last_contact < word.given_at;
 }
 
+bool takeover_rules::may_rely_on_shutdown(const tracked_peer& leaving) const {
+  const auto& active = state_of(view_.previous.node);
+  return !group_.fence || view_.previous.node == self_ || active.knows_this_node ||
+         (!leaving.hears_active && !active.is_active());
+}
+
 std::vector<node_id> takeover_rules::rivals() const {
   auto found = granters_;
   std::erase_if(found, [this](node_id each) {

@@ -8,8 +8,14 @@
 ///
 /// **With fencing, a candidate accounts for every peer that could be active.** Either the peer
 /// consents, which it does only while it is neither active nor a candidate. Or the peer has been
-/// stopped, by a fence or a shutdown, while this node was running, and has not been heard since. If
-/// it restarts, it must in turn account for this node, which refuses its consent once it campaigns.
+/// stopped, by a fence or a shutdown, and has not been heard since. If it restarts, it must in turn
+/// account for this node, which refuses its consent once it campaigns.
+///
+/// The active node tells a restarted node which peers are stopped. Two running nodes must not take
+/// each other for stopped, however. Suppose that b and c have both restarted, and that only their
+/// heartbeats are lost. The active node a would tell each that the other is down. A node therefore
+/// relies on that list, and on a peer's announced shutdown, only once node a has heard the node,
+/// and so no longer lists it.
 ///
 /// A recent heartbeat cannot replace the consent. Suppose that a and b are passive, and lose their
 /// link just before a takes over. A moment later, b still has a recent heartbeat of a passive a.
@@ -66,6 +72,9 @@ class takeover_rules {
   duration fence_delay(node_id victim, unsigned priority) const;
   /// Returns true if no heartbeat of `peer` has arrived for one heartbeat timeout.
   bool is_silent(node_id peer) const;
+  /// Returns false if `leaving`, which announces its shutdown, could be told after a restart that
+  /// this node is stopped.
+  bool may_rely_on_shutdown(const tracked_peer& leaving) const;
   /// Returns true while an operator vouches that `peer` is down, unless it has been heard since.
   bool is_vouched_down(node_id peer) const;
 

@@ -52,6 +52,9 @@ struct FailoverHeartbeat {
   intervalMicros @18 :UInt64;      # The sender's heartbeat interval.
   missedHeartbeats @19 :UInt8;     # After so many intervals of silence, the sender counts as failed.
   leaseMicros @20 :UInt64;         # The sender's lease duration, or 0 if it uses no lease.
+  configuredPriority @21 :UInt16;
+  # Differs from `priority`, which is then 0, if the workload kept failing when the sender was last
+  # active.
 
   struct StoppedPeer {
     node @0 :UInt64;

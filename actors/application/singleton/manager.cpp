@@ -43,16 +43,14 @@ std::string warning_source(const std::string& singleton) {
   return "preferred node of " + singleton;
 }
 
-/// Once the singleton works elsewhere, the cluster is healthy. The preferred node will try again,
-/// however, and so keeps a warning until then. A node that is no longer preferred never tries, so
-/// the warning also expires, after the longest backoff of a node that has given way.
+/// Once the singleton works elsewhere, the cluster is healthy. The preferred node does not take it
+/// back, however, and so keeps a warning until its next instance starts.
 void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
   if (!is_preferred(node)) return;
   node.notices->replace(warning_source(next.child),
                         {{finding_code::singleton_failed,
                           {node.name},
-                          {next.child, cut_rejection_text(printable(next.reason))}}},
-                        node.ports.clock->now() + std::chrono::minutes{6});
+                          {next.child, cut_rejection_text(printable(next.reason))}}});
 }
 
 void run_completion(const manager::completion& to, const status& result) {

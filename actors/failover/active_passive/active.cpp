@@ -89,6 +89,10 @@ class active_actor final : public role_base {
   void finish(role next, const std::string& reason, const status& released) {
     view().release_failed = !released;
     if (workload_keeps_failing()) view().backoff.record_failure(now());
+    const auto& workload = view().local.workload;
+    if (workload.epoch == epoch() && workload.state == workload_state::working)
+      view().has_workload_failed = false;
+    view().has_workload_failed |= workload_keeps_failing();
     transition_to(next, reason);
   }
 
@@ -201,16 +205,19 @@ class active_actor final : public role_base {
 
   /// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
   /// addresses.
-  void step_down_gracefully(role next, const std::string& reason) {
+  void step_down_gracefully(role next, const std::string& reason,
+                            handover_kind kind = handover_kind::required) {
     if (is_stepping_down()) return;
-    const auto successor = best_successor();
+    const auto successor = best_successor(kind);
     if (successor.is_none()) return release_and_step_down(next, reason, true);
     hand_over_to(successor, next, reason);
   }
 
   void on_handover_command() override {
-    if (best_successor().is_none()) return log_event("no node can take over from " + node().name);
-    step_down_gracefully(role::passive, "an operator requested a handover");
+    if (best_successor(handover_kind::requested).is_none())
+      return log_event("no node can take over from " + node().name);
+    step_down_gracefully(role::passive, "an operator requested a handover",
+                         handover_kind::requested);
   }
 
   void on_handover_request(const understudy::sender& from) {
@@ -283,7 +290,7 @@ class active_actor final : public role_base {
 
   void give_way_if_failing() {
     if (is_stepping_down() || !workload_keeps_failing()) return;
-    if (const auto next = best_successor(true); !next.is_none())
+    if (const auto next = best_successor(handover_kind::optional); !next.is_none())
       hand_over_to(next, role::passive, view().local.workload.error);
   }
 
@@ -306,8 +313,9 @@ class active_actor final : public role_base {
   void hand_over_if_cut_off() {
     const auto& links = *node().links;
     if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;
-    if (const auto next = best_successor(true); !is_stepping_down() && !next.is_none() &&
-                                                links.cut_links(next) < links.cut_links(node().id))
+    const auto next = best_successor(handover_kind::optional);
+    if (!is_stepping_down() && !next.is_none() && view().peers[next].priority > 0 &&
+        links.cut_links(next) < links.cut_links(node().id))
       hand_over_to(next, role::passive, node().name + " cannot reach all other nodes");
   }
 

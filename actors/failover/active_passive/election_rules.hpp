@@ -92,8 +92,8 @@ class flap_damper {
 /// The backoff of a node that has left the active role while its workload kept failing.
 ///
 /// If the workload fails on every node, for example because a provider's API is down, giving way
-/// does not help. So a node that is backing off does not preempt, and no node gives way to it. It
-/// still takes over if no node is active. The backoff doubles with each repetition.
+/// does not help. So no node gives way to a node that is backing off, which still takes over if no
+/// node is active. The backoff doubles with each repetition.
 class give_way_backoff {
  public:
   explicit give_way_backoff(duration first) : first_(first) {}

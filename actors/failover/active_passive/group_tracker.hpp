@@ -28,6 +28,7 @@ struct tracked_peer {
   message::FailoverRole role = message::FailoverRole::INELIGIBLE;
   understudy::epoch epoch;  ///< The epoch in the peer's last heartbeat.
   unsigned priority = 0;
+  unsigned configured_priority = 0;
   std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< The start of the peer's current active period.
   /// The time at which the peer announced its shutdown or the peer's UDP port refused a datagram.
@@ -127,6 +128,8 @@ struct group_tracker {
   previous_active previous;  ///< The last node known to have become active, which may be this node.
   rules::flap_damper damper{0, {}};
   rules::give_way_backoff backoff{{}};
+  /// True if the workload kept failing when this node was last active. See role_base::priority().
+  bool has_workload_failed = false;
 
   /// Replaces `local`. A link that has come up restarts the listening time.
   void adopt(const node_conditions& current, const group_timing& timing, time_point now);

@@ -34,6 +34,12 @@ rules::takeover_rules role_base::takeover() {
 }
 
 unsigned role_base::priority() const {
+  const bool is_demoted =
+      view_->has_workload_failed && advertised_role_ != message::FailoverRole::ACTIVE;
+  return is_demoted ? 0 : configured_priority();
+}
+
+unsigned role_base::configured_priority() const {
   if (!group_->follows_node_priority) return group_->priority;
   const auto cluster = node().view();
   const auto found = cluster->priorities.find(node().id);
@@ -44,9 +50,12 @@ std::size_t role_base::own_rank() {
   return rules::rank(own_contender(), view().contenders(now(), timing().heartbeat_timeout()));
 }
 
-node_id role_base::best_successor(bool is_optional) {
+node_id role_base::best_successor(handover_kind kind) {
   auto eligible = view().contenders(now(), timing().heartbeat_timeout());
-  if (is_optional) std::erase_if(eligible, [](const auto& each) { return each.is_reluctant; });
+  if (kind == handover_kind::optional)
+    std::erase_if(eligible, [](const auto& each) { return each.is_reluctant; });
+  if (kind == handover_kind::requested)
+    for (auto& each : eligible) each.priority = view().peers[each.node].configured_priority;
   const auto is_draining = [cluster = node().view()](const rules::contender& each) {
     const auto* found = cluster->find(each.node);
     return found == nullptr || found->membership != node_membership::active;
@@ -108,6 +117,7 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
   heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE
                                              : advertised_role_);
   heartbeat.setPriority(static_cast<std::uint16_t>(priority()));
+  heartbeat.setConfiguredPriority(static_cast<std::uint16_t>(configured_priority()));
   heartbeat.setLeaving(leaving);
   heartbeat.setIntervalMicros(static_cast<std::uint64_t>(timing().heartbeat / microseconds{1}));
   heartbeat.setMissedHeartbeats(static_cast<std::uint8_t>(timing().missed_heartbeats));
@@ -229,6 +239,7 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   peer.role = heartbeat.getRole();
   peer.epoch = sender_epoch;
   peer.priority = heartbeat.getPriority();
+  peer.configured_priority = heartbeat.getConfiguredPriority();
   peer.last_contact = now();
   peer.left_at.reset();
   if (heartbeat.getLeaving()) peer.left_at = now();

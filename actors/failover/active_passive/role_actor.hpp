@@ -87,15 +87,21 @@ class role_base : public supervised_role {
   node_id current_active() { return view().current_active(now(), timing().heartbeat_timeout()); }
   /// Returns the rules for the present moment. The result must not outlive the current handler.
   rules::takeover_rules takeover();
-  /// Returns this node's current priority.
+  /// Returns this node's current priority. A standby whose workload has kept failing has the
+  /// priority 0: only another attempt could show whether it works, and that would interrupt a
+  /// working node. So it never preempts, and follows all other standbys in the takeover order.
   unsigned priority() const;
   rules::contender own_contender() { return {priority(), node().id, is_reluctant_}; }
   /// Returns the number of eligible peers that precede this node in the takeover order.
   std::size_t own_rank();
+  enum class handover_kind : unsigned char {
+    required,
+    optional,   ///< This node could as well stay active, and so ignores reluctant peers.
+    requested,  ///< An operator asks, so a peer whose workload has failed gets another attempt.
+  };
   /// Returns the first eligible peer in the takeover order, or a null id if no eligible peer has
-  /// sent a recent heartbeat. Draining nodes come last. If `is_optional` is true, this node could
-  /// as well stay active, and so ignores reluctant peers.
-  node_id best_successor(bool is_optional = false);
+  /// sent a recent heartbeat. Draining nodes come last.
+  node_id best_successor(handover_kind kind);
 
   template <class Body, class Fill>
   void send_to(node_id to, understudy::epoch frame_epoch, Fill&& fill) {
@@ -145,6 +151,7 @@ class role_base : public supervised_role {
     for (const auto each : nodes) (void)node().send(each, f);
   }
   assignment granters() const { return rules::granters_of(*node().view(), group_->name); }
+  unsigned configured_priority() const;
   std::vector<node_id> heartbeat_recipients() const;
   void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                         const understudy::sender& from);

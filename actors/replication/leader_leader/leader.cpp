@@ -116,12 +116,12 @@ class leader final : public node_actor {
   }
 
   void update_routing() {
-    const bool is_stalled = core_->is_serving() && core_->is_disk_stalled();
-    const auto if_serving = is_stalled ? readiness::DEGRADED : readiness::READY;
+    const bool is_degraded = core_->is_serving() && core_->is_disk_degraded();
+    const auto if_serving = is_degraded ? readiness::DEGRADED : readiness::READY;
     router_->set_local(
         {.incarnation = core_->is_open() ? core_->replication().peers().incarnation() : 0,
          .readiness = core_->is_serving() ? if_serving : readiness::UNAVAILABLE,
-         .is_exclusive = !forwards_requests() && !is_stalled,
+         .is_exclusive = !forwards_requests() && !is_degraded,
          .waiting_reason = waiting_reason()});
   }
 

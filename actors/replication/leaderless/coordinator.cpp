@@ -131,8 +131,7 @@ class coordinator final : public node_actor, public parent_actor {
     if (!is_serving()) return readiness::UNAVAILABLE;
     const auto levels = service_levels();
     const auto behind = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
-    const bool degraded = state_.progress.disk_full || state_.is_disk_stalled ||
-                          (levels.writes == 1 && has_slow_disk()) ||
+    const bool degraded = state_.is_disk_degraded || (levels.writes == 1 && has_slow_disk()) ||
                           count_readers() < levels.reads ||
                           availability_.available() < levels.writes ||
                           (levels.reads > 1 && availability_.available() < levels.reads + behind);
@@ -146,8 +145,8 @@ class coordinator final : public node_actor, public parent_actor {
       client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
                              state_.progress);
     // A replica with a full or stalled disk gets no new entries.
-    const bool prefers_local_read = batch.getReadOnly() && levels_for(batch).reads == 1 &&
-                                    !state_.progress.disk_full && !state_.is_disk_stalled;
+    const bool prefers_local_read =
+        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.is_disk_degraded;
     if (router_->route(request, batch, from, prefers_local_read)) admit(request, batch, from);
   }
 

@@ -141,7 +141,7 @@ class replica final : public node_actor {
     auto& replication = core_->replication();
     post(coordinator_,
          replica_state{replication.peers().incarnation(), can_execute(), waiting_reason_,
-                       replication.progress(), core_->is_disk_stalled()});
+                       replication.progress(), core_->is_disk_degraded()});
   }
 
   // -- Starting to serve

@@ -60,7 +60,7 @@ struct replica_state {
   bool serving = false;
   std::string waiting_reason = {};  ///< The condition that a starting replica waits for, if any.
   multi_writer::replication_progress progress = {};
-  bool is_disk_stalled = false;  ///< See replica_core::is_disk_stalled().
+  bool is_disk_degraded = false;  ///< See replica_core::is_disk_degraded().
 };
 
 struct task_finished {

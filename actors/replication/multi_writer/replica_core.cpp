@@ -366,6 +366,10 @@ std::string replica_core::catch_up_reason() const {
   return waiting_for_nodes_text(missing, node.name + " has just started and may lack writes");
 }
 
+bool replica_core::is_disk_degraded() const {
+  return missed_vector_ || (open_ && open_->data->log().is_full());
+}
+
 void replica_core::report_disk_and_metrics() {
   const auto& node = self_.node();
   const auto& records = open_->data->records();

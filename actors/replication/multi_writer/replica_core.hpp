@@ -55,9 +55,10 @@ class replica_core {
   bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
-  /// Returns true if the log's writes wait for the disk for more than half the request timeout, and
-  /// afterwards until the replica has caught up. Another replica should then execute the requests.
-  bool is_disk_stalled() const { return missed_vector_.has_value(); }
+  /// Returns true while the disk is full. Also returns true if the log's writes wait for the disk
+  /// for more than half the request timeout, and afterwards until the replica has caught up.
+  /// Another replica should then execute the requests, and hold the service's addresses.
+  bool is_disk_degraded() const;
   /// Describes the state for the operator.
   void fill_status(message::ServiceStatus::Builder status, const routing_facts& routing) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.
@@ -152,7 +153,7 @@ class replica_core {
   time_point metrics_updated_at_{};
   progress_mark write_mark_;        ///< The write_progress_of() the log at the last heartbeat.
   std::int64_t stalled_ticks_ = 0;  ///< The heartbeats for which that mark has not changed.
-  /// While is_disk_stalled(), the entries that the peers had stored at the last heartbeat.
+  /// While the disk is stalled, the entries that the peers had stored at the last heartbeat.
   std::optional<crdt::version_vector> missed_vector_;
   std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.
   bool quiescent_ = false;        ///< True if that timer uses the quiescent interval.

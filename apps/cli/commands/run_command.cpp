@@ -7,8 +7,12 @@
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/output/line_output.hpp"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <cstdlib>
 #include <fcntl.h>
+#include <ranges>
 #include <unistd.h>
 
 namespace understudy {
@@ -66,6 +70,32 @@ void process_owner::on_stuck() {
   std::_Exit(exit_failed);
 }
 
+/// Returns true if a client port of `node` accepts connections to the virtual `address`.
+bool listens_at(const node_config& node, const ip_prefix& address) {
+  const auto accepts = [&](const endpoint& each) {
+    return each.host == "::" || (each.host == "0.0.0.0" && !address.v6);
+  };
+  return (node.admin.port != 0 && accepts(node.admin)) ||
+         std::ranges::any_of(node.frontends | std::views::values, accepts);
+}
+
+/// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of
+/// the configuration cannot decide that, because a program that embeds a node has ports of its own.
+status validate_client_ports(const cluster_config& config, const node_config& node) {
+  for (const auto& service : config.services) {
+    if (!service.addresses || node.is_witness) continue;
+    for (const auto& address : service.addresses->addresses)
+      if (!listens_at(node, address))
+        return failure{errc::invalid_config,
+                       fmt::format("no client port of node {} listens at {}, the virtual address "
+                                   "of {}; set the host of {} to {}",
+                                   node.name, address_text(address), service.name,
+                                   node.frontends.empty() ? "admin" : node.frontends.begin()->first,
+                                   address.v6 ? "[::]" : "0.0.0.0")};
+  }
+  return done{};
+}
+
 }  // namespace
 
 int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
@@ -78,6 +108,10 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
     if (service.addresses && options.processes > 1)
       return usage_error("the virtual addresses of " + service.name +
                          " need one process per network interface; run without --processes");
+  for (const auto& node : config.nodes)
+    if (options.node.empty() || options.node == node.name)
+      if (auto valid = validate_client_ports(config, node); !valid)
+        return usage_error(valid.error().text);
   if (options.processes > 1 && config.find_node(options.node)->is_witness)
     return usage_error("a witness stores no records and needs one process; omit --processes");
   process_owner owner{options.ready_fd};

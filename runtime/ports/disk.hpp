@@ -94,6 +94,8 @@ class disk {
   /// Deletes a file or an empty directory. The deletion is durable after sync_directory(). Returns
   /// not_found if `path` does not exist.
   virtual status remove(const std::string& path) = 0;
+  /// Returns true if `path` is a symbolic link. list() follows a link, but remove() does not.
+  virtual bool is_link(const std::string& /*path*/) const { return false; }
   /// Makes the creations, renames and deletions of entries in `directory` durable.
   virtual status sync_directory(const std::string& directory) = 0;
   /// Returns an id for the current boot of the machine, or 0 if the id is unknown. An unchanged id

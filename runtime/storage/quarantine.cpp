@@ -164,7 +164,7 @@ status remove_replaced_quarantines(disk& storage, const std::string& directory) 
 
 status remove_tree(disk& storage, const std::string& path) {
   // Listing a file fails. If listing a directory fails, so does the removal of the directory.
-  if (const auto names = storage.list(path)) {
+  if (const auto names = storage.list(path); names && !storage.is_link(path)) {
     for (const auto& name : *names)
       if (auto removed = remove_tree(storage, path + "/" + name); !removed) return removed;
     if (auto synced = storage.sync_directory(path); !synced) return synced;

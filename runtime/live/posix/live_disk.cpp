@@ -273,6 +273,11 @@ status live_disk::remove(const std::string& path) {
   return done{};
 }
 
+bool live_disk::is_link(const std::string& path) const {
+  struct stat entry {};
+  return ::lstat(full_path(path).c_str(), &entry) == 0 && S_ISLNK(entry.st_mode);
+}
+
 status live_disk::sync_directory(const std::string& directory) {
   if (!is_inside_root(directory)) return posix_failure("sync", directory, EPERM);
   auto descriptor = open_descriptor(full_path(directory), O_RDONLY | O_DIRECTORY);

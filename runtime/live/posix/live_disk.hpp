@@ -53,6 +53,7 @@ class live_disk final : public disk {
   status make_directory(const std::string& directory) override;
   status rename(const std::string& from, const std::string& to) override;
   status remove(const std::string& path) override;
+  bool is_link(const std::string& path) const override;
   status sync_directory(const std::string& directory) override;
   disk_space space() const override;
   disk_activity activity() const override;

@@ -1,6 +1,7 @@
 // Tests behavior that is specific to the POSIX disk. tests/runtime/ports has the contract tests for
 // all disks.
 #include "runtime/live/posix/live_disk.hpp"
+#include "runtime/storage/quarantine.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gtest/gtest.h>
@@ -30,6 +31,14 @@ TEST_F(LiveDisk, MapsEnospcToDiskFull) {
   ASSERT_FALSE(written);
   EXPECT_EQ(written.error().code, errc::disk_full);
   EXPECT_NE(written.error().text.find("full"), std::string::npos);
+}
+
+TEST_F(LiveDisk, RemovesALinkButNotItsTarget) {
+  std::filesystem::create_directories(home / "other/kept");
+  ASSERT_TRUE(disk->make_directory("log.damaged"));
+  std::filesystem::create_directory_symlink(home / "other", home / "data/log.damaged/link");
+  ASSERT_TRUE(remove_tree(*disk, "log.damaged"));
+  EXPECT_TRUE(std::filesystem::exists(home / "other/kept"));
 }
 
 }  // namespace

@@ -105,9 +105,10 @@ class open_loop {
       return at == std::string::npos ? text : text.replace(at, 3, key);
     };
     const auto body = with_key(body_);
-    const auto request = "POST " + with_key(path_) +
-                         " HTTP/1.1\r\nContent-Length: " + std::to_string(body.size()) +
-                         "\r\n\r\n" + body;
+    const auto request =
+        "POST " + with_key(path_) +
+        " HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + std::to_string(body.size()) +
+        "\r\n\r\n" + body;
     (void)::send(socket, request.data(), request.size(), MSG_NOSIGNAL);  // A read reports errors.
   }
 

@@ -122,7 +122,7 @@ TEST_F(EntityProcesses, ServeOnlyPublicRequestsAndStates) {
   EXPECT_THAT(post("source/k/Emit", R"({"to":"x","failAfterSending":true})"), HasSubstr(" 422 "));
 
   EXPECT_THAT(command(R"(call sink 'a/../b c' Add '{"amount":5}')"), HasSubstr(R"({"count":5})"));
-  EXPECT_THAT(get("sink/a%2F..%2Fb%20c"), HasSubstr(R"("count":5)"));
+  EXPECT_THAT(get("sink/-?key=a%2F..%2Fb%20c"), HasSubstr(R"("count":5)"));
   EXPECT_THAT(command("call kv sink 'a/../b c'"), HasSubstr(R"("count":5)"));
   EXPECT_THAT(command("call sunk k Add {}"), HasSubstr("has no entity type sunk"));
 }

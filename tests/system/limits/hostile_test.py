@@ -321,7 +321,7 @@ def hold_input_without_login(cluster, port, data):
 @case
 def many_parameters(cluster):
     yield
-    head = b"GET /healthz?" + b"a&" * 8000 + b" HTTP/1.1\r\nContent-Length: 1000\r\n\r\n"
+    head = b"GET /healthz?" + b"a&" * 8000 + b" HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000\r\n\r\n"
     yield hold_input_without_login(cluster, cluster.ports[cluster.target], head + b"x")
 
 

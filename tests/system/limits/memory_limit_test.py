@@ -86,7 +86,7 @@ class LimitedCluster(Cluster):
         self.wait_until("a node to be nearly full", lambda: min(map(self.room_bytes, NODES)) < 6 << 20
                         or self.write_new_keys(client)[0].startswith(b"-OOM"), interval_s=0)
         node = min(NODES, key=self.room_bytes)
-        request = b"POST /api/v1/services/kv/Command HTTP/1.1\r\nX: %s\r\nContent-Length: 100000\r\n\r\n" % (b"x" * 15000)
+        request = b"POST /api/v1/services/kv/Command HTTP/1.1\r\nHost: localhost\r\nX: %s\r\nContent-Length: 100000\r\n\r\n" % (b"x" * 15000)
         with contextlib.ExitStack() as connections:
             for _ in range(500):
                 with contextlib.suppress(ConnectionError):

@@ -54,7 +54,7 @@ TEST(ClientTls, TellsACleartextClientInOneLine) {
 
 /// Logs in, because the node closes a connection without a login after the first probe.
 void log_in_over_http(const secure_cluster& cluster, tls_client& client) {
-  client.send("GET /unknown HTTP/1.1\r\n" + cluster.bearer("reader") + "\r\n");
+  client.send("GET /unknown HTTP/1.1\r\nHost: localhost\r\n" + cluster.bearer("reader") + "\r\n");
   EXPECT_THAT(client.read_until("}"), StartsWith("HTTP/1.1 404"));
 }
 
@@ -68,7 +68,7 @@ TEST(ClientTls, KeepsBusyClientsWhileOtherHandshakesFail) {
   const auto distrusting = test_authority{}.anonymous_credentials();
   for (int round = 0; round < 5; ++round) {
     for (const auto& each : busy) each->send("SET k v\r\n");
-    http.send("GET /healthz HTTP/1.1\r\n\r\n");
+    http.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
     for (const auto port : {cluster.redis_port("a"), cluster.admin_port("a")}) {
       const auto garbage = connect_to_port(port);
       send_raw(garbage, "\x16\x03\x01" + std::string(300, '\x01'));
@@ -92,9 +92,10 @@ TEST(ClientTls, AnswersPipelinesOfEverySizeAroundOneRecord) {
   tls_client http{cluster.admin_port("a"), cluster.anonymous};
   log_in_over_http(cluster, http);
   const auto probe = [](std::size_t padding) {
-    return "GET /healthz HTTP/1.1\r\nX-Padding: " + std::string(padding, 'x') + "\r\n\r\n";
+    return "GET /healthz HTTP/1.1\r\nHost: localhost\r\nX-Padding: " + std::string(padding, 'x') +
+           "\r\n\r\n";
   };
-  for (std::size_t size = 16384 - 100; size < 16384 + 20; ++size) {
+  for (std::size_t size = 16384 - 130; size < 16384 + 20; ++size) {
     client->send(set_command("k", size) + "PING\r\n");
     ASSERT_EQ(client->read_until("PONG\r\n"), "+OK\r\n+PONG\r\n") << size;
     http.send(probe(size / 2) + probe(size - size / 2));

@@ -86,7 +86,9 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
 
   // The node refuses the request without waiting for the body.
   tls_client client{cluster.admin_port("a"), cluster.anonymous};
-  client.send("POST /api/v1/services/kv/Command HTTP/1.1\r\nContent-Length: 999999\r\n\r\n");
+  client.send(
+      "POST /api/v1/services/kv/Command HTTP/1.1\r\nHost: localhost\r\nContent-Length: "
+      "999999\r\n\r\n");
   EXPECT_THAT(client.read_to_end(), StartsWith("HTTP/1.1 401"));
 }
 
@@ -109,7 +111,7 @@ TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
     client.send(requests);
     return client.read_to_end();
   };
-  const std::string probe = "GET /healthz HTTP/1.1\r\n\r\n";
+  const std::string probe = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n";
   EXPECT_EQ(response_to(probe + probe).rfind("HTTP/1.1 200"), 0u) << "one probe per connection";
   const auto by_name = "GET /api/v1/status HTTP/1.1\r\nHost: lb.example.com\r\n" +
                        cluster.bearer("admin") + "Connection: close\r\n";

@@ -422,8 +422,10 @@ class http_connection final : private exchange_transport {
     is_last_ = true;
     stage_ = stage::responding;
     table_.update(entry_, reading_);
+    auto bytes = serialize_http(response);
+    if (parser_ && parser_->is_head) bytes.resize(bytes.size() - response.body.size());
     parser_.reset();
-    socket_.send(serialize_http(response));
+    socket_.send(std::move(bytes));
   }
 
   void call_handler() {

@@ -14,7 +14,8 @@ namespace {
 /// Passes the head of `input` to `parser`, as the node's port would. Returns the response if the
 /// request is invalid.
 std::optional<http_response> parse_head(const local_request& input, request_parser& parser) {
-  auto head = input.method + ' ' + input.target + " HTTP/1.1\r\n";
+  // HTTP/1.1 would need the header Host, which a request of HTTP/2 lacks.
+  auto head = input.method + ' ' + input.target + " HTTP/1.0\r\n";
   std::ptrdiff_t lines = 1;
   for (const auto& [name, value] : input.headers) {
     // The program's server has already decoded the body, and the pseudo-headers of HTTP/2.

@@ -22,10 +22,10 @@ constexpr unsigned parameters_max = 100;
 constexpr std::size_t encoded_slashes_max = 1024;
 /// The limit on the repetitions of all `single_headers`. Any repetition ends the connection.
 constexpr unsigned repeated_headers_max = 4;
-constexpr std::array single_headers{
-    beast::field::connection, beast::field::content_type, beast::field::date,
-    beast::field::host,       beast::field::keep_alive,   beast::field::location,
-    beast::field::te,         beast::field::trailer,      beast::field::upgrade};
+constexpr std::array single_headers{beast::field::connection, beast::field::content_type,
+                                    beast::field::date,       beast::field::keep_alive,
+                                    beast::field::location,   beast::field::te,
+                                    beast::field::trailer,    beast::field::upgrade};
 
 bool is_valid_target(std::string_view target) {
   return (target.starts_with('/') || target.starts_with("http://")) &&
@@ -38,20 +38,19 @@ bool has_too_many_parameters(std::string_view target) {
   return std::ranges::count(target, '&') >= parameters_max;
 }
 
-/// Returns true if decode_target() would drop a segment of the path. A proxy that allows
+/// Returns true if decode_target() or a proxy would drop a segment of the path. A proxy that allows
 /// /product/tea/ would then also allow /product/tea/../bank, and the key `a//b` would become `a/b`.
+/// nginx decodes the path before it removes dot segments, so /bank/x%2F..%2F..%2Ftea would pass
+/// too.
 bool has_vanishing_segment(std::string_view target) {
-  auto rest = target.substr(0, target.find('?'));
-  if (rest.starts_with("http:")) rest.remove_prefix(rest.find('/'));
-  rest.remove_prefix(std::min(rest.find_first_not_of('/'), rest.size()));
-  while (!rest.empty()) {
-    const auto segment = rest.substr(0, rest.find('/'));
-    if (segment.empty() || segment.front() == '.' || segment.front() == '%')
-      for (const std::string_view dots : {"", ".", "..", "%2e", "%2e.", ".%2e", "%2e%2e"})
-        if (equals_ignoring_case(segment, dots)) return true;
-    rest.remove_prefix(std::min(segment.size() + 1, rest.size()));
-  }
-  return false;
+  auto path = target.substr(0, target.find('?'));
+  if (path.starts_with("http:")) path.remove_prefix(path.find('/'));
+  path.remove_prefix(std::min(path.find_first_not_of('/'), path.size()));
+  if (path.find("//") != path.npos) return true;
+  if (path.find_first_of(".%") == path.npos) return false;
+  const auto decoded = kj::decodeUriComponent(kj::arrayPtr(path.data(), path.size()));
+  const auto segments = '/' + std::string{decoded.begin(), decoded.size()} + '/';
+  return segments.find("/./") != segments.npos || segments.find("/../") != segments.npos;
 }
 
 /// Returns true if `text` starts with white space and a number that exceeds 64 bits.
@@ -210,7 +209,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (std::ranges::count(single_headers, id) > 0 && ++repeated_headers_ > repeated_headers_max)
       reject(400, "too many headers are repeated");
     // If a proxy appends its header to that of its client, the client must not gain a group.
-    if (equals_ignoring_case(at->first, caller_header) ||
+    if (id == beast::field::host || equals_ignoring_case(at->first, caller_header) ||
         equals_ignoring_case(at->first, groups_header))
       reject(400, "the header " + std::string{name.data(), name.size()} + " is repeated");
   }
@@ -223,6 +222,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     line_bytes_ = line_count_ = 0;
     if (request.method != "POST" && (chunked() || missing_data_ > 0))
       reject(400, "this method takes no body; only POST does");
+    if (!is_http_1_0 && !request.headers.contains("Host"))  // RFC 9112, 3.2
+      reject(400, "the header Host is missing");
     if (!rejection && !decode_target(target_.c_str(), request)) reject(400, "the URL is malformed");
     if (request.encoded_slashes.size() > encoded_slashes_max)
       reject(431, "the path has more than 1,024 encoded slashes");

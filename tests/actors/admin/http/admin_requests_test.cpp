@@ -185,11 +185,11 @@ TEST_F(AdminApi, SubmitsConcurrentRequestsInOneBatch) {
         .send("GET /metrics HTTP/1.1\r\nHost: x\r\nUnderstudy-Node: x\r\n\r\n");
     (void)clients.back().read_until("}");
   }
-  clients.back().send("GET /block HTTP/1.1\r\n\r\n");
+  clients.back().send("GET /block HTTP/1.1\r\nHost: localhost\r\n\r\n");
   entered.get_future().wait();
   for (std::size_t i = 0; i < 8; ++i)
     clients[i].send(
-        "POST /api/v1/services/things/Everything HTTP/1.1\r\nContent-Length: "
+        "POST /api/v1/services/things/Everything HTTP/1.1\r\nHost: localhost\r\nContent-Length: "
         "12\r\n\r\n{\"text\":\"" +
         std::to_string(i) + "\"}");
   arrived.set_value();

@@ -83,8 +83,9 @@ TEST_F(Impersonation, RefusesARepeatedHeader) {
   for (const std::string name : {"understudy-caller", "understudy-groups"}) {
     const raw_http client{server_address.port};
     client.send(
-        "GET /api/v1/services HTTP/1.1\r\nUnderstudy-Caller: a\r\nUnderstudy-Groups: a\r\n" + name +
-        ": b\r\n\r\n");
+        "GET /api/v1/services HTTP/1.1\r\nHost: localhost\r\nUnderstudy-Caller: "
+        "a\r\nUnderstudy-Groups: a\r\n" +
+        name + ": b\r\n\r\n");
     EXPECT_THAT(client.read_last_responses(), HasSubstr(name + " is repeated"));
   }
 }

@@ -89,8 +89,8 @@ struct HttpClientLimits : testing::TestWithParam<unsigned> {
   /// Sends a request on a new connection, which stays open.
   const raw_http& send(const std::string& name, const std::string& path) {
     const auto& client = clients.emplace_back(server->port());
-    client.send("GET " + path + " HTTP/1.1\r\nAuthorization: Bearer " + secret_of(name) +
-                "\r\n\r\n");
+    client.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " +
+                secret_of(name) + "\r\n\r\n");
     return client;
   }
   std::string get(const std::string& name, const std::string& path = "/") {
@@ -166,9 +166,9 @@ TEST_P(HttpClientLimits, ClosesUnreadResponsesBeyondTheBudget) {
 TEST_P(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
   const auto post = [&](const std::string& name, std::size_t sent, std::size_t missing) -> auto& {
     const auto& client = clients.emplace_back(server->port());
-    client.send("POST /api/v1/services/s/R HTTP/1.1\r\nAuthorization: Bearer " + secret_of(name) +
-                "\r\nContent-Length: " + std::to_string(sent + missing) + "\r\n\r\n" +
-                std::string(sent, ' '));
+    client.send("POST /api/v1/services/s/R HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " +
+                secret_of(name) + "\r\nContent-Length: " + std::to_string(sent + missing) +
+                "\r\n\r\n" + std::string(sent, ' '));
     return client;
   };
   // Each upload leaves as much of the 2 MiB free as it takes, until 16 KiB are left.
@@ -191,10 +191,11 @@ TEST_P(HttpClientLimits, ClosesTheOldestConnectionsWithoutALoginBeyondTheBudget)
   const auto& established = send("shop", "/");
   (void)established.read_until("}");
   for (int i = 0; i < 20; ++i)
-    clients.emplace_back(server->port()).send("GET / HTTP/1.1\r\nX: " + std::string(16'000, 'x'));
+    clients.emplace_back(server->port())
+        .send("GET / HTTP/1.1\r\nHost: localhost\r\nX: " + std::string(16'000, 'x'));
   EXPECT_THAT(log->wait(), HasSubstr("the connections without a login exceed 1 MiB"));
   EXPECT_THAT(get("ann"), StartsWith("HTTP/1.1 200"));
-  established.send("GET /healthz HTTP/1.1\r\n\r\n");
+  established.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(established.read_until("}"), StartsWith("HTTP/1.1 200"));
 }
 

@@ -45,7 +45,7 @@ struct HttpConnection : testing::Test {
 
   /// Requests /stream through `client`, and returns the only copy of the reply.
   http_reply open_stream(const raw_http& client) {
-    client.send("GET /stream HTTP/1.1\r\n\r\n");
+    client.send("GET /stream HTTP/1.1\r\nHost: localhost\r\n\r\n");
     EXPECT_THAT(client.read_until("first\r\n"), HasSubstr("Transfer-Encoding: chunked\r\n"));
     return stream.get_future().get();
   }
@@ -58,9 +58,11 @@ struct HttpConnection : testing::Test {
 TEST_F(HttpConnection, ServesSeveralRequests) {
   serve();
   const raw_http client{server->port()};
-  client.send("GET /a HTTP/1.1\r\n\r\n");
+  client.send("GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(client.read_until(">"), testing::Not(HasSubstr("Connection: close")));
-  client.send("GET /b HTTP/1.1\r\nConnection: TE, Close\r\n\r\nGET /c HTTP/1.1\r\n\r\n");
+  client.send(
+      "GET /b HTTP/1.1\r\nHost: localhost\r\nConnection: TE, Close\r\n\r\nGET /c HTTP/1.1\r\nHost: "
+      "localhost\r\n\r\n");
   const auto last = client.read_until_closed();
   EXPECT_THAT(last, HasSubstr("Connection: close"));
   EXPECT_THAT(last, EndsWith("</b>"));
@@ -70,9 +72,11 @@ TEST_F(HttpConnection, RespondsToPipelinedRequestsInOrder) {
   serve();
   const raw_http client{server->port()};
   client.send(
-      "POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nT: t\r\n\r\n"
-      "HEAD /b HTTP/1.1\r\n\r\nPOST /c HTTP/1.1\r\nContent-Length: 1\r\n\r\ny"
-      "PUT /d HTTP/1.1\r\n\r\nGET /e HTTP/1.1\r\n\r\n");
+      "POST /a HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\nT: "
+      "t\r\n\r\n"
+      "HEAD /b HTTP/1.1\r\nHost: localhost\r\n\r\nPOST /c HTTP/1.1\r\nHost: "
+      "localhost\r\nContent-Length: 1\r\n\r\ny"
+      "PUT /d HTTP/1.1\r\nHost: localhost\r\n\r\nGET /e HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(client.read_until_closed(),
               testing::MatchesRegex(
                   "[^<]*</ax>HTTP/1.1 200[^<]*\r\n\r\nHTTP/1.1 200[^<]*</cy>HTTP/1.1 405[^<]*"));
@@ -89,7 +93,8 @@ TEST_F(HttpConnection, GivesAWatchAnErrorStatusOnlyIfARetryCannotHelp) {
   const auto get = [&](const std::string& key, const std::string& accept) {
     const raw_http client{server->port()};
     client.send("GET /api/v1/services/s/e/" + key +
-                " HTTP/1.1\r\nConnection: close\r\nAccept: " + accept + "\r\n\r\n");
+                " HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAccept: " + accept +
+                "\r\n\r\n");
     return client.read_until_closed();
   };
   for (const auto* key : {"late", "busy"})
@@ -103,7 +108,7 @@ TEST_F(HttpConnection, GivesAWatchAnErrorStatusOnlyIfARetryCannotHelp) {
 TEST_F(HttpConnection, ClosesWhenIdle) {
   serve({never, never, short_timeout});
   const raw_http client{server->port()};
-  client.send("GET /a HTTP/1.1\r\n\r\n");
+  client.send("GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(client.read_until_closed(), EndsWith("</a>"));
 }
 
@@ -112,7 +117,7 @@ TEST_F(HttpConnection, TimesOutSlowHeaders) {
   const raw_http silent{server->port()};
   EXPECT_EQ(silent.read_until_closed(), "");
   const raw_http slow{server->port()};
-  slow.send("GET /a HTTP/1.1\r\nX: ");
+  slow.send("GET /a HTTP/1.1\r\nHost: localhost\r\nX: ");
   // On a slow machine, the connection may time out as silent before the request starts.
   EXPECT_THAT(slow.read_until_closed(), testing::AnyOf(StartsWith("HTTP/1.1 408 "), "", "(reset)"));
 }
@@ -120,14 +125,14 @@ TEST_F(HttpConnection, TimesOutSlowHeaders) {
 TEST_F(HttpConnection, TimesOutASlowBody) {
   serve({never, short_timeout, never});
   const raw_http client{server->port()};
-  client.send("POST /a HTTP/1.1\r\nContent-Length: 2\r\n\r\nx");
+  client.send("POST /a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\nx");
   EXPECT_THAT(client.read_until_closed(), StartsWith("HTTP/1.1 408 "));
 }
 
 TEST_F(HttpConnection, ClosesIfTheClientNeverReads) {
   serve({never, short_timeout, never});
   const raw_http client{server->port()};
-  client.send("GET /stream HTTP/1.1\r\n\r\n");
+  client.send("GET /stream HTTP/1.1\r\nHost: localhost\r\n\r\n");
   const auto reply = stream.get_future().get();
   (void)reply.write(std::string(64u << 20, 'x'));
   EXPECT_TRUE(learns_of_close());

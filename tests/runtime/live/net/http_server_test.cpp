@@ -111,7 +111,8 @@ TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   std::vector<std::unique_ptr<raw_http>> others;
   for (int i = 0; i < 100; ++i) {
     others.push_back(std::make_unique<raw_http>(where.port));
-    others.back()->send(i % 2 == 0 ? "GET /later HTTP/1.1\r\n\r\n" : "GET / HTTP/1.1\r\nX: ");
+    others.back()->send(i % 2 == 0 ? "GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                                   : "GET / HTTP/1.1\r\nHost: localhost\r\nX: ");
   }
   while (waiting() < 50) std::this_thread::yield();
   EXPECT_EQ(status("/healthz"), 200);
@@ -135,12 +136,12 @@ TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   ::setrlimit(RLIMIT_NOFILE, &few);
   serve();
   const raw_http waiter{where.port};
-  waiter.send("GET /later HTTP/1.1\r\n\r\n");
+  waiter.send("GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n");
   while (waiting() < 1) std::this_thread::yield();
   std::vector<std::unique_ptr<raw_http>> idle;
   for (int i = 0; i < 150; ++i) {
     idle.push_back(std::make_unique<raw_http>(where.port));
-    idle.back()->send("GET /x HTTP/1.1\r\n\r\n");
+    idle.back()->send("GET /x HTTP/1.1\r\nHost: localhost\r\n\r\n");
     EXPECT_TRUE(idle.back()->read_until("GET /x ").ends_with("GET /x "));
   }
   EXPECT_EQ(idle.front()->read_until_closed(), "");
@@ -155,7 +156,7 @@ TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {
   std::vector<std::unique_ptr<raw_http>> others;
   for (int i = 0; i < 1008; ++i) {
     others.push_back(std::make_unique<raw_http>(where.port));
-    others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\n\r\n");
+    others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\nHost: localhost\r\n\r\n");
   }
   while (waiting() < 1008) std::this_thread::yield();
   EXPECT_EQ(call("POST", "/api/v1/services/s/Add")->status, 503);
@@ -171,8 +172,9 @@ TEST_F(HttpServer, BoundsWaitingBodiesAndKeepsRoomForSmallerOnesAndForOperators)
   std::vector<std::unique_ptr<raw_http>> others;
   while (others.size() < 63) {
     others.push_back(std::make_unique<raw_http>(where.port));
-    others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\nContent-Length: " +
-                        std::to_string(large.size()) + "\r\n\r\n" + large);
+    others.back()->send(
+        "POST /api/v1/services/s/later HTTP/1.1\r\nHost: localhost\r\nContent-Length: " +
+        std::to_string(large.size()) + "\r\n\r\n" + large);
     while (waiting() < others.size()) std::this_thread::yield();
   }
   auto refused = call("POST", "/api/v1/services/s/Add", large);
@@ -208,7 +210,7 @@ TEST_F(HttpServer, TellsTheHandlerOfADisconnectAndStillResponds) {
     });
   });
   const raw_http client{where.port};
-  client.send("GET / HTTP/1.1\r\n\r\n");
+  client.send("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(client.read_last_responses().ends_with("abandoned"));
 }
 
@@ -220,9 +222,9 @@ TEST_F(HttpServer, KeepsTheConnectionAfterWatchingForADisconnect) {
     reply.on_disconnect([] { ADD_FAILURE(); });
   });
   const raw_http client{where.port};
-  client.send("GET / HTTP/1.1\r\n\r\n");
+  client.send("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(client.read_until("late").ends_with("late"));
-  client.send("GET /next HTTP/1.1\r\n\r\n");
+  client.send("GET /next HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(client.read_until("next").ends_with("next"));
 }
 
@@ -234,7 +236,8 @@ TEST_F(HttpServer, AbandonsNoRequestOfAClientThatHasSentAnother) {
     reply.on_disconnect([] { ADD_FAILURE(); });
   });
   const raw_http client{where.port};
-  client.send("GET / HTTP/1.1\r\n\r\nGET /next HTTP/1.1\r\n\r\n");
+  client.send(
+      "GET / HTTP/1.1\r\nHost: localhost\r\n\r\nGET /next HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(client.read_last_responses().ends_with("next"));
 }
 
@@ -272,7 +275,7 @@ TEST_F(HttpServer, RejectsOversizedBodiesWith413) {
   EXPECT_EQ(call("POST", "/x", std::string(http_body_max, 'x'))->status, 200);
   EXPECT_EQ(call("POST", "/x", std::string(http_body_max + 1, 'x'))->status, 413);
   const raw_http chunked{where.port};
-  chunked.send("POST /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
+  chunked.send("POST /x HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n");
   const auto chunk = "10000\r\n" + std::string(65536, 'x') + "\r\n";
   for (int i = 0; i < 64; ++i) chunked.send(chunk);
   EXPECT_TRUE(chunked.read_until_closed().starts_with("HTTP/1.1 413 "));
@@ -305,7 +308,8 @@ TEST_F(HttpServer, RejectsForeignHostAndOriginHeaders) {
 TEST_F(HttpServer, AcceptsABodyAfterExpect100Continue) {
   serve();
   const raw_http client{where.port};
-  client.send("POST /x HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+  client.send(
+      "POST /x HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   client.send("{}");
   const auto answer = client.read_last_responses();
   EXPECT_TRUE(answer.ends_with("POST /x {}")) << answer;
@@ -339,7 +343,7 @@ TEST_F(HttpServer, ShutsDownWhileIdle) {
 TEST_F(HttpServer, SendsPendingRepliesDuringShutdown) {
   serve();
   const raw_http client{where.port};
-  client.send("GET /later HTTP/1.1\r\n\r\n");
+  client.send("GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n");
   while (waiting() < 1) std::this_thread::yield();
   std::thread ending{[this] { server.reset(); }};
   take_pending_replies().front().send({200, "done"});

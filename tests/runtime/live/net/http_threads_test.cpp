@@ -55,7 +55,7 @@ struct HttpThreads : testing::Test {
   }
 
   static std::string get(const raw_http& client, const std::string& path = "/") {
-    client.send("GET " + path + " HTTP/1.1\r\n\r\n");
+    client.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n");
     const auto response = client.read_until("}");
     return response.substr(std::min(response.find('{'), response.size()));
   }
@@ -95,7 +95,7 @@ TEST_F(HttpThreads, TakeTheConnectionsInTurnAndShareOneWorker) {
 
 TEST_F(HttpThreads, AFloodWaitsInTheBacklogWhileOneThreadIsStuck) {
   EXPECT_EQ(get(connect()), "{http_0}");
-  connect().send("GET /block HTTP/1.1\r\n\r\n");
+  connect().send("GET /block HTTP/1.1\r\nHost: localhost\r\n\r\n");
   wait_until_held(1);
   const auto before = open_descriptor_count();
   constexpr std::size_t flood = 320;
@@ -131,7 +131,8 @@ TEST_F(HttpThreads, ConcurrentStreamsDoNotExceedTheLimit) {
 TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {
   const auto& idle = connect();
   (void)get(idle);
-  for (unsigned i = 0; i < threads; ++i) connect().send("GET /hold HTTP/1.1\r\n\r\n");
+  for (unsigned i = 0; i < threads; ++i)
+    connect().send("GET /hold HTTP/1.1\r\nHost: localhost\r\n\r\n");
   for (const auto& each : wait_until_held(threads)) each.send({200, "{late}"});
   server.reset();
   EXPECT_EQ(idle.read_until_closed(), "");

@@ -4,6 +4,7 @@
 #include "runtime/live/net/http/request_parser.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <mutex>
@@ -17,6 +18,13 @@ std::string serialize_request(const http_request& request, const std::string& ho
   headers.set(kj::HttpHeaderId::CONTENT_LENGTH, kj::str(request.body.size()));
   return request.method + " " + encode_target(request) + " HTTP/1.0\r\n" +
          headers.toString().cStr() + request.body;
+}
+
+/// Adds the header Host to a request of HTTP/1.1 that has none.
+std::string with_host(std::string text) {
+  const auto end = text.find('\n', text.find(" HTTP/1.1"));
+  if (end != text.npos && text.find("Host:") == text.npos) text.insert(end + 1, "Host: h\r\n");
+  return text;
 }
 
 /// Passes `text` to a request_parser in pieces of `piece_size`, and describes the result.
@@ -43,7 +51,8 @@ struct RequestParsing : testing::Test {
 
   /// Sends `text`, and returns the request that the handler receives. A socket joins small writes,
   /// so only the parser can be tested with input that arrives byte by byte.
-  http_request read(const std::string& text) {
+  http_request read(std::string text) {
+    text = with_host(text);
     EXPECT_EQ(parsed(text, 1), parsed(text, text.size()));
     const raw_http client{server->port()};
     client.send(text);
@@ -55,7 +64,8 @@ struct RequestParsing : testing::Test {
   }
 
   /// Sends `text`, and returns the status with which the server responds before closing.
-  int rejection_status(const std::string& text) {
+  int rejection_status(std::string text) {
+    text = with_host(text);
     EXPECT_EQ(parsed(text, 1), parsed(text, text.size()));
     const raw_http client{server->port()};
     client.send(text);
@@ -75,6 +85,24 @@ TEST_F(RequestParsing, DecodesPathQueryAndHeaders) {
       {"x", "1&2"}, {"x", "3"}, {"y", "a b"}, {"z", ""}};
   EXPECT_EQ(got.query, query);
   EXPECT_EQ(got.headers.at("accept"), "*/*");
+}
+
+TEST_F(RequestParsing, NeedsExactlyOneHost) {
+  EXPECT_THAT(parsed("GET / HTTP/1.1\r\n\r\n", 1), testing::HasSubstr("Host is missing"));
+  EXPECT_EQ(rejection_status("GET / HTTP/1.1\r\nHost: a\r\nhost: b\r\n\r\n"), 400);
+  EXPECT_EQ(read("GET /a HTTP/1.0\r\n\r\n").path, "/a");
+}
+
+TEST_F(RequestParsing, RefusesDotSegmentsInTheDecodedPath) {
+  for (const std::string path : {"x%2F..%2F..%2Ftally%2Fk/Add", "x%2f%2e.", ".%2Fx", "%2E/x"})
+    EXPECT_EQ(rejection_status("GET /refund/" + path + " HTTP/1.1\r\n\r\n"), 400) << path;
+  EXPECT_EQ(read("GET /a%2F%2F...%2F.b%252F..?c=/../ HTTP/1.1\r\n\r\n").path, "/a//.../.b%2F..");
+}
+
+TEST_F(RequestParsing, RefusesHeadWithoutABody) {
+  const raw_http client{server->port()};
+  client.send("HEAD /%4 HTTP/1.1\r\nHost: h\r\n\r\n");
+  EXPECT_THAT(client.read_until_closed(), testing::EndsWith("\r\n\r\n"));
 }
 
 // `curl -d` labels any body as a form. Data in the body must not be parsed as query parameters.
@@ -186,10 +214,10 @@ TEST_F(RequestParsing, RejectsWhatBeastAndAProxyCouldFrameDifferently) {
 // Some clients pad the size to a fixed width.
 TEST_F(RequestParsing, AcceptsBlanksAfterTheSizeOfAChunk) {
   for (const std::size_t piece_size : {1u, 1000u})
-    EXPECT_TRUE(
-        parsed("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2 \t\r\nx \r\n0  \r\n\r\n",
-               piece_size)
-            .ends_with("\r\n\r\nx "));
+    EXPECT_TRUE(parsed("POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n2 \t\r\nx "
+                       "\r\n0  \r\n\r\n",
+                       piece_size)
+                    .ends_with("\r\n\r\nx "));
 }
 
 TEST_F(RequestParsing, RejectsMalformedExtensionsAndTrailers) {
@@ -235,7 +263,8 @@ TEST_F(RequestParsing, AcceptsHttp10BareLineFeedsAndAbsoluteUrls) {
 }
 
 TEST_F(RequestParsing, SendsContinueOnlyIfTheClientWaits) {
-  const std::string head = "POST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
+  const std::string head =
+      "POST / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n";
   const raw_http waiting{server->port()};
   waiting.send(head);
   EXPECT_EQ(waiting.read_until("\r\n\r\n"), "HTTP/1.1 100 Continue\r\n\r\n");

@@ -119,6 +119,7 @@ struct FoundingRequest {
   isRequested @2 :Bool;      # False if the coordinator acts only because of auto_init.
   proposedId @3 :UInt64;     # The cluster id to store, or 0 in the first phase.
   settings @4 :Text;         # The shared settings in the coordinator's file.
+  users @5 :Text;            # The coordinator's users file.
 }
 
 struct FoundingReply {

@@ -200,6 +200,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
       0)
     versions_.push_back(*started);
   started->accepted_schema_change = options.accepted_schema_change;
+  started->file_users = listed.file_users;
   apply_config(*std::const_pointer_cast<node_context>(node), *started);
   if (is_foreign) {
     for (auto& each : started->services) each.addresses.reset();

@@ -6,6 +6,7 @@
 #include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/settings/shared_changes.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -180,6 +181,7 @@ class founder final : public node_actor {
         out.setIsRequested(is_requested());
         out.setProposedId(attempt_.id.value);
         out.setSettings(node().view()->settings.text);
+        out.setUsers(node().view()->users.text);
       });
   }
 
@@ -259,6 +261,11 @@ class founder final : public node_actor {
         !differences.empty() && !mutant(bug::init_ignores_settings))
       return "the files of " + coordinator + " and " + node().name + " differ in " +
              differences.front().key + "; correct the wrong file, and restart its node";
+    if (const auto& users = node().view()->users.text;
+        request.hasUsers() && request.getUsers().cStr() != users)
+      return "the users files of " + coordinator + " and " + node().name + " differ (" +
+             describe_users_change(request.getUsers(), users) + " on " + node().name +
+             "); correct the wrong file, and restart its node";
     if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
                                                    bound.front() != node().name &&
                                                    !mutant(bug::init_proposal_not_binding))

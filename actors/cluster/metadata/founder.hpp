@@ -7,8 +7,8 @@
 /// provided that all nodes have that setting.
 ///
 /// 1. Poll. The coordinator asks all nodes. A node refuses if it belongs to a cluster, or if its
-///    file has other names or settings. The cluster takes the coordinator's file, and might
-///    otherwise lack a node, or even its logins. Nothing is stored yet.
+///    files have other names, settings or users. The cluster takes the coordinator's files, and
+///    might otherwise lack a node, or gain an operator. Nothing is stored yet.
 /// 2. Prepare. The coordinator chooses the cluster id, and each node stores it as a proposal
 ///    (directory_origin). If a node has a proposal of an interrupted attempt, that id is chosen.
 /// 3. Commit. The coordinator stores the id, and its provisional view as the first committed view.

@@ -3,6 +3,7 @@
 
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/core/users/user_table.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/soak.hpp"
 
@@ -52,10 +53,11 @@ std::int64_t increment(simulated_cluster& cluster, const std::string& node) {
 /// Restarts `node` with a file that lists the sorted `names`.
 void restart_with_file(simulated_cluster& cluster, const std::string& node,
                        const std::vector<std::string>& names, bool auto_init = false,
-                       const std::string& further_settings = {}) {
+                       const std::string& further_settings = {}, const std::string& users = {}) {
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
   config.shared_settings += further_settings;
+  config.file_users = users;
   const auto program =
       make_program({.name = "counter", .services = {record_counter_service()}}, config);
   cluster.node(node).set_next_program(
@@ -143,6 +145,15 @@ TEST(AutoInit, RefusesFilesWithOtherSettings) {
   cluster.advance(4s);
   EXPECT_TRUE(is_waiting(cluster, "a"));
   EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("files of a and c differ in cluster."));
+}
+
+TEST(AutoInit, RefusesFilesWithOtherUsers) {
+  simulated_cluster cluster{{}, record_counter_service};
+  user_table users;
+  ASSERT_TRUE(users.add({"bob", user_role::operate, {}, {hash_secret("bob")}}));
+  restart_with_file(cluster, "a", {"a", "b", "c"}, /*auto_init=*/true, {}, users.to_toml());
+  EXPECT_THAT(obstacle_of(cluster.init("b")),
+              HasSubstr("the users files of a and b differ (remove:bob on b)"));
 }
 
 /// Interrupts `init` at the moment at which node b has stored the proposal.

@@ -184,7 +184,7 @@ void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader s
     }
 }
 
-void write_actor_tree(document::Node::Builder out, report_reader report, bool for_operator) {
+void write_actor_tree(document::Node::Builder out, report_reader report) {
   const auto count = std::min<std::size_t>(report.getActors().size(), report_actors_max);
   for (unsigned i = 0; auto each : out.initActors(static_cast<unsigned>(count))) {
     const auto actor = report.getActors()[i++];
@@ -192,7 +192,7 @@ void write_actor_tree(document::Node::Builder out, report_reader report, bool fo
     each.setDepth(actor.getDepth());
     each.setRunning(actor.getRunning());
     each.setRestarts(actor.getRestarts());
-    each.setLastFailure(for_operator ? reported_text(actor.getLastFailure()) : "");
+    each.setLastFailure(reported_text(actor.getLastFailure()));
     each.setOmittedChildren(actor.getOmittedChildren());
   }
 }
@@ -261,8 +261,7 @@ class cluster_renderer {
       out.setReportAgeMillis(
           static_cast<double>(snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms));
       write_node_facts(out, report->second.getStatus());
-      if (form_ != document_form::with_status)
-        write_actor_tree(out, report->second, form_ == document_form::for_operator);
+      if (form_ != document_form::with_status) write_actor_tree(out, report->second);
     }
     if (const auto own = reports_.find(snapshot_.node); own != reports_.end())
       for (auto each : own->second.getStatus().getNodes()) {

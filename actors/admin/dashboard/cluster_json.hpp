@@ -12,7 +12,7 @@ struct cluster_snapshot;
 
 /// Selects the parts of the document.
 enum class document_form {
-  for_reader,    ///< With the history, but without texts that may quote messages or the audit log.
+  for_reader,    ///< With the history, but without events that may quote messages or the audit log.
   for_operator,  ///< With the whole history.
   /// With the status of each node instead of the history. Only the reports of the snapshot's own
   /// collection count. Beyond 4 MiB of reports, the further nodes are listed without their status.

@@ -70,7 +70,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     depth @1 :UInt8;
     running @2 :Bool;
     restarts @3 :UInt64;
-    lastFailure @4 :Text $Json.name("last_failure");  # Empty unless the client is an operator.
+    lastFailure @4 :Text $Json.name("last_failure");
     omittedChildren @5 :UInt32 $Json.name("omitted_children");
   }
 

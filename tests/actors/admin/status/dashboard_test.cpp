@@ -175,6 +175,7 @@ struct ClusterRecord : testing::Test {
       row.setSecond(999);
       row.setResults({8, 1, 1, 0});
       out.initEvents(1)[0].setText("audit: ann \xff");
+      out.initActors(1)[0].setLastFailure("boom");
       auto gap = out.initOutages(1)[0];
       gap.setStartMillis(now_ms - 2000);
       gap.setEndMillis(now_ms - 1000);
@@ -304,6 +305,7 @@ TEST_F(ClusterRecord, ShowsTheAuditLogOnlyToOperators) {
   record.add("a", report_of("a"), 1, now_ms);
   EXPECT_THAT(json({"a"}, true), HasSubstr("audit: ann \xef\xbf\xbd"));
   EXPECT_THAT(json({"a"}, false), Not(HasSubstr("audit")));
+  EXPECT_THAT(json({"a"}, false), HasSubstr("boom")) << "as in the verdict";
 }
 
 TEST_F(ClusterRecord, RendersTheOtherNodesIfOneReportIsMalformed) {

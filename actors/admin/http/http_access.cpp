@@ -113,9 +113,10 @@ void http_access::audit(std::string action, const http_reply& reply) const {
   using outcome = audit_record::outcome;
   reply.on_send([record = std::make_shared<audit_record>(*node_, client_.user, peer_,
                                                          std::move(action))](int status) {
-    record->finish(status < 300                     ? outcome::ok
-                   : status == 500 || status == 504 ? outcome::unknown
-                                                    : outcome::failed);
+    // With 202, the command is only queued, and may still be refused.
+    record->finish(status == 202 || status == 500 || status == 504 ? outcome::unknown
+                   : status < 300                                  ? outcome::ok
+                                                                   : outcome::failed);
   });
 }
 

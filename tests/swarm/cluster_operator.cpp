@@ -526,6 +526,20 @@ void cluster_operator::remove_misconfigured_nodes() {
     }
 }
 
+/// No join can replace a founding node until the metadata group has begun. The verdict then advises
+/// to start that node with an empty data directory, which loses nothing.
+void cluster_operator::start_awaited_founders() {
+  if (joining_.empty()) return;
+  const auto outage = cluster_.console().health().metadata.group.outage;
+  for (const auto& name : outage && outage->needs_all ? outage->nodes : names{}) {
+    auto& host = cluster_.machines.at(name);
+    if (host.joined || joining_.erase(name) == 0) continue;
+    cluster_.note("operator: starts " + name + " with an empty directory");
+    host.is_lost = false;
+    cluster_.world().node(name).restart_empty();
+  }
+}
+
 /// Takes the verdict's next step, but only where the docs say that the cluster needs an operator.
 void cluster_operator::follow_advice() {
   // A fault has put the disk of a replaced or removed machine into a member.
@@ -545,7 +559,7 @@ void cluster_operator::follow_advice() {
           return refuses_file(cluster_, name, each.path);
         }))
       cluster_.reset(name);
-  if (!cluster_.may_need_recovery()) return;
+  if (!cluster_.may_need_recovery()) return start_awaited_founders();
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
   const auto health = cluster_.console().health();

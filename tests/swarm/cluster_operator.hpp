@@ -77,6 +77,7 @@ class cluster_operator {
   std::string fail_blocked_flows();
   void destroy(const std::string& name);
   std::string continue_recovery();
+  void start_awaited_founders();
   void follow_advice();
   void remove_misconfigured_nodes();
   backup::transport backup_transport();

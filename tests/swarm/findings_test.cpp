@@ -1,9 +1,12 @@
 // The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
 // so each plan is written out, and runs with a few seeds for the timing.
+#include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/deployment.hpp"
+#include "tests/swarm/probes.hpp"
 #include "tests/swarm/trial.hpp"
 #include "tests/swarm/workload.hpp"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 namespace understudy::swarm {
@@ -478,6 +481,30 @@ TEST(Findings, AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
 // and the group needed `recover`.
 TEST(Findings, AnInitialMemberJoinsAfterTheOthersAreGone) {
   expect_no_finding(plan_with_crash_in_first_start(26ms), 2);
+}
+
+// A machine is lost after `init`, before any group has begun. The status said that the other six
+// nodes were no majority, and named only `recover`.
+TEST(Findings, AFounderThatIsLostBeforeTheGroupsBeginIsReplacedWithoutALoss) {
+  for (const auto* pattern : {"'leader-follower'", "'leader-leader'", "'leaderless'"}) {
+    SCOPED_TRACE(pattern);
+    deployment cluster{
+        plan_for("abcdefg", {{"service.kv", {{"replication", pattern}}}, {"singleton.desk", {}}})};
+    cluster_operator admin{cluster};
+    const auto has_view = [&](const std::string& name) {
+      return !cluster.world().node(name).context()->view()->is_provisional;
+    };
+    ASSERT_TRUE(cluster.world().run_until(
+        [&] { return std::ranges::all_of(cluster.members(), has_view); }, 10s));
+    admin.run({{}, "replace", 1});
+    EXPECT_THAT(cluster.console().status(),
+                testing::AllOf(testing::HasSubstr("(5 of 5 are needed)"),
+                               testing::HasSubstr("start it with an empty data directory"),
+                               testing::Not(testing::HasSubstr("no majority"))));
+    EXPECT_EQ(cluster.await([&] { return admin.finish() + find_failing_request(cluster); }, 60s),
+              "");
+    EXPECT_FALSE(cluster.damage.has_lost_commits);
+  }
 }
 
 // The second version creates the cluster on new disks, so the nodes refuse the first, and name the

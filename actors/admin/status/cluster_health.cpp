@@ -414,9 +414,12 @@ class partition_assessor {
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
     if (!missing.empty() && health_.counting < health_.needed &&
-        service_.type != layout_kind::stateless)
+        service_.type != layout_kind::stateless) {
+      const bool needs_all = health_.counting == 0 && lost.size() >= health_.needed;
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
-              missing, lost.empty() ? "" : detail, health_.needed - health_.counting};
+              missing, lost.empty() ? "" : detail,
+              needs_all ? missing.size() : health_.needed - health_.counting, needs_all};
+    }
     if (service_.has_holder()) return {finding_code::no_holder};
     if (is_raft())
       return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};

@@ -134,6 +134,9 @@ struct partition_outage {
   std::string detail = {};              ///< A replica's own explanation, or empty.
   /// For a quorum that lacks unreachable nodes: how many of them must return.
   std::size_t lacking = 0;
+  /// True if a quorum of the voters is reachable, but none of them has data, as at the first start.
+  /// They wait for all other voters, any of which may have data (bootstrap_poll.hpp).
+  bool needs_all = false;
 };
 
 struct partition_health {

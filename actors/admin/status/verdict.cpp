@@ -80,9 +80,13 @@ struct shared_outage {
   }
 };
 
+std::size_t voters_needed_by(const partition_health& partition) {
+  return partition.outage->needs_all ? partition.voters : partition.needed;
+}
+
 shared_outage outage_of(const partition_health& partition) {
   return {.outage = *partition.outage,
-          .quorum = fmt::format("{} of {}", partition.needed, partition.voters),
+          .quorum = fmt::format("{} of {}", voters_needed_by(partition), partition.voters),
           .needs_recovery = partition.needs_recovery};
 }
 
@@ -94,7 +98,8 @@ finding outage_finding(const cluster_health& health, const shared_outage& all) {
            all.needs_recovery ? health.recover_command : "",
            some_of(startable_of(health, all.outage.nodes), all.outage.lacking), all.quorum,
            join_names(health.recently_heard), all.is_plural ? "their" : "its",
-           first_error_of(health, all.outage.nodes)}};
+           first_error_of(health, all.outage.nodes),
+           all.outage.needs_all ? join_names(all.outage.nodes, "or") : ""}};
 }
 
 void add_outages(const cluster_health& health, findings& found) {
@@ -107,7 +112,7 @@ void add_outages(const cluster_health& health, findings& found) {
       if (!each.outage) continue;
       // Only the sentence of no_quorum states the size of the quorum.
       const auto kind = each.outage->code == finding_code::no_quorum
-                            ? outage_kind{each.outage->code, each.needed, each.voters}
+                            ? outage_kind{each.outage->code, voters_needed_by(each), each.voters}
                             : outage_kind{each.outage->code, 0, 0};
       if (!outages.contains(kind)) outages.emplace(kind, outage_of(each));
       outages.at(kind).add(each);
@@ -142,7 +147,7 @@ void add_metadata_outage(const cluster_health& health, findings& found) {
   all.subjects = {"the metadata group"};
   auto cause = outage_finding(health, all);
   // Requests do not depend on this group, so its outage only degrades the cluster.
-  if (cause.code == finding_code::no_quorum)
+  if (cause.code == finding_code::no_quorum && !all.outage.needs_all)
     return found.push_back({finding_code::metadata_no_quorum, cause.nodes, cause.values});
   cause.values[0] = cause.reason;
   cause.values[1] = cause.next_step;

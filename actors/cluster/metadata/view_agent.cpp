@@ -414,8 +414,7 @@ class view_agent final : public node_actor {
     for (const auto member : node().view()->replicas_of(metadata_group_name, 0))
       names += (names.empty() ? "" : ", ") + node().name_of(member);
     return "the metadata group (" + names +
-           ") has no leader, so nodes cannot join or leave: start a majority of these nodes, or "
-           "see docs/operate/recovery.md if they are lost";
+           ") has no leader, so nodes cannot join or leave; `status` names the next step";
   }
 
   // -- The controller

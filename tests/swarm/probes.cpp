@@ -174,17 +174,30 @@ bool lacks_address(deployment& cluster) {
 }
 
 /// The verdict describes one moment, but a request retries until its timeout. Both are right if a
-/// replica on a failing disk has come and gone in that time, or if leaders or holders keep
-/// changing.
-bool is_flapping(deployment& cluster, finding_code outage) {
+/// replica on a failing disk has come and gone in that time, or if the leaders or the holder of
+/// `service` keep changing.
+bool is_flapping(deployment& cluster, const std::string& service, finding_code outage) {
   const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
   return std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
+    const auto group = each.field("service");
     const bool is_new_leader =
-        each.field("role") == "leader" && each.field("service") != metadata_group_name;
-    return each.time > since && (is_framework_restart(each) ||
-                                 (outage == finding_code::no_holder && each.name == "singleton") ||
-                                 (outage == finding_code::no_leader && is_new_leader));
+        each.field("role") == "leader" && group.substr(0, group.find('/')) == service;
+    const bool is_new_holder = each.name == "singleton" && each.message.starts_with(service + ": ");
+    return each.time > since &&
+           (is_framework_restart(each) || (outage == finding_code::no_holder && is_new_holder) ||
+            (outage == finding_code::no_leader && is_new_leader));
   });
+}
+
+/// Returns true if `health` has outages, and is_flapping() explains each of them.
+bool are_outages_flapping(deployment& cluster, const cluster_health& health) {
+  bool has_outage = false;
+  for (const auto& [service, partitions] : health.services)
+    for (const auto& each : partitions) {
+      if (each.outage && !is_flapping(cluster, service->name, each.outage->code)) return false;
+      has_outage |= each.outage.has_value();
+    }
+  return has_outage;
 }
 
 /// Returns true if a slow handler has just occupied a node, as when the delivery of its message
@@ -205,25 +218,28 @@ bool is_frozen_elsewhere(deployment& cluster, const probe_result& probe) {
 }
 
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
-  const auto health = cluster.console().health();
-  const auto found = findings_of(health);
-  const auto verdict = verdict_of(found);
-  const bool lacks_counter = std::ranges::any_of(health.services, [](const service_health& each) {
+  auto health = cluster.console().health();
+  auto verdict = verdict_of(findings_of(health));
+  const auto counter = std::ranges::find_if(health.services, [](const service_health& each) {
     return each.layout->name == "counter" &&
            std::ranges::count(each.partitions, health_level::unavailable,
                               &partition_health::level) > 0;
   });
+  // The probes cover only the services of the first version, so check the verdict about those.
+  if (counter != health.services.end() && !serves_counter(cluster)) {
+    health.services.erase(counter);
+    verdict = verdict_of(findings_of(health));
+    verdict.level = std::max(verdict.level, health_level::degraded);
+  }
   const auto failed = std::ranges::find_if(probes, [&](const auto& each) {
     const auto* node = cluster.view()->find(node_id_of(each.node));
     // A healthy cluster does not depend on a drained node.
     return !each.error.empty() && (verdict.level != health_level::healthy ||
                                    (node && node->membership == node_membership::active));
   });
-  // The probes cover only the services of the first version.
-  if (lacks_counter && !serves_counter(cluster)) return {};
   if (verdict.level == health_level::unavailable)
     return failed == probes.end() && !lacks_address(cluster) &&
-                   !is_flapping(cluster, std::ranges::max_element(found, {}, &finding::level)->code)
+                   !are_outages_flapping(cluster, health)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
                : "";
   for (const auto& probe : probes)

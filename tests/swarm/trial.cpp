@@ -120,8 +120,8 @@ class trial {
   simulation& world() { return cluster_.world(); }
   statistics stats() const {
     auto counted = cluster_.stats;
-    if (!cluster_.damage.has_repeated_vote) return counted;
-    counted.runs_with = {};  // See is_void().
+    if (!is_void()) return counted;
+    counted.runs_with = {};
     counted.checked_writes = {};
     return counted;
   }

@@ -413,6 +413,41 @@ TEST_F(RedoLog, ReplayKeepsTheWritesOfALostSegment) {
   EXPECT_NE(kept->find("16....."), std::string::npos) << "the last entry of this log";
 }
 
+// The cell that tests/system/repair/damage_test.py cannot reach: after a power failure, only the
+// redo log has the last writes, and a start deletes the redo log.
+TEST_F(RedoLog, ADamagedSegmentLosesNoWriteThatOnlyTheRedoLogHas) {
+  for (const std::string damage : {"header", "flip", "cut", "zero", "delete"}) {
+    SCOPED_TRACE(damage);
+    std::size_t only_copies = 0;
+    for_many_disks([&](node_with_redo_log& node) {
+      node.write_to_all(5);
+      node.lose_power();
+      const auto& one = node.logs[0];
+      const auto path = node.first_segment(one);
+      const auto before = *read_whole_file(*node.disk, path, SIZE_MAX);
+      auto only_in_redo = one.entries;
+      std::erase_if(only_in_redo,
+                    [&](const auto& each) { return before.find(each) != before.npos; });
+      only_copies += only_in_redo.size();
+      const auto at = damage == "header" ? 0 : before.find(one.entries.front());
+      const auto segment = std::move(*node.disk->open(path, open_mode::read_write));
+      ASSERT_TRUE(damage == "delete" ? node.disk->remove(path)
+                  : damage == "cut"  ? segment->truncate(at)
+                  : damage == "zero" ? write_zeros(*segment, at, before.size())
+                                     : segment->write_at(at, std::as_bytes(std::span{"?", 1})));
+      const auto log =
+          open_segmented_log(node.disk, node.jobs, node.time, one.directory, node.options);
+      EXPECT_TRUE(!log || (*log)->last_index().value == one.durable ||
+                  *describe_lost_end(*node.disk, one.directory));
+      std::string kept;
+      for (const auto& name : node.image.list(one.directory))
+        kept += *read_whole_file(*node.disk, one.directory + "/" + name, SIZE_MAX);
+      for (const auto& each : only_in_redo) EXPECT_NE(kept.find(each), kept.npos) << each;
+    });
+    EXPECT_GT(only_copies, 0u);
+  }
+}
+
 TEST_F(RedoLog, ACheckpointAdvancesTheWatermarks) {
   start();
   write_to_all(5);

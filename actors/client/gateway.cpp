@@ -7,7 +7,6 @@
 #include "messages/text.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
-#include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
 #include <caf/actor_system.hpp>
@@ -96,8 +95,6 @@ class gateway final : public node_actor {
   void execute(const execute_batch& batch) {
     if (is_stopping())
       return refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
-    if (has_lost_rights(node(), batch))
-      return refuse_batch(node(), batch, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;
@@ -224,12 +221,6 @@ void count_request(const node_context& node, std::string_view service,
   const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result,
                               latency};
   node.telemetry->record({&sample, 1});
-}
-
-bool has_lost_rights(const node_context& node, const execute_batch& batch) {
-  if (batch.requests.empty() || batch.requests.front().flow.caller == 0) return false;
-  const auto users = node.current_users();
-  return users && users->is_pending() && users->find({})->role == user_role::none;
 }
 
 void refuse_batch(const node_context& node, const execute_batch& batch, message::Reason reason,

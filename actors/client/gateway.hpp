@@ -68,9 +68,6 @@ struct execute_batch {
 /// How long a gateway that shuts down waits for the outcomes of its requests.
 inline constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
 
-/// Returns true if the node admits no client now, but an HTTP thread has admitted the requests of
-/// `batch` a moment ago. The service client notices only the withdrawals after a submission.
-bool has_lost_rights(const node_context& node, const execute_batch& batch);
 /// Rejects and counts all requests of `batch`, with the explanation `text`.
 void refuse_batch(const node_context& node, const execute_batch& batch, message::Reason reason,
                   const char* text);

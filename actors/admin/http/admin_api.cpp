@@ -190,7 +190,6 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
   for (const auto& part :
        {client_routes(), status_routes(), cluster_routes(std::move(check_settings)), work_routes()})
     routes_.insert(routes_.end(), part.begin(), part.end());
-  add_dashboard_routes(routes_);
 }
 
 // -- The table
@@ -241,7 +240,7 @@ std::vector<route> admin_api::status_routes() const {
     send_metrics(*node_, reported_, call.reply);
   };
   // clang-format off
-  return {
+  std::vector<route> rows{
       {"GET", "/healthz", anybody, std::bind_front(&admin_api::send_health, this),
        {}, {}, route::socket_thread | route::any_parameters},
       {"GET", "/readyz", anybody, std::bind_front(&admin_api::send_readiness, this),
@@ -253,9 +252,11 @@ std::vector<route> admin_api::status_routes() const {
       {"GET", "/api/v1/cluster", read, std::bind_front(&cluster_api::handle, &cluster_),
        {boolean_parameter("status")}},
       {"GET", "/api/v1/nodes", read, send_node_list},
-      {"GET", "/api/v1/view", read, send_view},
-      {"GET", "/api/v1/settings", read, send_shared_text}};
+      {"GET", "/api/v1/view", read, send_view}};
   // clang-format on
+  add_dashboard_routes(rows);
+  for (auto& each : rows) each.options |= route::before_first_view;
+  return rows;
 }
 
 std::vector<route> admin_api::cluster_routes(settings_check check) const {
@@ -270,7 +271,9 @@ std::vector<route> admin_api::cluster_routes(settings_check check) const {
   const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
   // clang-format off
   return {
-      {"POST", "/api/v1/init", operate, create_cluster, {}, {}, route::changes_rights},
+      {"POST", "/api/v1/init", operate, create_cluster,
+       {}, {}, route::changes_rights | route::before_first_view},
+      {"GET", "/api/v1/settings", user_role::read, send_shared_text},
       {"POST", "/api/v1/settings", operate, apply, {upgrade}, text, changes_access},
       {"POST", "/api/v1/settings/check", operate, dry_run, {upgrade}, text, route::own_audit},
       {"GET", "/api/v1/users", operate, send_shared_text},

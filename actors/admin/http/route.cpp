@@ -138,6 +138,9 @@ std::string summarize_body(std::string_view json) {
 std::optional<http_response> admit(const route& row, routed_request& call) {
   const auto& request = call.request;
   auto& access = call.access;
+  // This check comes first, because a node adopts the users of a view before it publishes the view.
+  if (!row.has(route::before_first_view) && call.node->view()->is_provisional)
+    return http_failure(503, "rejected", "noLeader", std::string{no_view_text}, users_pending_code);
   if (auto refusal = access.identify_caller(request)) return refusal;
   if (access.is_impersonating() && !row.has(route::end_users))
     return http_error(

@@ -73,6 +73,9 @@ struct route {
     by_first_parameter = 1u << 6,
     /// Matches only a request that accepts server-sent events.
     event_stream = 1u << 7,
+    /// Is also served before the node's first cluster view. Until then, the rights come from the
+    /// node's own files, which may still list a user whom the cluster has removed.
+    before_first_view = 1u << 8,
   };
 
   std::string_view method;

@@ -3,7 +3,6 @@
 #include "actors/application/calls/execution_table.hpp"
 #include "actors/application/calls/outgoing_calls.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/settings/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -103,8 +102,6 @@ class actor_proxy final : public node_actor {
   // -- The caller's side
 
   void execute(const execute_batch& batch) {
-    if (has_lost_rights(node(), batch))
-      return refuse_batch(node(), batch, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
     for (auto each : batch.requests) calls_->start(batch.service, std::move(each));
   }
 

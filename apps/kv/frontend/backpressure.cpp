@@ -71,7 +71,7 @@ bool backpressure::poll_loading() {
                                   understudy::replica_key("kv", {partition, partitions_}));
   };
   while (loaded_partitions_ < partitions_ && !is_loading(loaded_partitions_)) ++loaded_partitions_;
-  const bool loading = loaded_partitions_ < partitions_;
+  const bool loading = loaded_partitions_ < partitions_ || server_.awaits_cluster;
   waiting_for_load_ = loading && server_.now() - server_.started_at < loading_grace_period;
   server_.loading = loading && !waiting_for_load_;
   return waiting_for_load_;

@@ -142,7 +142,10 @@ inline constexpr const char* last_operator_text =
 /// The reason why a node refuses logins while user_table::is_pending().
 inline constexpr std::string_view users_pending_text =
     "the node has not received the cluster's users yet; start the other nodes, or use another node";
-/// The member `code` of an HTTP response with that text.
+/// The reason why a node refuses all but `init` and its status before its first cluster view.
+inline constexpr std::string_view no_view_text =
+    "this node has no data, and waits for a cluster; see `status`, or use another node";
+/// The member `code` of an HTTP response with one of these texts.
 inline constexpr const char* users_pending_code = "users_pending";
 
 /// Returns a new secret of 64 hexadecimal digits from OpenSSL's random number generator.

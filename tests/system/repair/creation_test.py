@@ -105,6 +105,9 @@ class Creation(unittest.TestCase):
             cluster.expect_waiting("a")
             self.assertEqual(cluster.request("a", "POST", "/api/v1/init")[0], 401)
             self.assertEqual(cluster.request("a", "POST", "/api/v1/init", headers={"Authorization": "Bearer " + secrets["write"]})[0], 403)
+            self.assertEqual(cluster.request("a", "GET", "/api/v1/users", headers={"Authorization": "Bearer " + secrets["operate"]})[0], 503)
+            self.assertEqual(cluster.redis("AUTH", "operate", secrets["operate"]), "+OK")
+            self.assertIn("-LOADING this node has no data", cluster.redis("ACL", "LIST"))
             cluster.expect_waiting("a")
             with unittest.mock.patch.dict(os.environ, UNDERSTUDY_SECRET=secrets["operate"]):
                 cluster.run_init()

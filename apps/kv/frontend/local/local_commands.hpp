@@ -40,6 +40,8 @@ struct server_info {
   understudy::read_policy default_reads;
   understudy::replication_pattern replication = understudy::replication_pattern::leader_follower;
   bool loading = false;  ///< The node is still loading its data and rejects commands on keys.
+  /// The node has no cluster view yet, so `users` may come from an outdated file.
+  bool awaits_cluster = false;
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// The time for the local commands of one client, after which the other clients have their turn.
   understudy::duration local_turn = std::chrono::milliseconds{5};

@@ -111,6 +111,12 @@ bool connection::claim_share(const server_info& server) {
 /// Returns false after rejecting a command that the client's rights do not cover.
 bool connection::authorize(const command& spec, const server_info& server) {
   const auto arguments = reader_.arguments();
+  if (server.awaits_cluster && !needs_no_login(spec) && spec.name != "ping" &&
+      spec.name != "info") {
+    reject(server, "LOADING " + std::string{understudy::no_view_text},
+           understudy::request_result::unavailable);
+    return false;
+  }
   if (server.users) {
     if (!needs_no_login(spec) && !claim_share(server)) return false;
     const auto error = permission_error(*server.users->find(session_.login), spec, arguments);

@@ -84,6 +84,17 @@ TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
   }
 }
 
+TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {
+  auto view = *node->view();
+  view.is_provisional = true;
+  node->views->publish(std::move(view));
+  std::string served;
+  for (const auto& row : rows)
+    if (send(row, [](auto&) {}).status != 503 && row.path.starts_with("/api/v1/"))
+      served += row.path.substr(7);
+  EXPECT_EQ(served, "/node-keys/status/cluster/nodes/view/init");
+}
+
 TEST_F(Routes, RefuseAllInputThatTheyDoNotDeclare) {
   for (const auto& row : rows) {
     SCOPED_TRACE(row.path);

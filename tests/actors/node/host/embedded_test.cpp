@@ -200,6 +200,7 @@ TEST_F(EmbeddedNode, WaitsForInitUnlessAutoInitIsOn) {
   };
   const auto a = start_manual('a'), b = start_manual('b');
   EXPECT_THAT(b->wait_until_ready(0s).error().text, HasSubstr("run the command init"));
+  EXPECT_THAT(b->serve({"GET", "/api/v1/openapi.json"}).wait().body, HasSubstr("has no data"));
   EXPECT_TRUE(eventually([&] { return static_cast<bool>(b->init()); }));
   EXPECT_TRUE(b->call<Item>(visits).wait().done());
   EXPECT_TRUE(a->init());

@@ -5,6 +5,7 @@
 #include "runtime/core/net/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
+#include "tests/support/manual_node.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -93,6 +94,17 @@ TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {
     if (send(row, [](auto&) {}).status != 503 && row.path.starts_with("/api/v1/"))
       served += row.path.substr(7);
   EXPECT_EQ(served, "/node-keys/status/cluster/nodes/view/init");
+}
+
+TEST_F(Routes, AuditACommandThatIsOnlyQueuedAsUnknown) {
+  const auto log = std::make_shared<recording_log>();
+  std::const_pointer_cast<node_context>(node)->ports.log = log;
+  auto& row = *std::ranges::find(rows, "/api/v1/tasks/resume", &route::path);
+  row.handler = [](const routed_request& call) { call.reply.send({202, "{}"}); };
+  EXPECT_EQ(send(row, [](auto&) {}).status, 202);
+  server.reset();  // Joins the thread that writes the line.
+  ASSERT_EQ(log->lines.size(), 1u);
+  EXPECT_THAT(log->lines[0].message, HasSubstr("result=unknown"));
 }
 
 TEST_F(Routes, RefuseAllInputThatTheyDoNotDeclare) {

@@ -159,8 +159,8 @@ struct LogEntry {
   assignmentVersion @10 :UInt64;
   # With `members`: the newest version of the partition's assignment that the group has followed.
   idempotencySeconds @11 :UInt32 = 0xffffffff;
-  idempotencyBytes @12 :UInt32 = 0xffffffff;
-  # The leader's limits for the partition's idempotency keys (client_sessions.hpp).
+  # The leader's `idempotency_seconds`, which applies to the keys of this entry (client_sessions.hpp).
+  idempotencyBytes @12 :UInt32 = 0xffffffff;  # Not used.
 }
 
 struct DurableMark {

@@ -85,6 +85,8 @@ struct Heartbeat {
     limitBytes @0 :UInt64;
     roomBytes @1 :Int64;
     recordBytes @2 :UInt64;
+    keyBytes @3 :UInt64;
+    keyShareBytes @4 :UInt64;
   }
 }
 

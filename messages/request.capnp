@@ -117,6 +117,8 @@ struct Request {
   # idempotencyKey belongs to another span, but must count as the same request.
   endUser @14 :UInt32;
   # A hash of the name of the end user for whom `user` acts, or 0. See key_owner().
+  temporaryKeySeconds @15 :UInt16;
+  # Leader-follower only. The lifetime of idempotencyKey, or 0 for `idempotency_seconds`.
 }
 
 struct CancelRequests {

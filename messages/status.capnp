@@ -294,7 +294,7 @@ struct ServiceStatus {
   idempotencyOldestMillis @37 :UInt64 $Json.name("idempotency_oldest_ms");
   # The memory of the idempotency keys, and the age of the oldest key. 0 if there is no key.
   idempotencyEvictedAgeMillis @41 :UInt64 $Json.name("idempotency_evicted_age_ms");
-  # The present age of the youngest key that was evicted for lack of memory, or 0 if none was.
+  # Always 0, because no key is evicted.
   outdated @38 :Bool;
   # With several writers, true if the replica has been out of touch, and starts no task, timer or
   # effect until it has caught up.

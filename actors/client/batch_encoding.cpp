@@ -64,6 +64,7 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       request.setIdempotencyKey(options.idempotency_key);  // `fill` may set another key.
       fill(i, request);
       request.setSequence(batch.first().value + i);
+      request.setTemporaryKeySeconds(options.temporary_key_seconds);
       request.setIfMatch(options.if_match);
       if (options.retry_age_ms != 0)  // The retry may take the whole timeout to reach the leader.
         request.setRetryAgeMillis(static_cast<std::uint32_t>(

@@ -308,6 +308,8 @@ void heartbeat_monitor::send_heartbeats() {
     memory.setLimitBytes(report.limit);
     memory.setRoomBytes(report.room);
     memory.setRecordBytes(report.records);
+    memory.setKeyBytes(report.keys);
+    memory.setKeyShareBytes(report.key_share);
   };
   for (const auto& target : nodes_)
     (void)node().send(target.identity.id,
@@ -381,7 +383,8 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
   const auto memory = heartbeat.getMemory();
   node().memory->on_peer_report(
       target.identity.id, target.identity.name,
-      {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes()});
+      {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes(), memory.getKeyBytes(),
+       memory.getKeyShareBytes()});
 }
 
 // Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed

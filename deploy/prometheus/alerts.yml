@@ -164,13 +164,13 @@ groups:
           summary: "{{ $labels.instance }} cannot write its audit lines."
           description: "Free the disk of audit_file, or read the standard output. The warning audit_line_lost has each line."
 
-      - alert: UnderstudyKeysEvicted
-        expr: max by (job) (understudy_findings{code="keys_evicted"}) > 0
+      - alert: UnderstudyKeysFull
+        expr: max by (job) (understudy_findings{code="keys_full"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} evicts idempotency keys early, so a retry may run twice."
-          description: "The command `status` names the service. Raise its `idempotency_memory`."
+          summary: "{{ $labels.job }} refuses new writes with an idempotency key, for lack of memory."
+          description: "The command `status` names the service and the node. Lower `idempotency_seconds`, or raise `memory_max`."
 
       - alert: UnderstudyDeadLetters
         expr: max by (job, service) (understudy_dead_letters) > 0

@@ -429,14 +429,14 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: 'understudy_findings{job="understudy",instance="a:8101",code="keys_evicted",level="healthy"}'
+      - series: 'understudy_findings{job="understudy",instance="a:8101",code="keys_full",level="degraded"}'
         values: 0x4 1x20
     alert_rule_test:
-      - {eval_time: 9m, alertname: UnderstudyKeysEvicted}
+      - {eval_time: 9m, alertname: UnderstudyKeysFull}
       - eval_time: 11m
-        alertname: UnderstudyKeysEvicted
+        alertname: UnderstudyKeysFull
         exp_alerts:
           - exp_labels: {severity: warning, job: understudy}
             exp_annotations:
-              summary: "understudy evicts idempotency keys early, so a retry may run twice."
-              description: "The command `status` names the service. Raise its `idempotency_memory`."
+              summary: "understudy refuses new writes with an idempotency key, for lack of memory."
+              description: "The command `status` names the service and the node. Lower `idempotency_seconds`, or raise `memory_max`."

@@ -1,5 +1,7 @@
 #include "runtime/client/call_runner.hpp"
 
+#include "runtime/core/calls/temporary_key.hpp"
+
 namespace understudy::outside {
 
 kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access& access,
@@ -8,6 +10,7 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
   on_accepted_ = std::move(on_accepted);
   deadline_ = deadline;
   const auto timeout = timeout_of(call_, access);
+  call_.random_key = make_temporary_key(timeout, call_.random_key);
   const auto timed_out = [this, timeout] {
     return abandon(message::Reason::TIMED_OUT, "request timed out after " +
                                                    std::to_string(timeout.count()) + " ms" +

@@ -34,7 +34,8 @@ struct encoded_call {
   std::string request_name = {};  ///< Empty to read the state of an entity.
   std::string json = {};
   submit_options options = {};
-  /// The Idempotency-Key for a leader-follower service if `options` has no key.
+  /// The Idempotency-Key for a leader-follower service if `options` has no key. call_runner makes
+  /// it a temporary key.
   std::string random_key = {};
   std::string resumed = {};  ///< The id of the open request for which the call waits.
 };

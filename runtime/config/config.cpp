@@ -136,13 +136,9 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
 void read_idempotency(const toml_reader& from, const timing& timing, service_config& service) {
   // The first attempt and its retry may each take the request timeout.
   const auto age_min = std::chrono::ceil<std::chrono::seconds>(2 * timing.request_timeout);
-  service.idempotency_age = std::chrono::seconds{from.integer_or(
-      "idempotency_seconds", age_min.count(), INT32_MAX, service.idempotency_age.count())};
-  service.idempotency_memory =
-      from.size_or("idempotency_memory", 1u << 20, service.idempotency_memory);
-  // A snapshot copies the keys of a partition into one block, in one turn of the event loop.
-  if (service.idempotency_memory / service.partitions > 32u << 20)
-    from.fail("idempotency_memory", "must be at most 32MiB times the number of partitions");
+  service.idempotency_age =
+      std::chrono::seconds{from.integer_or("idempotency_seconds", age_min.count(), INT32_MAX,
+                                           std::max(service.idempotency_age, age_min).count())};
 }
 
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
@@ -150,11 +146,11 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
   const bool passive = failover == "active-passive";
   std::vector<std::string> known{
-      "failover",          "replication",      "acknowledge", "in_sync_lag_ms",
-      "durability",        "sync_interval_ms", "state",       "read_lease",
-      "clock_drift_ppm",   "partitions",       "witnesses",   "reads",
-      "conflicts",         "replicas",         "coordinator", "idempotency_seconds",
-      "idempotency_memory"};
+      "failover",        "replication",      "acknowledge", "in_sync_lag_ms",
+      "durability",      "sync_interval_ms", "state",       "read_lease",
+      "clock_drift_ppm", "partitions",       "witnesses",   "reads",
+      "conflicts",       "replicas",         "coordinator", "idempotency_seconds"};
+  if (is_stored) known.emplace_back("idempotency_memory");  // A removed key.
   if (passive)
     for (const auto* key : address_keys) known.emplace_back(key);
   else if (from.has("addresses"))

@@ -162,7 +162,9 @@ std::vector<settings_difference> compare_settings(const std::string& before,
   auto old_values = shared_values_of(before);
   auto new_values = shared_values_of(after);
   for (const auto& each : new_values) old_values.try_emplace(each.first);
-  old_values.erase("cluster.existing");  // A removed key, which stored settings may still have.
+  std::erase_if(old_values, [](const auto& each) {  // Stored settings may still have removed keys.
+    return each.first == "cluster.existing" || each.first.ends_with(".idempotency_memory");
+  });
   std::vector<settings_difference> differences;
   for (const auto& [key, value] : old_values) {
     const auto& next = new_values[key];

@@ -18,6 +18,11 @@
 
 namespace understudy {
 
+/// If a service's clock is behind the wall clocks by more than this, it steps forward instead of
+/// slewing. Such an offset occurs only if the machines booted without a valid clock or were
+/// suspended. No lock lasts that long, and slewing would take years.
+inline constexpr std::int64_t clock_step_threshold_ms = 24 * 3'600'000;
+
 /// A wall clock that differs from the other clocks by more than this many milliseconds is reported
 /// to the operator.
 constexpr std::int64_t clock_skew_max_ms = 1000;

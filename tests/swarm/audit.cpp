@@ -30,7 +30,7 @@ tally_promises promises_of(deployment& cluster, const std::string& service,
                                              return each.read_lease &&
                                                     each.clock_drift_ppm < cluster.damage.drift_ppm;
                                            }),
-          .keeps_keys = !cluster.damage.forgets_keys,
+          .key_lifetime = cluster.damage.expires_keys ? std::chrono::seconds{1} : duration::max(),
           .has_true_ages = !cluster.damage.faults.contains(fault_kind::clock_jump) &&
                            cluster.damage.drift_ppm == 0 &&
                            !cluster.damage.faults.contains(fault_kind::pause)};

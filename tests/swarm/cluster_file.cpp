@@ -24,9 +24,8 @@ const key_values service_keys{{"acknowledge", {"'async'", "'quorum'", "'all'"}},
                               {"read_lease", {"true"}},
                               {"clock_drift_ppm", {"100", "100000", "500000"}},
                               {"replicas", {"1", "2", "3", "3", "3", "4", "5"}},
-                              // Only scenario::forgets_keys may drop a key before its retry.
+                              // Only scenario::expires_keys may drop a key before its retry.
                               {"idempotency_seconds", {"100000000", "2147483647"}},
-                              {"idempotency_memory", {"'24MiB'", "'32MiB'"}},
                               {"coordinator", {"'client'"}}};
 const key_values lease_keys{
     {"safety", {"'heartbeat'", "'lease'"}}, {"missed_heartbeats", {"3", "10"}},
@@ -79,10 +78,8 @@ void draw_layout(cluster_file& file, choices& draw, const std::string& table) {
              {"conflicts", {"'siblings'"}},
              {"partitions", {"2", "2", "3", "3", "4", "6"}}},
             0.5);
-  if (const auto many = draw.pick(table + ".many_partitions", 0, {13, 13, 32, 64}, 0.02)) {
+  if (const auto many = draw.pick(table + ".many_partitions", 0, {13, 13, 32, 64}, 0.02))
     file.shared[table]["partitions"] = std::to_string(many);
-    file.shared[table]["idempotency_memory"] = "'32MiB'";  // One partition may get all keys.
-  }
 }
 
 void draw_services(cluster_file& file, choices& draw) {

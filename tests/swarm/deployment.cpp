@@ -96,7 +96,6 @@ deployment::deployment(const scenario& plan)
                std::bind_front(&deployment::sync_interval_of, this)),
       views_(world_, {}),
       console_(world_, config()) {
-  damage.forgets_keys = plan.forgets_keys;
   damage.expires_keys = plan.expires_keys;
   outside.now = [this] { return world_.now(); };
   actors.world = &world_;
@@ -234,10 +233,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
       [this](raft::group_limits& limits) {
         if (has_tight_limits_) tighten(limits);
-        if (damage.expires_keys)
-          limits.idempotency.age_seconds = 1;
-        else if (damage.forgets_keys)
-          limits.idempotency.bytes = 2048;
+        if (damage.expires_keys) limits.idempotency_seconds = 1;
       })(system, node);
 }
 

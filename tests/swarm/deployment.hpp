@@ -36,7 +36,6 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
-  bool forgets_keys = false;  ///< See scenario::forgets_keys.
   bool expires_keys = false;  ///< See scenario::expires_keys.
   /// The nodes that have had a fault of their disk, which may crash an actor.
   std::set<std::string> failing_disks;

@@ -58,13 +58,16 @@ TEST(Findings, ACallToASingletonWithoutAnInstanceIsRejectedAlthoughHeartbeatsAre
   expect_no_finding(plan, 1);
 }
 
-TEST(Findings, ARetryWhoseKeyIsForgottenIsNotExecutedAgain) {
+TEST(Findings, ARetryIsNotExecutedAgainWhileKeysExpireOrFillTheirShare) {
   auto plan = plan_for("abc", {{"service.kv", {}}});
   plan.work = {"kv_tallies"};
   plan.habits = {"retries"};
   plan.requests = 800;
-  plan.forgets_keys = true;
-  expect_no_finding(plan, 1);
+  for (const bool expires : {false, true}) {
+    plan.expires_keys = expires;
+    plan.fills_keys = !expires;
+    expect_no_finding(plan, 1);
+  }
 }
 
 TEST(Findings, TheSignalsAreTrueWhileADiskHangs) {

@@ -424,6 +424,7 @@ std::string find_leftover(deployment& cluster, duration limit) {
   for (const auto& name : cluster.reachable())
     for (std::size_t i = 0; i < memory_use_count; ++i) {
       const auto use = static_cast<memory_use>(i);
+      if (use == memory_use::idempotency_keys) continue;  // Keys outlast the run.
       // A simulated link keeps the frames that it holds back, even after the fault is healed.
       if (use == memory_use::replies && cluster.damage.faults.contains(fault_kind::hold_large))
         continue;

@@ -186,7 +186,7 @@ scenario draw_scenario(choices& draw) {
   if (draw.on("own_tables", 0.2)) draw_own_tables(plan, draw);
   plan.has_tight_limits = draw.on("tight_limits", 0.3);
   plan.expires_keys = draw.on("expires_keys", 0.15);
-  plan.forgets_keys = draw.on("forgets_keys", 0.2) || plan.expires_keys;
+  plan.fills_keys = draw.on("fills_keys", 0.2);
   plan.has_scarce_log_memory = draw.on("scarce_log_memory", 0.3);
   plan.starts_early = draw.on("starts_early", 0.2);
   const duration heartbeat = std::min(config.timing.heartbeat, config.timing.leader_heartbeat);
@@ -250,9 +250,9 @@ std::string to_string(const scenario& plan) {
   text += fmt::format("distance {} us, disk slowdowns {}{}{}{}{}\n", plan.distance / 1us,
                       plan.disk_slowdowns, triggers.at(static_cast<std::size_t>(plan.trigger)),
                       plan.has_tight_limits ? ", tight limits" : "",
-                      plan.expires_keys   ? ", short-lived idempotency keys"
-                      : plan.forgets_keys ? ", few idempotency keys"
-                                          : "",
+                      plan.expires_keys ? ", short-lived idempotency keys"
+                      : plan.fills_keys ? ", little memory for idempotency keys"
+                                        : "",
                       plan.starts_early ? ", early start" : "");
   if (plan.file.shared.contains("singleton.chief")) text += describe_actors(plan.actors);
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";

@@ -52,9 +52,9 @@ struct scenario {
   std::map<std::string, cluster_file::table> own_tables;
   /// Shrinks Raft's windows, which have no key, so that a short run fills them.
   bool has_tight_limits = false;
-  /// Leaves each Raft group room for about ten idempotency keys, fewer than any setting allows.
-  bool forgets_keys = false;
-  /// With `forgets_keys`, lets the keys expire after a second instead.
+  /// Leaves one node, or all, room for about thirty idempotency keys while the load lasts.
+  bool fills_keys = false;
+  /// Lets the keys of Raft groups expire after a second, which is sooner than any setting allows.
   bool expires_keys = false;
   /// Leaves the logs of each node memory for about one unwritten batch while the load lasts.
   bool has_scarce_log_memory = false;

@@ -115,7 +115,13 @@ bool tally_history::is_retried(const tally_operation& write) const {
 /// arrives after its own timeout.
 bool tally_history::is_deduplicated(int digit, const tally_promises& promised) const {
   if (!is_raft(promised)) return false;
-  if (promised.keeps_keys) return true;
+  if (promised.key_lifetime == duration::max()) return true;
+  const auto start = std::ranges::find(operations_, digit, &tally_operation::digit)->invoked_at;
+  const auto is_in_time = [&](const tally_operation& each) {
+    return each.digit != digit || (each.outcome == outcome_kind::done &&
+                                   each.completed_at - start <= promised.key_lifetime);
+  };
+  if (std::ranges::all_of(operations_, is_in_time)) return promised.has_true_ages;
   auto previous_end = duration::min();
   for (const auto& each : operations_) {
     if (each.digit != digit) continue;

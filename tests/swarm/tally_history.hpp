@@ -47,8 +47,8 @@ struct tally_promises {
   std::function<bool(const std::string& request)> is_journaled = {};
   bool has_dropped_losses = false;  ///< True if a loss journal has overflowed.
   bool has_fresh_reads = true;      ///< False if the clocks have drifted more than a lease allows.
-  bool keeps_keys = true;     ///< False if an idempotency key may be forgotten before its retry.
-  bool has_true_ages = true;  ///< False if a retry may be older than it states.
+  duration key_lifetime = duration::max();  ///< The shortest lifetime of an idempotency key.
+  bool has_true_ages = true;                ///< False if a retry may be older than it states.
 };
 
 class tally_history {

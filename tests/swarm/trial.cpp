@@ -200,6 +200,12 @@ class trial {
       auto& ballast = ballasts.emplace_back(&*world().node(name).context(), memory_use::log_writes);
       ballast.set(ballast.limit() - 1);
     }
+    for (const auto& name : plan_.fills_keys ? cluster_.reachable() : names{}) {
+      if (plan_.seed % 2 == 0 && name != cluster_.reachable().back()) continue;
+      auto& ballast =
+          ballasts.emplace_back(&*world().node(name).context(), memory_use::idempotency_keys);
+      ballast.set(ballast.limit() - ballast.limit() / 16 - 6000);
+    }
     clients_.start_load();
     actors_.start_storm(plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
                         !plan_.has_habit("slow_handlers") && !plan_.starts_early);

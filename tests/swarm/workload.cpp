@@ -285,7 +285,7 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
       cluster_.world().after({}, [this, text = ended.error_message()] {
         cluster_.world().fail("a request that may have run under its key is rejected: " + text);
       });
-    const bool is_excused = sent.options.timeout > 0ms || (plan_.forgets_keys && ended.forgotten());
+    const bool is_excused = sent.options.timeout > 0ms || (plan_.expires_keys && ended.forgotten());
     if (ended.outcome() == outcome_kind::unknown && !is_excused && record_.first_unknown.empty())
       record_.first_unknown = fmt::format(
           "{}: {}\nthe request went to {}, and its handler takes {} ms and has the ending {}",
@@ -346,14 +346,15 @@ duration workload::draw_retry_delay() {
 /// Gives `next` an idempotency key, and returns the retry that follows after `delay`.
 workload::request workload::draw_retry(request& next, duration delay) {
   next.options.idempotency_key = next.id;
-  // One end user sends most requests, and so floods a small cache.
+  // One end user sends most requests, and so floods a small share of memory.
   if (next.of->group == "shop" && shows("end_users", 0.8))
     next.options.on_behalf_of = {
         random_.bernoulli(0.6) ? "bob" : fmt::format("u{}", random_.between(0, 30))};
+  if (plan_.expires_keys && random_.bernoulli(0.3)) next.options.temporary_key_seconds = 2;
   auto retry = next;
   if (retry.options.on_behalf_of && random_.bernoulli(0.3))
     retry.options.on_behalf_of->groups = {"promoted"};
-  if (plan_.forgets_keys) retry.options.retry_age_ms = static_cast<std::uint32_t>(delay / 1ms + 1);
+  if (plan_.expires_keys) retry.options.retry_age_ms = static_cast<std::uint32_t>(delay / 1ms + 1);
   return retry;
 }
 
@@ -376,7 +377,7 @@ void workload::send_tally_to(const std::string& key, bool is_read, request next)
     const auto later = draw_retry(next, delay);
     started.idempotency_key = next.id;
     // The audit of watches allows no second execution.
-    if (!plan_.forgets_keys || next.of->group == "kv" ||
+    if (!plan_.expires_keys || next.of->group == "kv" ||
         std::ranges::count(plan_.work, "watches") == 0)
       send_later(delay, later, [this, key, started](const request& retry) {
         attempt_tally(retry, key, started);
@@ -579,7 +580,7 @@ void workload::send_background(request next) {
     const auto delay = draw_retry_delay();
     const auto later = draw_retry(next, delay);
     // The audit allows no second execution. An open request prevents one without the key.
-    if (!plan_.forgets_keys || next.of->name == "late_replies" || next.of->name == "steps")
+    if (!plan_.expires_keys || next.of->name == "late_replies" || next.of->name == "steps")
       send_later(delay, later, attempt);
   }
   attempt(next);

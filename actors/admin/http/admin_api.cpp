@@ -17,6 +17,7 @@
 #include "actors/application/entity/crash_reporter.hpp"
 #include "actors/application/singleton/keys.hpp"
 #include "actors/failover/active_passive/roles.hpp"
+#include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/entity/entity_host.hpp"
 
@@ -52,6 +53,7 @@ result<submit_options> parse_submit_options(const http_request& request,
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
     options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
+    options.temporary_key_seconds = temporary_key_seconds(key);
   }
   if (const auto header = request.headers.find("Understudy-Retry-Age");
       header != request.headers.end()) {

@@ -72,18 +72,15 @@ void add_replication_lag(metrics& registry, const std::string& local_node,
   }
 }
 
-/// Adds the metrics of the idempotency keys. The age is the minimum over the partitions that have
-/// keys, because a quiet partition must not hide that a busy partition forgets its keys early.
 void add_key_metrics(metrics& registry, const std::string& service_name,
                      const replica_statuses& replicas) {
   std::uint64_t bytes = 0;
-  std::uint64_t age_ms = UINT64_MAX;
+  std::uint64_t age_ms = 0;
   for (const auto& [partition, status_frame] : replicas) {
     opened_frame opened{status_frame};
     const auto replica = opened.body<message::ServiceStatus>();
     bytes += replica.getIdempotencyBytes();
-    if (replica.getIdempotencyBytes() > 0)
-      age_ms = std::min(age_ms, replica.getIdempotencyOldestMillis());
+    age_ms = std::max(age_ms, replica.getIdempotencyOldestMillis());
   }
   const metrics::labels labels{{"service", service_name}};
   registry
@@ -91,10 +88,9 @@ void add_key_metrics(metrics& registry, const std::string& service_name,
                   "Memory of the idempotency keys and their replies", labels)
       .set(static_cast<double>(bytes));
   registry
-      .make_gauge("understudy_idempotency_oldest_seconds",
-                  "Age of the oldest idempotency key, in the partition where that age is lowest",
+      .make_gauge("understudy_idempotency_oldest_seconds", "Age of the oldest idempotency key",
                   labels)
-      .set(bytes == 0 ? 0 : static_cast<double>(age_ms) / 1000);
+      .set(static_cast<double>(age_ms) / 1000);
 }
 
 /// Adds the metrics about the cluster view and the metadata group.

@@ -112,24 +112,8 @@ void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) 
   times.setSyncMicros(static_cast<std::uint32_t>(speed.sync / unit));
 }
 
-/// A client learns only after one request timeout that it must retry, and its first retry may time
-/// out too. A key that is gone sooner protects no such retry.
-void add_key_warnings(std::vector<finding>& notices, message::NodeStatus::Reader status,
-                      const node_context& node) {
-  constexpr int timeouts_min = 3;
-  const auto age_min =
-      std::chrono::ceil<std::chrono::seconds>(timeouts_min * node.timing.request_timeout);
-  for (const auto service : status.getServices())
-    if (const milliseconds age{service.getIdempotencyEvictedAgeMillis()};
-        age.count() > 0 && age < age_min)
-      notices.push_back({finding_code::keys_evicted,
-                         {node.name},
-                         {service.getName().cStr(), std::to_string(age_min.count())}});
-}
-
 void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
-  auto notices = node.notices->all(node.ports.clock->now());
-  add_key_warnings(notices, out.asReader(), node);
+  const auto notices = node.notices->all(node.ports.clock->now());
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
     const auto& found = notices[i++];

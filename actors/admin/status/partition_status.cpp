@@ -39,10 +39,6 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setIdempotencyBytes(summary.getIdempotencyBytes() + status.getIdempotencyBytes());
   summary.setIdempotencyOldestMillis(
       std::max(summary.getIdempotencyOldestMillis(), status.getIdempotencyOldestMillis()));
-  if (const auto age_ms = status.getIdempotencyEvictedAgeMillis(),
-      lowest_ms = summary.getIdempotencyEvictedAgeMillis();
-      age_ms != 0 && (lowest_ms == 0 || age_ms < lowest_ms))
-    summary.setIdempotencyEvictedAgeMillis(age_ms);
   summary.setLostWrites(summary.getLostWrites() + status.getLostWrites());
   summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() +
                                       status.getLostWritesUnacknowledged());

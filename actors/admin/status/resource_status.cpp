@@ -49,8 +49,6 @@ std::vector<std::pair<const char*, std::uint64_t>> memory_by_holder(const memory
 
 void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit& memory) {
   auto holders = memory_by_holder(memory);
-  auto& keys = holders.emplace_back("idempotency_keys", 0).second;
-  for (const auto service : status.asReader().getServices()) keys += service.getIdempotencyBytes();
   std::erase_if(holders, [](const auto& each) { return each.second == 0; });
   auto list = status.getMemory().initHolders(static_cast<unsigned>(holders.size()));
   for (unsigned i = 0; i < list.size(); ++i) {

@@ -6,7 +6,6 @@
 #include "actors/replication/leader_leader/leader.hpp"
 #include "actors/replication/leaderless/coordinator.hpp"
 #include "actors/replication/replica/partition_files.hpp"
-#include "actors/replication/replica/requests/idempotency_rules.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -114,7 +113,7 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                      .snapshot_rate = limits.snapshot_rate,
                      .loss_journal_bytes = limits.loss_journal_bytes,
                      .frame_bytes = limits.frame_bytes,
-                     .idempotency = limits.idempotency},
+                     .idempotency_seconds = limits.idempotency_seconds},
           .assignment = multi_writer::assignment_in(view, definition.name(), partition),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
@@ -152,7 +151,7 @@ raft::group_limits limits_of(const cluster_config& config, const service_config&
   limits.log.segment_bytes = log.segment_bytes;
   limits.log.sync_interval = settings.sync_interval;
   limits.loss_journal_bytes = log.loss_journal_bytes;
-  limits.idempotency = partition_idempotency_limits(settings);
+  limits.idempotency_seconds = static_cast<std::uint32_t>(settings.idempotency_age.count());
   return limits;
 }
 

@@ -9,7 +9,6 @@
 #include "actors/node/host/shutdown_coordinator.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
-#include "actors/replication/replica/requests/idempotency_rules.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/shared_settings.hpp"
@@ -174,30 +173,26 @@ class app_assembly final : public node_assembly {
     const bool is_founding =
         !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
     std::size_t count = 0;
-    std::uint64_t key_bytes = 0;
     for (const auto& each : application_.services) {
       const auto* settings = config_.find_service(each.name());
       if (settings == nullptr || settings->replication == replication_pattern::none) continue;
       if (settings->replicas != 0 && !is_founding) continue;
       const auto copies =
           settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);
-      const auto own = settings->partitions * copies / nodes;
-      count += own;
-      key_bytes += own * partition_idempotency_limits(*settings).bytes;
+      count += settings->partitions * copies / nodes;
     }
     // A further thread keeps about 1 MiB for its stack and the pages of its allocator. Only half of
     // a small limit is outside the headroom.
     const std::uint64_t further_threads = http_threads() - 1;
-    const auto needed = rules::memory_limit_min(count, key_bytes) + further_threads * (2u << 20);
+    const auto needed = rules::memory_limit_min(count) + further_threads * (2u << 20);
     if (count == 0 || local_.is_witness || limit >= needed) return done{};
     return failure{
         errc::invalid_config,
         fmt::format(
             "the {} partitions of node {} need {} of memory before any record, and the "
-            "node has {}; raise memory_max or the container's limit, use fewer partitions{}, or "
-            "lower idempotency_memory ({} in total)",
+            "node has {}; raise memory_max or the container's limit, or use fewer partitions{}",
             count, local_.name, mebibytes_text(needed), mebibytes_text(limit),
-            further_threads > 0 ? " or http_threads" : "", mebibytes_text(key_bytes))};
+            further_threads > 0 ? " or http_threads" : "")};
   }
 
   const app application_;

@@ -7,7 +7,6 @@
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/reporting.hpp"
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/node/context.hpp"
@@ -51,8 +50,8 @@ struct group_limits {
   std::size_t entry_bytes = 16u << 20;
   /// Maximum bytes of one request's record changes plus its reply. See request_bytes_max().
   std::size_t request_bytes = 40u << 20;
-  /// What this replica writes into its entries as a leader. Already the share of one partition.
-  idempotency_limits idempotency{};
+  /// The lifetime of the idempotency keys that this replica logs as a leader.
+  std::uint32_t idempotency_seconds = UINT32_MAX;
 };
 
 /// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit

@@ -204,16 +204,18 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
 }
 
 /// Idempotency keys expire only when an entry is applied, so a group without writes needs an empty
-/// entry. The check is rare, because that entry wakes a quiescent group.
+/// entry. That entry wakes a quiescent group, so the check is rare unless the keys take so much
+/// memory that they may be the reason why no write is admitted.
 void schedule_key_expiry(leader_actor* self) {
-  const std::chrono::milliseconds age{self->group().limits.idempotency.age_ms()};
-  self->after(std::min<duration>(age, 1min), [self, age] {
+  const std::chrono::seconds lifetime{self->group().limits.idempotency_seconds};
+  const bool holds_many = self->store().sessions.keys().bytes() > replica_share_bytes;
+  self->after(holds_many ? 1s : std::min<duration>(lifetime, 1min), [self] {
     if (self->is_ending()) return;
     schedule_key_expiry(self);
     auto& s = self->state;
     const auto& store = self->store();
     if (!s.batch->empty() || !store.unapplied.empty() ||
-        store.sessions.key_usage(self->group_time_ms()).oldest_age_ms <= age.count())
+        !store.sessions.keys().has_expired_key(self->group_time_ms()))
       return;
     if (const auto limits = s.pipeline.current_limits(); limits.disk_full || limits.stopping)
       return;

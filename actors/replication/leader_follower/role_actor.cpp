@@ -240,12 +240,25 @@ void role_base::attach_loss_journal() {
                          });
 }
 
+std::int64_t role_base::group_time_ms() {
+  const auto now_ms = store_->clock.now_ms(*node().ports.clock, *node().clocks);
+  if (const auto step_ms = store_->clock.take_step_ms(); step_ms > 0)
+    node().ports.log->write(severity::event,
+                            "the time of " + group_->name + " has jumped " +
+                                std::to_string(step_ms / 1000) +
+                                " s ahead with the clocks of most nodes, so timers and expiry "
+                                "times are due that much earlier");
+  return now_ms;
+}
+
 caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   if (store_->snapshots)
     store_->snapshots->attach(handle(), *store_, group_->limits, node().disk_space);
   publish_size();
   attach_loss_journal();
   store_->open_feed(shared_node(), *group_);
+  store_->memory = memory_account_of(&node());
+  store_->sessions.keys().charge_to(store_->memory);
   watch_progress(*this, key(), "log writes",
                  [this] { return store_ ? write_progress_of(log()) : std::nullopt; });
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
@@ -439,7 +452,7 @@ void role_base::fill_status(message::ServiceStatus::Builder status, const replic
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
   fill_disk_status(status, log(), store_->losses.get());
-  fill_key_usage(status, store_->sessions.key_usage(group_time_ms()));
+  fill_key_usage(status, store_->sessions.keys(), group_time_ms());
   status.setRole(status_role(facts));
   status.setEpoch(epoch().value);
   if (!facts.leaderless_for) status.setLeader(name_of(leader_));

@@ -81,7 +81,7 @@ class role_base : public supervised_role, public inspectable {
   }
 
   /// Returns the group's replicated clock in milliseconds since 1970 (group_clock.hpp).
-  std::int64_t group_time_ms() { return store_->clock.now_ms(*node().ports.clock, *node().clocks); }
+  std::int64_t group_time_ms();
 
   /// Returns how long this replica promises not to vote after each append request. The leader's
   /// read lease rests on these promises (lease.hpp).

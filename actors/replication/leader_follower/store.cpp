@@ -109,17 +109,17 @@ void replica_store::apply(const log_entry& entry) {
     announce_changes();
     state->apply(changes_, {entry.index, entry.epoch});
   }
+  sessions.keys().expire(content.getCreatedMillis());
+  // A backup has the changes of earlier requests, but not their keys.
   for (auto mark : content.getSessions())
     if (mark.getSession() == all_keys_session.value)
-      sessions.forget_all_keys(content.getCreatedMillis());
+      sessions.keys().forget_all(content.getCreatedMillis());
     else
       sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
   for (auto outcome : content.getOutcomes())
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
                     std::string{text_of(outcome.getReply())}, entry.index,
-                    content.getCreatedMillis());
-  sessions.trim_keys(content.getCreatedMillis(),
-                     {content.getIdempotencySeconds(), content.getIdempotencyBytes()});
+                    content.getCreatedMillis(), content.getIdempotencySeconds());
   history.record(entry.epoch, entry.index);
   if (losses && losses->has_open_losses()) resolve_losses(*losses, entry, content);
   applied = entry.index;
@@ -148,6 +148,7 @@ void replica_store::install(loaded_snapshot& snapshot) {
   if (feed) feed->suspend();
   state = std::move(snapshot.state);
   sessions = std::move(snapshot.sessions);
+  if (memory) sessions.keys().charge_to(memory);
   history = std::move(snapshot.epochs);
   configurations.restore(std::move(snapshot.members));
   unapplied.clear();

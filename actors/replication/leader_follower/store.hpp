@@ -86,6 +86,7 @@ struct replica_store {
   std::unique_ptr<raft::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
   std::optional<change_feed> feed;                    ///< Empty until the first role starts.
   std::unique_ptr<log_backlog> backlog;               ///< Null until the first role starts.
+  std::shared_ptr<memory_account> memory;             ///< Null until the first role starts.
   raft::recovery_state recovery;
   /// The files that repairs have set aside, and that the peers have not replaced.
   std::vector<held_quarantine> quarantines;

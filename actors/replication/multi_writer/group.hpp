@@ -6,7 +6,6 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/replica/reporting.hpp"
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
 #include "messages/ids.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
@@ -39,7 +38,7 @@ struct limits {
   std::size_t pending_request_bytes = 64u << 20;
   /// The changes and the reply of one request. See request_bytes_max().
   std::size_t request_bytes = 40u << 20;
-  idempotency_limits idempotency{};
+  std::uint32_t idempotency_seconds = UINT32_MAX;
 };
 
 /// Returns the number of replicas, out of `replicas`, that must store a write at `level`.

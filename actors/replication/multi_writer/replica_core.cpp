@@ -157,6 +157,7 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
     notify();
   };
   open_ = std::make_unique<components>(*this, std::move(*opened));
+  open_->data->requests().keys().charge_to(memory_account_of(&self_.node()));
   open_->data->attach(self_.handle(),
                       {on_durable, [this](const failure& reason) { self_.fail(reason.text); },
                        std::bind_front(&log_backlog::add, &open_->backlog)},
@@ -288,7 +289,7 @@ void replica_core::tick() {
   else
     open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
   open_->provider.tick(peers);
-  open_->data->requests().expire_keys(self_.node().cluster_time_ms());
+  open_->data->requests().keys().expire(self_.node().cluster_time_ms());
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();
   if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());

@@ -108,7 +108,7 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
 void fill_state(message::ServiceStatus::Builder status, const node_context& node,
                 store& local_store, const peer_table& peers) {
   fill_disk_status(status, local_store.log().changes(), &local_store.losses());
-  fill_key_usage(status, local_store.requests().key_usage(node.cluster_time_ms()));
+  fill_key_usage(status, local_store.requests().keys(), node.cluster_time_ms());
   const auto& applied = local_store.records().applied();
   status.setAppliedIndex(entry_count(applied));
   status.setCommitIndex(entry_count(local_store.log().durable_vector()));

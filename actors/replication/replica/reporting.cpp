@@ -49,10 +49,10 @@ void fill_settings(message::ServiceStatus::Builder out, const std::string& servi
       static_cast<std::uint64_t>(sync_interval / std::chrono::milliseconds{1}));
 }
 
-void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_usage& keys) {
-  out.setIdempotencyBytes(keys.bytes);
-  out.setIdempotencyOldestMillis(static_cast<std::uint64_t>(keys.oldest_age_ms));
-  out.setIdempotencyEvictedAgeMillis(static_cast<std::uint64_t>(keys.evicted_age_ms));
+void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_table& keys,
+                    std::int64_t now_ms) {
+  out.setIdempotencyBytes(keys.bytes());
+  out.setIdempotencyOldestMillis(static_cast<std::uint64_t>(keys.oldest_age_ms(now_ms)));
 }
 
 void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,

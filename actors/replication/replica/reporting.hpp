@@ -2,7 +2,7 @@
 /// Status fields, metrics and operator messages that the replicas of all replication patterns
 /// share.
 
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/loss_journal/loss_journal.hpp"
@@ -20,7 +20,8 @@ namespace understudy {
 std::string_view role_name(message::Role role);
 
 /// Sets the fields about the idempotency keys of a replica.
-void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_usage& keys);
+void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_table& keys,
+                    std::int64_t now_ms);
 
 /// Returns the status text for a service that is waiting for the nodes named in `missing` before
 /// starting.

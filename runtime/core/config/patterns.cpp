@@ -41,7 +41,6 @@ constexpr rejected_key none_rejects[]{
     {"sync_interval_ms", "", needs_replication},
     {"state", "", needs_replication},
     {"idempotency_seconds", "", needs_replication},
-    {"idempotency_memory", "", needs_replication},
     {"read_lease", "", needs_replication},
     {"clock_drift_ppm", "", needs_replication},
     {"partitions", "", needs_replication},

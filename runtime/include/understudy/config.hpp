@@ -136,11 +136,8 @@ struct service_config {
   /// Leaderless only: if true, the client sends each write to all replicas and counts the
   /// acknowledgements itself (`coordinator = "client"`).
   bool client_coordinated = false;
-  /// The age at which the service forgets an idempotency key (`idempotency_seconds`).
-  std::chrono::seconds idempotency_age = std::chrono::hours{24};
-  /// The bytes of memory for the idempotency keys and their replies, which the partitions share
-  /// equally. A full partition forgets keys before `idempotency_age`.
-  std::uint64_t idempotency_memory = 4u << 20;
+  /// How long the service remembers an idempotency key (`idempotency_seconds`).
+  std::chrono::seconds idempotency_age = std::chrono::minutes{10};
   /// The virtual IP addresses that move with the leader. Set only with active-passive failover.
   std::optional<address_config> addresses = {};
 };

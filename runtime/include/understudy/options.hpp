@@ -36,8 +36,8 @@ struct submit_options {
   /// A client-chosen key that deduplicates requests; see idempotency_key(). 0 means no key. A
   /// batch with a key must have exactly one request. Of all requests with the same key for the same
   /// entity or records, through any node, the service executes only the first and returns the
-  /// cached reply for the rest. The guarantee lasts until the service forgets the key (the
-  /// settings `idempotency_seconds` and `idempotency_memory`). A large reply is not cached, and a
+  /// cached reply for the rest. The guarantee lasts for `idempotency_seconds`, by default ten
+  /// minutes. A large reply is not cached, and a
   /// retry then has the outcome `unknown`.
   std::uint64_t idempotency_key = 0;
   /// Makes a write conditional, like HTTP's If-Match (leader-follower only). The request is
@@ -58,6 +58,8 @@ struct submit_options {
   std::string traceparent = {};
   /// @internal The HTTP header `Understudy-Retry-Age`, or 0 for a first attempt.
   std::uint32_t retry_age_ms = 0;
+  /// @internal The lifetime of a temporary `idempotency_key`, or 0 for `idempotency_seconds`.
+  std::uint16_t temporary_key_seconds = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };

@@ -8,6 +8,13 @@
 
 namespace understudy {
 
+namespace {
+
+/// The uses with a guaranteed share, which are all but the idempotency keys.
+constexpr std::size_t guaranteed_use_count = memory_use_count - 1;
+
+}  // namespace
+
 const char* memory_use_name(memory_use use) {
   constexpr std::array names{"connections",      "peer_handshakes",
                              "http_handshakes",  "http_logins",
@@ -16,7 +23,8 @@ const char* memory_use_name(memory_use use) {
                              "frontend_logins",  "frontend_buffers",
                              "waiting_requests", "replication",
                              "log_writes",       "links",
-                             "replies",          "spans"};
+                             "replies",          "spans",
+                             "idempotency_keys"};
   static_assert(names.size() == memory_use_count);
   return names[static_cast<std::size_t>(use)];
 }
@@ -24,7 +32,7 @@ const char* memory_use_name(memory_use use) {
 /// The guaranteed shares take half of the account of a node that is full of records.
 memory_account::memory_account(std::uint64_t node_limit)
     : node_limit_(node_limit),
-      guaranteed_(rules::memory_headroom(node_limit) / 4 / memory_use_count) {
+      guaranteed_(rules::memory_headroom(node_limit) / 4 / guaranteed_use_count) {
   fit_to(node_limit);
 }
 
@@ -34,18 +42,20 @@ memory_account::memory_account(std::uint64_t node_limit)
 /// Gaps between records may take half of the headroom for good (rules::memory_room()). Up to there,
 /// the pool keeps the size that it has on a full node, so that large values stay readable.
 ///
-/// Idle connections have no copies, so they do not raise the other half above that of a full node.
-/// Connections from before the records grew would otherwise end up with the whole pool.
+/// Idle connections and idempotency keys have no copies, so they do not raise the other half above
+/// that of a full node. Those from before the records grew would otherwise end up with the whole
+/// pool.
 void memory_account::fit_to(std::uint64_t free_bytes) {
-  const std::uint64_t shares = memory_use_count * guaranteed_;
+  const std::uint64_t shares = guaranteed_use_count * guaranteed_;
   auto half = free_bytes / 2;
   const auto surplus = half - std::min(half, rules::memory_headroom(node_limit_) / 2);
-  half += std::min<std::uint64_t>(held(memory_use::connections) / 2, surplus);
+  half += std::min<std::uint64_t>(
+      (held(memory_use::connections) + held(memory_use::idempotency_keys)) / 2, surplus);
   pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
 }
 
 std::size_t memory_account::size() const {
-  return memory_use_count * guaranteed_ + static_cast<std::size_t>(pool_.load());
+  return guaranteed_use_count * guaranteed_ + static_cast<std::size_t>(pool_.load());
 }
 
 std::size_t memory_account::bound(memory_use use) const {
@@ -64,6 +74,7 @@ std::size_t memory_account::bound(memory_use use) const {
     case connections:
     case log_writes:
     case json_replies: return node_limit_ / 8;
+    case idempotency_keys:
     case links: return node_limit_ / 4;
     case replies: return node_limit_ / 16;
     case spans: return std::min<std::uint64_t>(node_limit_ / 64, 16u << 20);
@@ -73,8 +84,15 @@ std::size_t memory_account::bound(memory_use use) const {
 }
 
 std::size_t memory_account::left_for(memory_use use) const {
-  const auto by_others = borrowed_ - borrowed_part(held_[static_cast<std::size_t>(use)]);
+  const auto by_others = borrowed_ - borrowed_part(use, held_[static_cast<std::size_t>(use)]);
   return guaranteed_ + static_cast<std::size_t>(std::max<std::int64_t>(pool_ - by_others, 0));
+}
+
+/// The buffers keep half of the pool of a full node.
+std::size_t memory_account::key_share() const {
+  const auto pool = static_cast<std::size_t>(pool_.load());
+  const auto for_buffers = std::min(pool, guaranteed_use_count * guaranteed_ / 2);
+  return std::clamp(pool - for_buffers, guaranteed_, bound(memory_use::idempotency_keys));
 }
 
 std::size_t memory_account::held(memory_use use) const {
@@ -91,11 +109,12 @@ std::size_t memory_account::total_held() const {
 /// threads add up in any order.
 void memory_account::add(memory_use use, std::int64_t bytes) {
   const auto before = held_[static_cast<std::size_t>(use)].fetch_add(bytes);
-  const auto loan = borrowed_part(before + bytes) - borrowed_part(before);
+  const auto loan = borrowed_part(use, before + bytes) - borrowed_part(use, before);
   if (loan != 0) borrowed_ += loan;
 }
 
-std::int64_t memory_account::borrowed_part(std::int64_t bytes) const {
+std::int64_t memory_account::borrowed_part(memory_use use, std::int64_t bytes) const {
+  if (use == memory_use::idempotency_keys) return bytes;
   return std::max<std::int64_t>(bytes - static_cast<std::int64_t>(guaranteed_), 0);
 }
 
@@ -117,22 +136,20 @@ void memory_claim::set(std::size_t bytes) {
 }
 
 std::size_t memory_claim::limit() const {
-  const auto of_use = std::min(bound_, account_->left_for(use_));
+  const auto of_use = use_ == memory_use::idempotency_keys
+                          ? account_->key_share()
+                          : std::min(bound_, account_->left_for(use_));
   const auto own = of_use - std::min(of_use, account_->held(use_) - bytes_);
   return use_ == memory_use::replication ? std::max(own, replica_share_bytes) : own;
 }
 
 /// The idle sizes are estimates. A replica needs far more under load, when it fills the smallest
 /// cache of log entries (raft::partition_limits()).
-///
-/// Overwrites add idempotency keys even on a full node, and a replica must not evict keys for lack
-/// of memory. The keys must therefore also fit into the half of the headroom that has no claims.
-std::uint64_t rules::memory_limit_min(std::size_t replicas, std::uint64_t key_bytes) {
+std::uint64_t rules::memory_limit_min(std::size_t replicas) {
   constexpr std::uint64_t idle_node_bytes = 25u << 20;
   constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;
   auto limit = idle_node_bytes;
-  while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes + key_bytes ||
-         memory_headroom(limit) / 2 < key_bytes)
+  while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes)
     limit += 1u << 20;
   return limit;
 }

@@ -39,10 +39,12 @@ enum class memory_use {
   log_writes,           ///< Log records that wait for the disk.
   links,                ///< Frames that are queued for other nodes, or that have arrived early.
   replies,              ///< Replies that wait for a commit or for the network.
-  spans                 ///< Spans that wait for the collector.
+  spans,                ///< Spans that wait for the collector.
+  idempotency_keys      ///< The keys of all replicas, with their replies. See key_share().
 };
 /// The number of values of memory_use.
-inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::spans) + 1;
+inline constexpr std::size_t memory_use_count =
+    static_cast<std::size_t>(memory_use::idempotency_keys) + 1;
 
 /// What each replica may hold of `replication` or `log_writes`, so that a partition that is flooded
 /// or lacks a quorum cannot stop the other partitions. rules::memory_limit_min() provides for these
@@ -62,13 +64,16 @@ class memory_account {
   void fit_to(std::uint64_t free_bytes);
   /// Returns the bytes that all uses may hold together: the guaranteed shares and the pool.
   std::size_t size() const;
-  /// Returns the bytes that each use may hold whatever the others do.
+  /// Returns the bytes that each buffer may hold whatever the others do.
   std::size_t guaranteed() const { return guaranteed_; }
   /// Returns the bytes that `use` may hold if memory is ample. For `connections`, the bound applies
   /// to each port, which turns it into a number of clients.
   std::size_t bound(memory_use use) const;
   /// Returns the bytes that the other uses leave for `use`, regardless of its bound.
   std::size_t left_for(memory_use use) const;
+  /// Returns the bytes that the idempotency keys may hold. Keys stay for minutes, so their share
+  /// does not depend on what the buffers hold at the moment. They borrow all of it from the pool.
+  std::size_t key_share() const;
   /// Returns the bytes of all claims of `use`.
   std::size_t held(memory_use use) const;
   /// Returns the bytes of all claims.
@@ -78,7 +83,7 @@ class memory_account {
   friend class memory_claim;
 
   void add(memory_use use, std::int64_t bytes);
-  std::int64_t borrowed_part(std::int64_t bytes) const;
+  std::int64_t borrowed_part(memory_use use, std::int64_t bytes) const;
 
   const std::uint64_t node_limit_;
   const std::size_t guaranteed_;
@@ -132,8 +137,8 @@ class memory_claim {
 namespace rules {
 
 /// Returns the smallest memory limit, a whole number of mebibytes, under which a node with
-/// `replicas` replicas, whose idempotency keys may take `key_bytes`, has room for records.
-std::uint64_t memory_limit_min(std::size_t replicas, std::uint64_t key_bytes);
+/// `replicas` replicas has room for records.
+std::uint64_t memory_limit_min(std::size_t replicas);
 
 }  // namespace rules
 

@@ -50,6 +50,12 @@ std::int64_t memory_room(const memory_sample& sample) {
                   signed_bytes(sample.limit - headroom / 2) - signed_bytes(sample.resident));
 }
 
+bool has_room_for_key(std::uint64_t held, std::uint64_t share, std::uint64_t owned,
+                      bool is_delete) {
+  const auto usable = is_delete ? share : share - share / 16;
+  return held < usable && std::min(owned, held) / 4 < usable - held;
+}
+
 }  // namespace rules
 
 std::string mebibytes_text(std::uint64_t bytes) {
@@ -74,13 +80,17 @@ void memory_limit::measure() {
   account_->fit_to(sample_.limit - std::min(sample_.limit, unclaimed));
 }
 
+/// The limits of machines of the same type differ slightly.
+bool memory_limit::is_smaller(const peer_memory& other) const {
+  return other.reported.limit < sample_.limit - sample_.limit / 32;
+}
+
 /// A peer's room shrinks only when the peer applies the writes, which may be much later. For a
 /// smaller peer, this node's records therefore also have to fit into the peer's memory.
 std::int64_t memory_limit::room_of(const peer_memory& other) const {
   const auto& reported = other.reported;
   const auto own_room = other.is_up ? reported.room : reported_bytes_max;
-  // The limits of machines of the same type differ slightly.
-  if (reported.limit >= sample_.limit - sample_.limit / 32) return own_room;
+  if (!is_smaller(other)) return own_room;
   return std::min(own_room,
                   reported.room + signed_bytes(reported.records) - signed_bytes(sample_.records));
 }
@@ -93,6 +103,22 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
   for (const auto& other : peers_)
     if (!has_room_for(write, room_of(other), other.reported.limit) && write.is_replica(other.id))
       return shortage_text(other.name, other.reported.limit);
+  return std::nullopt;
+}
+
+/// Like the records, this node's keys have to fit into a smaller peer, even while that peer is
+/// down.
+std::optional<std::string> memory_limit::find_full_key_share(
+    std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const {
+  const std::uint64_t own_keys = account_->held(memory_use::idempotency_keys);
+  if (!rules::has_room_for_key(own_keys, account_->key_share(), owned, is_delete)) return node_;
+  for (const auto& other : peers_) {
+    const auto keys =
+        std::max(other.is_up ? other.reported.keys : 0, is_smaller(other) ? own_keys : 0);
+    if (!rules::has_room_for_key(keys, other.reported.key_share, owned, is_delete) &&
+        is_replica(other.id))
+      return other.name;
+  }
   return std::nullopt;
 }
 
@@ -119,7 +145,8 @@ std::string memory_limit::poll() {
 }
 
 memory_report memory_limit::report() const {
-  return {sample_.limit, room(), sample_.records};
+  return {sample_.limit, room(), sample_.records, account_->held(memory_use::idempotency_keys),
+          account_->key_share()};
 }
 
 void memory_limit::on_peer_report(node_id id, const std::string& name,

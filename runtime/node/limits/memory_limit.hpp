@@ -40,13 +40,23 @@ std::uint64_t memory_headroom(std::uint64_t limit);
 /// new records do not always fit into the gaps that deleted records have left.
 std::int64_t memory_room(const memory_sample& sample);
 
+/// Returns true if a node whose idempotency keys take `held` of their `share` has room for a
+/// further key of an owner who holds `owned`. All three are in bytes.
+///
+/// A dynamic threshold (Choudhury and Hahne 1998): an owner may hold four times as much as is free.
+/// A flood thus stops at three quarters of the share, and leaves the rest to smaller owners. The
+/// last sixteenth is a reserve for deletes.
+bool has_room_for_key(std::uint64_t held, std::uint64_t share, std::uint64_t owned, bool is_delete);
+
 }  // namespace rules
 
 /// The state of a node's memory, as the node tells its peers. All fields are in bytes.
 struct memory_report {
-  std::uint64_t limit = 0;    ///< See memory_sample::limit.
-  std::int64_t room = 0;      ///< See rules::memory_room().
-  std::uint64_t records = 0;  ///< See memory_sample::records.
+  std::uint64_t limit = 0;               ///< See memory_sample::limit.
+  std::int64_t room = 0;                 ///< See rules::memory_room().
+  std::uint64_t records = 0;             ///< See memory_sample::records.
+  std::uint64_t keys = 0;                ///< The memory of the idempotency keys.
+  std::uint64_t key_share = UINT64_MAX;  ///< See memory_account::key_share().
 };
 
 /// A write for which the caller asks for memory.
@@ -78,6 +88,10 @@ class memory_limit {
 
   /// Returns the reason why a replica has no memory for `write`, or nullopt if all replicas have.
   std::optional<std::string> find_shortage(const memory_request& write);
+  /// Returns the name of a replica's node that has no room for a new idempotency key, or nullopt.
+  /// rules::has_room_for_key() and memory_request explain the arguments.
+  std::optional<std::string> find_full_key_share(
+      std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const;
 
   /// Measures the memory and updates status(). Call with each heartbeat. Returns a message for the
   /// operator if the node has reached the limit or has recovered, and otherwise an empty string.
@@ -131,6 +145,7 @@ class memory_limit {
   void measure();
   std::int64_t room() const { return rules::memory_room(sample_) - set_aside_; }
   void release_delivered_replies();
+  bool is_smaller(const peer_memory& other) const;
   std::int64_t room_of(const peer_memory& other) const;
 
   const std::string node_;

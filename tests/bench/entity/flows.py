@@ -215,17 +215,17 @@ def rocksdb():
 
 
 def keys():
-    """A million calls with idempotency keys go to 1,000 counters. A full node still overwrites, so new counters must fit too."""
-    with running(12, node_settings='memory_max = "128MiB"', program="bin/counter", service="counter") as cluster:
-        path, script, calls = "/api/v1/services/counter/counter/", cluster.directory / "keys.lua", 0
-        while calls < 1_000_000:
+    """2,000 calls per second with idempotency keys go to one partition for 12 minutes, which is longer than a key lasts."""
+    with running(1, node_settings='memory_max = "2GiB"', program="bin/counter", service="counter") as cluster:
+        path, script = "/api/v1/services/counter/counter/", cluster.directory / "keys.lua"
+        for minute in range(12):
             script.write_text(f"local n = 0\nrequest = function() n = n + 1; return wrk.format('POST', '{path}' .. n % 1000 .. '/Add', "
-                              f"""{{['Idempotency-Key'] = '{calls}-' .. n}}, '{{"amount":1}}') end\n""")
-            calls += int(re.search(r"(\d+) requests in", run_wrk(cluster, script, 10))[1])
-            Client(cluster).call(f"{path}new{calls}/Add", {"amount": 1})
+                              f"""{{['Idempotency-Key'] = '{minute}-' .. n}}, '{{"amount":1}}') end\n"""
+                              "delay = function() return 30 end\n")
+            calls = int(re.search(r"(\d+) requests in", run_wrk(cluster, script, 60))[1])
             used = [json.loads(cluster.get(node, "/api/v1/status"))["memory"]["used"] >> 20 for node in "abc"]
             own = status(cluster)["services"][0]
-            print(f"{calls} keyed calls, none refused: {used} MiB used, {own['idempotency_bytes'] >> 10} KiB of keys, "
+            print(f"{calls // 60} keyed calls per second, none refused: {used} MiB used, {own['idempotency_bytes'] >> 20} MiB of keys, "
                   f"the oldest {own['idempotency_oldest_ms']} ms", flush=True)
 
 

@@ -156,10 +156,7 @@ TEST(ConfigError, ReportsMissingKeysAndTables) {
             "demo.toml:4: service.kv.node: unknown key; known are "
             "failover, replication, acknowledge, in_sync_lag_ms, durability, "
             "sync_interval_ms, state, read_lease, clock_drift_ppm, partitions, witnesses, reads, "
-            "conflicts, replicas, coordinator, idempotency_seconds or idempotency_memory");
-  EXPECT_EQ(after_cluster("idempotency_memory = \"33MiB\"\n"),
-            "demo.toml:4: service.kv.idempotency_memory: must be at most 32MiB times the number of "
-            "partitions");
+            "conflicts, replicas, coordinator or idempotency_seconds");
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\ndata = \"d\"\n"),
             "demo.toml:4: node.address: missing");
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\n"),

@@ -32,7 +32,7 @@ TEST(MemoryAccount, FitsAllSharesIntoTheHeadroomFrom128MiBTo64GiB) {
     const auto account = account_of_full_node(mebibytes << 20);
     ASSERT_GE(account->guaranteed(), 1u << 20);
     std::list<memory_claim> claims;
-    for (std::size_t i = 0; i < memory_use_count; ++i) {
+    for (auto i = memory_use_count; i-- > 0;) {  // The idempotency keys come first.
       auto& greedy = claims.emplace_back(account, static_cast<memory_use>(i));
       greedy.set(greedy.limit());
       ASSERT_GE(greedy.bytes(), std::min(account->guaranteed(), greedy.bound()));
@@ -92,11 +92,29 @@ TEST(MemoryAccount, KeepsLargeValuesReadableWhileGapsTakeHalfOfTheHeadroom) {
   EXPECT_GE(account.left_for(memory_use::replies), account.bound(memory_use::replies));
 }
 
+TEST(MemoryAccount, KeepsThePoolOfAFullNodeBesideEarlierKeys) {
+  const auto account = account_of_full_node(256u << 20);
+  const auto before = account->left_for(memory_use::replies);
+  memory_claim keys{account, memory_use::idempotency_keys};
+  keys.set(48u << 20);
+  account->fit_to(rules::memory_headroom(256u << 20) + keys.bytes());
+  EXPECT_GE(account->left_for(memory_use::replies), before);
+  EXPECT_FALSE(keys.is_exceeded());
+}
+
+TEST(MemoryAccount, AdmitsTheKeysOfSmallOwnersAndOfDeletesLongest) {
+  EXPECT_TRUE(rules::has_room_for_key(740, 1000, 64'000, false));
+  EXPECT_FALSE(rules::has_room_for_key(760, 1000, 760, false));
+  EXPECT_TRUE(rules::has_room_for_key(760, 1000, 760, true));
+  EXPECT_TRUE(rules::has_room_for_key(930, 1000, 10, false));
+  EXPECT_FALSE(rules::has_room_for_key(940, 1000, 0, false));
+  EXPECT_TRUE(rules::has_room_for_key(990, 1000, 10, true));
+  EXPECT_FALSE(rules::has_room_for_key(1000, 1000, 0, true));
+}
+
 TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {
-  EXPECT_LE(rules::memory_limit_min(100, 4u << 20), 128u << 20);
-  EXPECT_EQ(rules::memory_limit_min(1000, 0), 481u << 20);
-  EXPECT_EQ(rules::memory_limit_min(1000, 7u << 20), 489u << 20);
-  EXPECT_EQ(rules::memory_limit_min(2, 64u << 20), 640u << 20);
+  EXPECT_LE(rules::memory_limit_min(100), 128u << 20);
+  EXPECT_EQ(rules::memory_limit_min(1000), 481u << 20);
 }
 
 }  // namespace

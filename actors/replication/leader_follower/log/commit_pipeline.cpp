@@ -64,7 +64,7 @@ void commit_pipeline::count_memory() {
 
 void commit_pipeline::append(const entry_content& content) {
   const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content,
-                                  self_->group().limits.idempotency);
+                                  self_->group().limits.idempotency_seconds);
   self_->store().append(entry);
   flush_.last_append_at = self_->now();
   backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at, backlog_.size()});

@@ -189,15 +189,14 @@ class entry_builder final : public capnp::MessageBuilder {
 }  // namespace
 
 log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content,
-                       const idempotency_limits& keys) {
+                       std::uint32_t idempotency_seconds) {
   entry_builder message{encoded_words(content)};
   auto root = message.initRoot<message::LogEntry>();
   root.setIndex(index.value);
   root.setEpoch(epoch.value);
   root.setCreatedMillis(content.created_ms);
   root.setLeader(content.leader.value);
-  root.setIdempotencySeconds(keys.age_seconds);
-  root.setIdempotencyBytes(keys.bytes);
+  root.setIdempotencySeconds(idempotency_seconds);
   root.setAssignmentVersion(content.assignment_version);
   if (!content.async_requests.empty())
     encode_async_requests(

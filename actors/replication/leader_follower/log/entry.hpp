@@ -5,7 +5,6 @@
 
 #include "actors/replication/leader_follower/membership/configuration.hpp"
 #include "actors/replication/leader_follower/recovery/rollback_detector.hpp"
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
 #include "runtime/service/request_changes.hpp"
@@ -78,9 +77,9 @@ struct entry_content {
   }
 };
 
-/// Encodes an entry. Each replica trims its idempotency keys to `keys` when it applies the entry.
+/// Encodes an entry. The entry's idempotency keys last for `idempotency_seconds`.
 log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content,
-                       const idempotency_limits& keys = {});
+                       std::uint32_t idempotency_seconds = UINT32_MAX);
 
 /// Reads an encoded log entry without copying the bytes.
 class entry_reader {

@@ -7,6 +7,33 @@
 
 namespace understudy::raft {
 
+namespace {
+
+constexpr std::size_t session_header_bytes = 28;
+constexpr std::size_t reply_header_bytes = 12;
+
+void put_session(std::string& to, std::uint64_t id, std::uint64_t first_open,
+                 std::uint64_t last_used, std::size_t replies) {
+  put_u64(to, id);
+  put_u64(to, first_open);
+  put_u64(to, last_used);
+  put_u32(to, static_cast<std::uint32_t>(replies));
+}
+
+void put_reply(std::string& to, std::uint64_t sequence, const std::string& reply) {
+  put_u64(to, sequence);
+  put_u32(to, static_cast<std::uint32_t>(reply.size()));
+  to.append(reply);
+}
+
+/// Returns the lifetime of a saved key in seconds. Snapshots from before keys had a lifetime have
+/// the value 1, and get the default of that time.
+std::uint32_t saved_key_seconds(std::uint64_t lifetime_ms) {
+  return lifetime_ms == 1 ? 86'400 : static_cast<std::uint32_t>(lifetime_ms / 1000);
+}
+
+}  // namespace
+
 std::string idempotent_outcome::encode() const {
   std::string bytes;
   put_u32(bytes, owner);
@@ -26,7 +53,7 @@ bool client_sessions::contains(session_id session) const {
 }
 
 std::size_t client_sessions::size() const {
-  return clients_.size() + idempotency_keys_.size();
+  return clients_.size() + keys_.size();
 }
 
 request_sequence client_sessions::first_open(session_id session) const {
@@ -35,7 +62,7 @@ request_sequence client_sessions::first_open(session_id session) const {
 }
 
 const std::string* client_sessions::find(session_id session, request_sequence sequence) const {
-  return is_idempotency_session(session) ? idempotency_keys_.find(session.value)
+  return is_idempotency_session(session) ? keys_.find(session.value)
                                          : clients_.find(session, sequence);
 }
 
@@ -52,77 +79,73 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
 }
 
 void client_sessions::record(session_id session, request_sequence sequence, std::string reply,
-                             log_index index, std::int64_t time_ms) {
+                             log_index index, std::int64_t time_ms,
+                             std::uint32_t idempotency_seconds) {
   if (is_idempotency_session(session)) {
-    const auto outcome = idempotent_outcome::decode(reply);
-    idempotency_keys_.insert(session.value,
-                             {outcome.owner, time_ms, reply.size(), std::move(reply)});
+    const auto owner = idempotent_outcome::decode(reply).owner;
+    const auto lifetime = sequence == idempotent_outcome::sequence
+                              ? key_lifetime{idempotency_seconds}
+                              : key_lifetime{static_cast<std::uint32_t>(sequence.value), true};
+    keys_.insert(session.value, {std::move(reply), time_ms, lifetime, owner});
   } else if (contains(session)) {
     clients_.put(session, sequence, std::move(reply), index.value);
   }
 }
 
-void client_sessions::trim_keys(std::int64_t time_ms, const idempotency_limits& limits) {
-  idempotency_keys_.expire(time_ms, limits.age_ms());
-  idempotency_keys_.shrink_to(limits.bytes);
-}
-
-void client_sessions::forget_all_keys(std::int64_t time_ms) {
-  idempotency_keys_ = {};
-  idempotency_keys_.mark_evicted_until(time_ms);
-}
-
-void client_sessions::save(std::string& to) const {
-  const auto put_session = [&to](std::uint64_t id, request_sequence first_open,
-                                 std::uint64_t last_used, std::size_t replies) {
-    put_u64(to, id);
-    put_u64(to, first_open.value);
-    put_u64(to, last_used);
-    put_u32(to, static_cast<std::uint32_t>(replies));
-  };
-  const auto put_reply = [&to](request_sequence sequence, const std::string& reply) {
-    put_u64(to, sequence.value);
-    put_u32(to, static_cast<std::uint32_t>(reply.size()));
-    to.append(reply);
-  };
+void client_sessions::save_clients(std::string& to) const {
   for (const auto& [session, s] : clients_) {
-    put_session(session.value, s.first_open, s.last_used, s.replies.size());
-    for (const auto& [sequence, reply] : s.replies) put_reply(sequence, reply);
+    put_session(to, session.value, s.first_open.value, s.last_used, s.replies.size());
+    for (const auto& [sequence, reply] : s.replies) put_reply(to, sequence.value, reply);
   }
-  idempotency_keys_.for_each(
-      [&](std::uint64_t key, std::int64_t time_ms, const std::string& outcome) {
-        put_session(key, idempotent_outcome::sequence, static_cast<std::uint64_t>(time_ms), 1);
-        put_reply(idempotent_outcome::sequence, outcome);
-      });
-  // A key without a reply stands for all forgotten keys.
-  if (const auto until_ms = idempotency_keys_.evicted_until_ms(); until_ms >= 0)
-    put_session(all_keys_session.value, {}, static_cast<std::uint64_t>(until_ms), 0);
+}
+
+/// A key is saved as a session with one reply. The session's `first_open` is the key's lifetime in
+/// milliseconds, and its `last_used` is the key's time.
+std::optional<idempotency_table::cursor> client_sessions::save_keys(
+    idempotency_table::cursor position, std::size_t bytes_max, std::string& to) const {
+  const auto rest = keys_.scan(position, bytes_max, [&to](std::uint64_t key, const auto& kept) {
+    const std::uint64_t seconds = kept.lifetime.seconds;
+    put_session(to, key, seconds * 1000, static_cast<std::uint64_t>(kept.time_ms), 1);
+    put_reply(to, kept.lifetime.is_temporary ? seconds : idempotent_outcome::sequence.value,
+              kept.result);
+  });
+  // A key without a reply stands for all forgotten keys, including those that expired during the
+  // scan.
+  if (const auto until_ms = keys_.forgotten_until_ms(); !rest && until_ms >= 0)
+    put_session(to, all_keys_session.value, 0, static_cast<std::uint64_t>(until_ms), 0);
+  return rest;
+}
+
+std::size_t client_sessions::saved_key_bytes() const {
+  return keys_.bytes() - keys_.size() * (idempotency_table::overhead_bytes - session_header_bytes -
+                                         reply_header_bytes);
 }
 
 bool client_sessions::load(std::string_view from) {
   while (!from.empty()) {
-    if (from.size() < 28) return false;
+    if (from.size() < session_header_bytes) return false;
     const session_id session{get_u64(from.data())};
+    const auto first_open = get_u64(from.data() + 8);
     const auto last_used = get_u64(from.data() + 16);  // A log index, or the time of a key.
     const bool is_client = !is_idempotency_session(session);
     if (is_client) {
       clients_.touch(session, last_used);
-      clients_.advance(session, {get_u64(from.data() + 8)});
+      clients_.advance(session, {first_open});
     }
     const auto replies = get_u32(from.data() + 24);
-    from.remove_prefix(28);
+    from.remove_prefix(session_header_bytes);
     if (!is_client && replies == 0)
-      idempotency_keys_.mark_evicted_until(static_cast<std::int64_t>(last_used));
+      keys_.mark_forgotten_until(static_cast<std::int64_t>(last_used));
     for (std::uint32_t i = 0; i < replies; ++i) {
-      if (from.size() < 12) return false;
+      if (from.size() < reply_header_bytes) return false;
       const request_sequence sequence{get_u64(from.data())};
       const auto length = get_u32(from.data() + 8);
-      from.remove_prefix(12);
+      from.remove_prefix(reply_header_bytes);
       if (length > from.size() ||
           (is_client && !clients_.find(session)->replies.is_newest(sequence)))
         return false;
       record(session, sequence, std::string{from.substr(0, length)}, {last_used},
-             static_cast<std::int64_t>(last_used));
+             static_cast<std::int64_t>(last_used), saved_key_seconds(first_open));
       from.remove_prefix(length);
     }
   }

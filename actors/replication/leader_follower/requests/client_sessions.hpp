@@ -8,19 +8,20 @@
 ///
 /// A client may attach an idempotency key, its own identifier for a request. The log entry then has
 /// a second outcome, of an artificial session that is derived from the key. The table keeps these
-/// outcomes in an idempotency_cache, so a retry is deduplicated even from another session or node.
+/// outcomes in an idempotency_table, so a retry is deduplicated even from another session or node.
 ///
-/// Only the log decides which keys are forgotten: each entry carries its time and its leader's
-/// limits. If a replica used its own settings or clock, the tables would differ while a change of
-/// the settings reaches the nodes.
+/// Only the log decides when a key expires: each entry carries its time and its leader's
+/// `idempotency_seconds`. If a replica used its own settings or clock, it could forget a key while
+/// the leader still promises to know it.
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "actors/replication/replica/requests/session_table.hpp"
 #include "messages/ids.hpp"
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -54,7 +55,9 @@ constexpr bool is_idempotency_session(session_id session) {
 
 /// The result of a request with an idempotency key, as the outcome of the key's session.
 struct idempotent_outcome {
-  static constexpr request_sequence sequence{1};  ///< The sequence number of the outcome.
+  /// The sequence number of the outcome, unless the key is temporary. The sequence number of a
+  /// temporary key is its lifetime in seconds.
+  static constexpr request_sequence sequence{1};
 
   std::uint32_t owner = 0;        ///< See key_owner().
   std::uint64_t fingerprint = 0;  ///< See request_fingerprint().
@@ -80,26 +83,25 @@ class client_sessions {
   /// `first_open`, the lowest sequence number for which the client still awaits a reply. `index` is
   /// the index of the log entry being applied.
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
-  /// Stores a reply of the log entry `index`. Only an idempotency key needs the entry's `time_ms`.
+  /// Stores a reply of the log entry `index`. Only an idempotency key needs the entry's `time_ms`
+  /// and `idempotency_seconds`.
   void record(session_id session, request_sequence sequence, std::string reply, log_index index,
-              std::int64_t time_ms = 0);
-  /// Forgets the idempotency keys beyond `limits`. Both arguments must come from a log entry.
-  void trim_keys(std::int64_t time_ms, const idempotency_limits& limits);
-  /// Forgets all keys, including those of another cluster, up to the time of a log entry. A backup
-  /// has the changes of earlier requests, but not their keys.
-  void forget_all_keys(std::int64_t time_ms);
-  idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
-  /// Returns false if the table has every key that `owner` has used since the group time
-  /// `since_ms`.
-  bool may_have_forgotten_key(std::uint32_t owner, std::int64_t since_ms) const {
-    return idempotency_keys_.may_have_evicted(owner, since_ms);
-  }
+              std::int64_t time_ms = 0, std::uint32_t idempotency_seconds = UINT32_MAX);
+  idempotency_table& keys() { return keys_; }
+  const idempotency_table& keys() const { return keys_; }
 
   std::size_t size() const;
 
-  // Appends the snapshot encoding of all sessions to `to`.
-  void save(std::string& to) const;
-  /// Adds the sessions from the output of save(). Returns false if the bytes are malformed.
+  /// Appends the snapshot encoding of the clients' sessions to `to`.
+  void save_clients(std::string& to) const;
+  /// Appends the snapshot encoding of at most about `bytes_max` of the idempotency keys at
+  /// `position` to `to`. Returns the position of the remaining keys, or nullopt if there are none.
+  std::optional<idempotency_table::cursor> save_keys(idempotency_table::cursor position,
+                                                     std::size_t bytes_max, std::string& to) const;
+  /// Returns about how many bytes the idempotency keys take in a snapshot.
+  std::size_t saved_key_bytes() const;
+  /// Adds the sessions from the output of save_clients() or save_keys(). Returns false if the bytes
+  /// are malformed.
   [[nodiscard]] bool load(std::string_view from);
 
  private:
@@ -109,7 +111,7 @@ class client_sessions {
   std::size_t sessions_max_;
   // Separate tables keep idempotency keys from evicting clients.
   table clients_;  ///< The logical time is the log index.
-  idempotency_cache<std::string> idempotency_keys_;
+  idempotency_table keys_;
 };
 
 }  // namespace understudy::raft

@@ -11,10 +11,6 @@ using std::chrono::milliseconds;
 
 /// The clock is slewed by at most 1 ms for every slew_divisor elapsed milliseconds.
 constexpr std::int64_t slew_divisor = 128;
-/// If the group clock is behind by more than this threshold, the clock steps forward instead of
-/// slewing. Such an offset occurs only if the machines booted without a valid clock or were
-/// suspended. No lock lasts that long, and slewing would take years.
-constexpr std::int64_t step_threshold_ms = milliseconds{std::chrono::hours{24}}.count();
 
 }  // namespace
 
@@ -81,7 +77,9 @@ std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& pe
   const auto median = median_of(peer_clocks.readings(local_clock));
   const auto offset = std::clamp(ms_, median.low_ms, median.high_ms) - ms_;
   const auto slew_max = take_slew_budget();
-  ms_ += offset > step_threshold_ms ? offset : std::clamp(offset, -slew_max, slew_max);
+  const bool steps = offset > clock_step_threshold_ms;
+  if (steps) step_ms_ += offset;
+  ms_ += steps ? offset : std::clamp(offset, -slew_max, slew_max);
   return ms_;
 }
 

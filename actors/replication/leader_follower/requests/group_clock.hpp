@@ -22,6 +22,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 namespace understudy::raft {
 
@@ -54,6 +55,8 @@ class group_clock {
   /// Suppose that the clock is 1 s behind the wall clocks, and all replicas restart. The clock then
   /// jumps ahead, so that all earlier entries seem 1 s older than they are.
   std::int64_t earliest_ms(std::int64_t now_ms, std::int64_t age_ms) const;
+  /// Returns how far now_ms() has stepped the clock since the last call, which is usually 0.
+  std::int64_t take_step_ms() { return std::exchange(step_ms_, 0); }
 
  private:
   void tick(time_point now);
@@ -71,6 +74,7 @@ class group_clock {
   std::int64_t ms_since_slew_ = 0;
   std::int64_t first_set_ms_ = 0;   ///< The time that the first set() has set.
   std::int64_t first_jump_ms_ = 0;  ///< How far that time was ahead of the log, or 0 without a log.
+  std::int64_t step_ms_ = 0;
   bool has_entry_ = false;
   bool synced_ = false;
   bool is_leader_ = false;

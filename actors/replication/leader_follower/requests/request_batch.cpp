@@ -230,14 +230,10 @@ request_batch::reply_type request_batch::execute_one(session_id session,
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     session_id session, std::uint64_t key, message::Request::Reader request,
     const batch_limits& limits) {
-  const auto* stored =
-      uncommitted_.find_reply(idempotency_session(key), idempotent_outcome::sequence);
+  const auto* stored = uncommitted_.find_key(key);
   const request_sequence sequence{request.getSequence()};
   if (stored == nullptr) {
-    const std::int64_t age_ms = request.getRetryAgeMillis();
-    if (age_ms == 0 || !uncommitted_.committed_sessions().may_have_forgotten_key(
-                           key_owner(request), uncommitted_.clock().earliest_ms(now_ms(), age_ms)))
-      return std::nullopt;
+    if (!may_have_forgotten_key(request)) return std::nullopt;
     rejection forgotten{
         message::Reason::FORGOTTEN,
         "the retry was not executed, because the service may have forgotten an earlier "
@@ -257,6 +253,16 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
   auto reply = repeated_reply(sequence, first.reply);
   reply.is_repeated_write = true;
   return reply;
+}
+
+bool request_batch::may_have_forgotten_key(message::Request::Reader retry) {
+  if (retry.getRetryAgeMillis() == 0) return false;
+  const auto now = now_ms();
+  const auto first_attempt_ms =
+      std::max<std::int64_t>(uncommitted_.clock().earliest_ms(now, retry.getRetryAgeMillis()), 0);
+  const auto temporary_ms = std::int64_t{retry.getTemporaryKeySeconds()} * 1000;
+  return first_attempt_ms <= uncommitted_.committed_sessions().keys().forgotten_until_ms() ||
+         (temporary_ms > 0 && first_attempt_ms + temporary_ms <= now);
 }
 
 /// An open request and its reply are records, which last longer or shorter than the key. The kept
@@ -283,13 +289,12 @@ request_batch::reply_type request_batch::find_late_reply(session_id session,
 /// Adds the outcome of the key's artificial session to the log entry being built.
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
-  auto bytes = idempotent_outcome{key_owner(request), fingerprint_of(request),
-                                  kept_reply(reply, group_.limits.idempotency)}
-                   .encode();
+  auto bytes =
+      idempotent_outcome{key_owner(request), fingerprint_of(request), kept_reply(reply)}.encode();
   bytes_ += bytes.size();
-  uncommitted_.add(
-      request_outcome{idempotency_session(key), idempotent_outcome::sequence, std::move(bytes)},
-      next_index);
+  const auto sequence = std::max(idempotent_outcome::sequence, {request.getTemporaryKeySeconds()});
+  uncommitted_.add(request_outcome{idempotency_session(key), sequence, std::move(bytes)},
+                   next_index);
 }
 
 request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
@@ -345,6 +350,12 @@ request_batch::reply_type request_batch::run_handler(session_id session,
     return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
+  if (request.getIdempotencyKey() != 0)
+    if (auto refused =
+            check_key_room(node_, group_.service.name(), group_.partition,
+                           uncommitted_.committed_sessions().keys().bytes_of(key_owner(request)),
+                           view.counts_as_delete(), stores_records(limits)))
+      return reject(session, sequence, std::move(*refused));
   if (next_index > limits.last_timely_index &&
       bytes_ + total_bytes >= group_.limits.append_bytes / 4)
     return reject(session, sequence,

@@ -98,6 +98,8 @@ class request_batch {
   std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,
                                                   message::Request::Reader request,
                                                   const batch_limits& limits);
+  /// Returns true if the first attempt of `retry` may have stored a key that is gone by now.
+  bool may_have_forgotten_key(message::Request::Reader retry);
   /// Executes `lookup`, a result of make_late_reply_lookup(), and returns the answer to the retry.
   reply_type find_late_reply(session_id session, capnp::MessageBuilder& lookup,
                              rejection if_missing, const batch_limits& limits);

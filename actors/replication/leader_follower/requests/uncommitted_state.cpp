@@ -108,6 +108,13 @@ const std::string* uncommitted_state::find_reply(session_id session,
   return store_.sessions.find(session, sequence);
 }
 
+const std::string* uncommitted_state::find_key(std::uint64_t key) const {
+  const auto session = idempotency_session(key);
+  const auto pending = replies_.find(session);
+  return pending != replies_.end() ? pending->second.begin()->second
+                                   : store_.sessions.keys().find(session.value);
+}
+
 entry_content& uncommitted_state::ensure_open_entry(log_index index) {
   if (!std::exchange(has_open_entry_, true)) entries_.push_back({index, {}});
   return entries_.back().content;

@@ -24,31 +24,31 @@ std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessi
       info.id, bytes,
       info.contains_records() ? snapshot_records::embedded : snapshot_records::external);
   add_block(info, snapshot_block_kind::sessions, bytes,
-            [&](std::string& out) { sessions.save(out); });
+            [&](std::string& out) { sessions.save_clients(out); });
   add_block(info, snapshot_block_kind::epochs, bytes, [&](std::string& out) { epochs.save(out); });
   if (!mutant(bug::configuration_not_in_snapshot))
     add_block(info, snapshot_block_kind::members, bytes,
               [&](std::string& out) { members.save(out); });
+  if (!info.contains_records())
+    add_block(info, snapshot_block_kind::store, bytes,
+              [&](std::string& out) { encode_store(info.store, out); });
   return bytes;
+}
+
+std::optional<idempotency_table::cursor> encode_snapshot_keys(
+    const snapshot_info& info, const client_sessions& sessions, idempotency_table::cursor position,
+    std::size_t bytes_max, std::string& out, std::uint64_t out_offset) {
+  const auto block_start = begin_block(out);
+  const auto rest = sessions.save_keys(position, bytes_max, out);
+  end_block(info.id, snapshot_block_kind::sessions, out, block_start, out_offset + block_start);
+  return rest;
 }
 
 void encode_snapshot_end(const snapshot_info& info, std::string& out, std::uint64_t offset) {
   const auto block_start = begin_block(out);
-  encode_footer({info.consistent_index, info.records}, out);
+  // The footer counts only the records embedded in the file.
+  encode_footer({info.consistent_index, info.contains_records() ? info.records : 0}, out);
   end_block(info.id, snapshot_block_kind::end, out, block_start, offset);
-}
-
-std::string encode_snapshot_without_records(const snapshot_info& info,
-                                            const client_sessions& sessions,
-                                            const epoch_history& epochs,
-                                            const group_configuration& members) {
-  auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
-  add_block(info, snapshot_block_kind::store, bytes,
-            [&](std::string& out) { encode_store(info.store, out); });
-  auto empty_info = info;
-  empty_info.records = 0;  // The footer counts only the records embedded in the file.
-  encode_snapshot_end(empty_info, bytes, bytes.size());
-  return bytes;
 }
 
 }  // namespace understudy::raft

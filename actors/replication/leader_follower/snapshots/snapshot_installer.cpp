@@ -57,23 +57,29 @@ std::optional<status> snapshot_installer::start_loading(const log_files& files,
 }
 
 /// Flushes a disk-based engine and writes a snapshot file that references the engine's files. This
-/// small file replaces the received snapshot.
+/// file replaces the received snapshot.
 status snapshot_installer::write_metadata_snapshot(const log_files& files,
                                                    persistent_state& records,
                                                    loaded_snapshot& snapshot) const {
   if (auto settled = records.flush_and_wait(); !settled) return settled;
   snapshot.info.store = records.name();
-  const auto bytes = encode_snapshot_without_records(snapshot.info, snapshot.sessions,
-                                                     snapshot.epochs, snapshot.members);
   auto& disk = *files.storage;
   const auto partial_path = path(files, snapshot_kind::partial);
   auto opened = disk.open(partial_path, open_mode::create);
   if (!opened) return opened.error();
   if (auto truncated = (*opened)->truncate(0); !truncated) return truncated;
-  if (auto written = (*opened)->write_at(0, std::as_bytes(std::span{bytes})); !written)
-    return written;
+  auto& info = snapshot.info;
+  auto bytes = encode_snapshot_prefix(info, snapshot.sessions, snapshot.epochs, snapshot.members);
+  info.bytes = 0;
+  for (std::optional keys = snapshot.sessions.keys().begin_scan(); keys; bytes.clear()) {
+    keys = encode_snapshot_keys(info, snapshot.sessions, *keys, group_limits{}.snapshot_chunk_bytes,
+                                bytes, info.bytes);
+    if (!keys) encode_snapshot_end(info, bytes, info.bytes + bytes.size());
+    if (auto written = (*opened)->write_at(info.bytes, std::as_bytes(std::span{bytes})); !written)
+      return written;
+    info.bytes += bytes.size();
+  }
   if (auto synced = (*opened)->sync(); !synced) return synced;
-  snapshot.info.bytes = bytes.size();
   return disk.rename(partial_path, path(files, snapshot_kind::installed));
 }
 

@@ -51,15 +51,15 @@ struct snapshot_manager::chunk_writer {
   std::uint64_t records = 0;  ///< Number of records encoded so far.
   bool is_last = false;
   status outcome = done{};
-  /// The engine cursor from which the job reads records, or null if the role actor fills the
-  /// chunks.
+  /// The engine cursor from which the job reads records if `bytes` is empty, or null if the role
+  /// actor fills all chunks.
   std::shared_ptr<record_cursor> cursor = {};
   snapshot_info info = {};    ///< Used only with `cursor`.
   std::size_t bytes_max = 0;  ///< The chunk size. Used only with `cursor`.
 
   void run() noexcept {
     outcome = files->allocation_gate.enter([this]() -> status {
-      if (handle && cursor)
+      if (bytes.empty())
         if (auto filled = fill_chunk(); !filled) return filled;
       if (!handle) {
         if (auto removed = remove_abandoned(*files, path); !removed) return removed;
@@ -74,7 +74,6 @@ struct snapshot_manager::chunk_writer {
   }
 
   status fill_chunk() {
-    bytes.clear();
     const auto block = begin_block(bytes);
     auto has_more = cursor->read(bytes_max, [this](std::string_view key, std::string_view value) {
       encode_record(key, value, bytes);
@@ -165,15 +164,22 @@ bool snapshot_manager::is_redundant(const snapshot_info& info) const {
          !is_requested();
 }
 
+/// Returns the size of the records and the idempotency keys.
+std::uint64_t snapshot_manager::data_bytes() const {
+  return store_->state->bytes() + store_->sessions.saved_key_bytes();
+}
+
 bool snapshot_manager::is_disk_tight() const {
   return store_->log->is_full() || (space_ && space_->is_exhausted());
 }
 
 /// Returns false if the snapshot must wait for disk space.
 bool snapshot_manager::reserve_space(bool has_records) {
+  const auto bytes = has_records ? data_bytes() : store_->sessions.saved_key_bytes();
+  if (!has_records && bytes <= limits_.snapshot_chunk_bytes) return true;
   // On a full disk, the reserve is gone, and a snapshot can only help.
-  if (!space_ || !has_records || store_->log->is_full()) return true;
-  reserved_space_ = space_->reserve_for_snapshot(store_->state->bytes());
+  if (!space_ || store_->log->is_full()) return true;
+  reserved_space_ = space_->reserve_for_snapshot(bytes);
   return reserved_space_ != nullptr;
 }
 
@@ -189,7 +195,9 @@ bool snapshot_manager::is_due() const {
   if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
   if (would_free_space()) return true;
-  const auto bytes_min = last != nullptr && stored() == nullptr ? last->bytes : 0;
+  const auto bytes_min = last == nullptr       ? 0
+                         : stored() == nullptr ? last->bytes
+                                               : store_->sessions.saved_key_bytes();
   return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
 }
 
@@ -198,7 +206,7 @@ bool snapshot_manager::is_due() const {
 /// engine then frees. Returns false during a snapshot transfer, which blocks compaction.
 bool snapshot_manager::would_free_space() const {
   if (!is_disk_tight() || !pinned_.empty()) return false;
-  const auto data = store_->state->bytes();
+  const auto data = data_bytes();
   if (stored() != nullptr)
     return !store_->log->is_full() &&
            (store_->log->sealed_bytes() > 0 || data + data / 32 < newest_data_bytes_);
@@ -208,8 +216,7 @@ bool snapshot_manager::would_free_space() const {
 
 void snapshot_manager::advance() {
   if (!owner_) return;
-  if (stored() != nullptr)
-    newest_data_bytes_ = std::max(newest_data_bytes_, store_->state->bytes());
+  if (stored() != nullptr) newest_data_bytes_ = std::max(newest_data_bytes_, data_bytes());
   // On a full disk, drop the entries kept only for retention.
   if (is_disk_tight()) compact();
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
@@ -224,34 +231,45 @@ void snapshot_manager::advance() {
     finalize();
 }
 
+/// Starts a snapshot of the applied state, and fills its first chunk.
 void snapshot_manager::prepare(store_name records) {
   const auto epoch = store_->log->epoch_at(store_->applied);
   ensure(epoch.has_value(), store_->applied.value);
   current_ = {};
   current_.store = std::move(records);
   current_.id = {store_->applied, *epoch, ports_.random->next()};
+  current_.consistent_index = current_.id.index;
+  next_keys_ = store_->sessions.keys().begin_scan();
   next_slot_ = 0;
   bookmark_ = {};
   writer_ = std::make_shared<chunk_writer>();
   writer_->files = files_;
   writer_->path = path_in(files_->directory, name_of(current_, snapshot_kind::partial));
+  writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
+                                          store_->configurations.at(current_.id.index));
+  add_keys_to_chunk();
+}
+
+/// Appends the next idempotency keys to the chunk buffer. A snapshot without records ends after the
+/// last key.
+void snapshot_manager::add_keys_to_chunk() {
+  auto& bytes = writer_->bytes;
+  next_keys_ = encode_snapshot_keys(current_, store_->sessions, *next_keys_,
+                                    limits_.snapshot_chunk_bytes, bytes, writer_->offset);
+  if (next_keys_ || current_.contains_records()) return;
+  writer_->is_last = true;
+  encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
 }
 
 void snapshot_manager::start_periodic() {
   auto* on_disk = stored();
   prepare(on_disk != nullptr ? on_disk->name() : store_name{});
   store_->bytes_since_snapshot = 0;
-  newest_data_bytes_ = store_->state->bytes();
-  const auto& members = store_->configurations.at(current_.id.index);
+  newest_data_bytes_ = data_bytes();
   if (on_disk == nullptr) {
-    writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history, members);
     phase_ = phase::scanning;
     return write_chunk();
   }
-  current_.consistent_index = current_.id.index;
-  writer_->bytes =
-      encode_snapshot_without_records(current_, store_->sessions, store_->history, members);
-  writer_->is_last = true;
   phase_ = phase::flushing_state;
   on_disk->request_flush();
   await_state_flush();
@@ -261,12 +279,9 @@ void snapshot_manager::start_periodic() {
 /// point-in-time cursor.
 void snapshot_manager::start_full() {
   prepare({});
-  current_.consistent_index = current_.id.index;
   writer_->cursor = stored()->open_cursor();
   writer_->info = current_;
   writer_->bytes_max = limits_.snapshot_chunk_bytes;
-  writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history,
-                                          store_->configurations.at(current_.id.index));
   phase_ = phase::scanning;
   write_chunk();
 }
@@ -287,7 +302,6 @@ void snapshot_manager::await_state_flush() {
 /// scan is complete.
 void snapshot_manager::fill_chunk() {
   auto& bytes = writer_->bytes;
-  bytes.clear();
   const auto block = begin_block(bytes);
   scan_budget budget{scan_budget::default_steps, bookmark_};
   next_slot_ =
@@ -326,7 +340,11 @@ void snapshot_manager::on_chunk_written() {
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
                      (ports_.clock->now() - chunk_started_at_);
   ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {
-                        if (!self.writer_->cursor) self.fill_chunk();
+                        self.writer_->bytes.clear();
+                        if (self.next_keys_)
+                          self.add_keys_to_chunk();
+                        else if (!self.writer_->cursor)
+                          self.fill_chunk();
                         self.write_chunk();
                       }));
 }

@@ -10,8 +10,11 @@
 /// one chunk in memory. Loading such a snapshot requires the log entries applied during the scan.
 /// The file therefore gets its final name only once those entries are synced.
 ///
+/// The idempotency keys precede the records, and are written in chunks too. The snapshot gets those
+/// keys of its log index that have not expired by the time of their chunk.
+///
 /// For a disk-based state (persistent_state.hpp), the manager flushes the engine and writes only a
-/// small file that references the engine's files. A full snapshot is written only to be sent to a
+/// file that references the engine's files. A full snapshot is written only to be sent to a
 /// follower, and is deleted when no longer needed.
 ///
 /// A role change abandons the snapshot in progress. After a disk error or a full disk, the manager
@@ -20,11 +23,13 @@
 /// Invariant: the log is never compacted beyond the newest snapshot.
 
 #include "actors/replication/leader_follower/group.hpp"
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <memory>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -86,6 +91,7 @@ class snapshot_manager {
   }
   persistent_state* stored() const;
   const snapshot_info* newest_sendable() const;
+  std::uint64_t data_bytes() const;
   bool is_disk_tight() const;
   bool reserve_space(bool has_records);
   bool is_due() const;
@@ -98,6 +104,7 @@ class snapshot_manager {
   void start_full();
   void prepare(store_name records);
   void await_state_flush();
+  void add_keys_to_chunk();
   void fill_chunk();
   void write_chunk();
   void on_chunk_written();
@@ -110,7 +117,7 @@ class snapshot_manager {
   understudy::ports ports_;
   std::shared_ptr<log_files> files_;
   std::vector<snapshot_info> retained_;  ///< Newest first.
-  std::uint64_t newest_data_bytes_;      ///< The size of the records in the newest snapshot.
+  std::uint64_t newest_data_bytes_;      ///< The data_bytes() of the newest snapshot.
   std::multiset<snapshot_id> pinned_;
   std::shared_ptr<owner_token> owner_token_;
   caf::actor owner_;
@@ -120,7 +127,8 @@ class snapshot_manager {
   std::shared_ptr<void> reserved_space_;  ///< Held while a snapshot is in progress.
 
   phase phase_ = phase::idle;
-  snapshot_info current_;  ///< The snapshot in progress.
+  snapshot_info current_;                               ///< The snapshot in progress.
+  std::optional<idempotency_table::cursor> next_keys_;  ///< Empty once all keys are written.
   std::uint32_t next_slot_ = 0;
   slot_bookmark bookmark_;
   std::shared_ptr<chunk_writer> writer_;

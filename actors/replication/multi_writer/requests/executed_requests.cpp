@@ -1,5 +1,6 @@
 #include "actors/replication/multi_writer/requests/executed_requests.hpp"
 
+#include "runtime/core/bytes.hpp"
 #include "runtime/core/mutants.hpp"
 
 #include <string>
@@ -9,14 +10,24 @@ namespace understudy::multi_writer {
 
 void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
                                      const request_metadata& metadata) {
-  const auto key = metadata.idempotency_key;
-  if (key == 0) return;
-  // A replay of the log may meet a key that expired and was used again. The later use counts.
-  if (idempotency_keys_.find(key) != nullptr) expire_keys(written_at.ms());
-  outcome stored{{.text = {}, .body = std::string{metadata.reply}}, entry, metadata.fingerprint};
-  idempotency_keys_.insert(key, {metadata.owner, written_at.ms(),
-                                 sizeof stored + metadata.reply.size(), std::move(stored)});
-  idempotency_keys_.shrink_to(limits_.idempotency.bytes);
+  if (metadata.idempotency_key == 0) return;
+  std::string result;
+  result.reserve(3 * sizeof(std::uint64_t) + metadata.reply.size());
+  for (const auto each : {entry.origin.value, entry.number, metadata.fingerprint})
+    put_u64(result, each);
+  result += metadata.reply;
+  keys_.insert(metadata.idempotency_key,
+               {std::move(result), written_at.ms(), {limits_.idempotency_seconds}, metadata.owner});
+}
+
+std::optional<executed_requests::outcome> executed_requests::find_by_idempotency_key(
+    std::uint64_t idempotency_key) const {
+  const auto* result = keys_.find(idempotency_key);
+  if (result == nullptr) return std::nullopt;
+  const auto* numbers = result->data();
+  return outcome{{.text = {}, .body = result->substr(24)},
+                 {{get_u64(numbers)}, get_u64(numbers + 8)},
+                 get_u64(numbers + 16)};
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,

@@ -6,7 +6,7 @@
 /// Beyond the limits on sessions and bytes, the least recently used session is evicted.
 ///
 /// A retry under an idempotency key can arrive at any replica. The table therefore learns such
-/// replies from the applied entries (request_metadata.hpp), and keeps them in an idempotency_cache.
+/// replies from the applied entries (request_metadata.hpp), and keeps them in an idempotency_table.
 /// Each replica forgets keys on its own, because they are no part of the replicated state.
 ///
 /// Invariant: every evicted request has a timestamp of at most `evicted_until_`, and a request is
@@ -14,12 +14,13 @@
 /// `evicted_until_` has therefore not been executed. Older unknown requests are rejected.
 
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "actors/replication/replica/requests/reply_cache.hpp"
 #include "actors/replication/replica/requests/session_table.hpp"
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 
 namespace understudy::multi_writer {
 
@@ -28,7 +29,7 @@ class executed_requests {
   struct bounds {
     std::size_t sessions_max = 16'384;
     std::size_t bytes_max = 64u << 20;  ///< The total size of the replies of all sessions.
-    idempotency_limits idempotency = {};
+    std::uint32_t idempotency_seconds = UINT32_MAX;
   };
   struct outcome {
     reply_cache::cached_reply reply;
@@ -48,11 +49,8 @@ class executed_requests {
   /// Records the reply of a local or remote entry, if the entry's request had an idempotency key.
   void record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
                     const request_metadata& metadata);
-  /// Forgets the idempotency keys that are too old at the cluster time `now_ms`.
-  void expire_keys(std::int64_t now_ms) {
-    idempotency_keys_.expire(now_ms, limits_.idempotency.age_ms());
-  }
-  idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
+  idempotency_table& keys() { return keys_; }
+  const idempotency_table& keys() const { return keys_; }
   /// Records the outcome of a fresh request. `now` is the replica's latest timestamp.
   void record_outcome(session_id session, request_sequence sequence, outcome stored,
                       crdt::hlc_timestamp now);
@@ -71,10 +69,8 @@ class executed_requests {
   const outcome* find(session_id session, request_sequence sequence) const {
     return sessions_.find(session, sequence);
   }
-  /// Returns null if no entry with this key is known.
-  const outcome* find_by_idempotency_key(std::uint64_t idempotency_key) const {
-    return idempotency_keys_.find(idempotency_key);
-  }
+  /// Returns nullopt if no entry with this key is known.
+  std::optional<outcome> find_by_idempotency_key(std::uint64_t idempotency_key) const;
 
   std::size_t sessions() const { return sessions_.size(); }
   std::size_t bytes() const { return sessions_.bytes(); }
@@ -87,7 +83,8 @@ class executed_requests {
   bounds limits_;
   /// The logical time of a session is the timestamp of the session's newest outcome.
   session_table<outcome, size_of> sessions_;
-  idempotency_cache<outcome> idempotency_keys_;
+  idempotency_table
+      keys_;  ///< A result consists of the entry's dot, the fingerprint and the reply.
   crdt::hlc_timestamp evicted_until_;
 };
 

@@ -62,15 +62,20 @@ rejection outdated_rejection(const node_context& node) {
           outdated_replica_code};
 }
 
+/// Returns a predicate that is true for the nodes that store the partition's records.
+auto stores_partition(const group& replica_group) {
+  return [&nodes = replica_group.assignment](node_id each) {
+    return nodes.has_replica(each) || std::ranges::count(nodes.joining, each) > 0;
+  };
+}
+
 /// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
 /// A write with the acknowledgement level `async` needs only the local disk.
 std::optional<rejection> check_replicas_room(const node_context& node, const group& replica_group,
                                              const tracking_view& view, std::uint64_t request_type,
                                              acknowledgement level) {
-  const auto stores_partition = [&nodes = replica_group.assignment](node_id each) {
-    return nodes.has_replica(each) || std::ranges::count(nodes.joining, each) > 0;
-  };
-  if (auto refused = check_memory(node, view, request_type, stores_partition)) return refused;
+  if (auto refused = check_memory(node, view, request_type, stores_partition(replica_group)))
+    return refused;
   return check_disks(node, view, request_type,
                      level == acknowledgement::async ? std::span{&node.id, 1}
                                                      : std::span{replica_group.replicas()});
@@ -233,7 +238,7 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
     } catch (...) {
       return reject(reply, rejection_from_exception());
     }
-    if (const auto* before = store_.requests().find_by_idempotency_key(key))
+    if (const auto before = store_.requests().find_by_idempotency_key(key))
       return before->fingerprint == idempotency.fingerprint
                  ? repeat_reply(batch, *before, reply)
                  : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
@@ -289,6 +294,11 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     reply.body = std::move(ran.reply);
     return {};
   }
+  if (idempotency.idempotency_key != 0)
+    if (auto refused = check_key_room(node_, group_.service.name(), group_.partition,
+                                      store_.requests().keys().bytes_of(key_owner(request)),
+                                      view.counts_as_delete(), stores_partition(group_)))
+      return reject(reply, std::move(*refused));
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
   } catch (...) {  // The request is malformed in a part that the handler did not read.
@@ -303,7 +313,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   fits ? std::string_view{body_} : std::string_view{},
                                   idempotency.idempotency_key,
                                   idempotency.fingerprint,
-                                  kept_reply(ran.reply, group_.limits.idempotency),
+                                  kept_reply(ran.reply),
                                   key_owner(request)};
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);

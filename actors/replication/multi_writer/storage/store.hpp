@@ -113,7 +113,7 @@ class store {
       : node_(std::move(node)),
         limits_(sizes),
         random_(node_ports.random),
-        requests_(executed_requests::bounds{.idempotency = sizes.idempotency}) {}
+        requests_(executed_requests::bounds{.idempotency_seconds = sizes.idempotency_seconds}) {}
   status recover(const ports& node_ports, const group& replica_group);
   void reset_after_merge();
   bool may_have_merged_own_entries() const;

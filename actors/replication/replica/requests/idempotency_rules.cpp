@@ -8,8 +8,6 @@
 #include <capnp/any.h>
 #include <xxhash.h>
 
-#include <algorithm>
-
 #include "messages/entity.capnp.h"
 
 namespace understudy {
@@ -32,17 +30,9 @@ std::unique_ptr<capnp::MessageBuilder> with_edited_call(message::Request::Reader
 
 }  // namespace
 
-idempotency_limits partition_idempotency_limits(const service_config& settings) {
-  constexpr std::uint64_t share_bytes_min = 16u << 10;  // About 100 keys.
-  return {static_cast<std::uint32_t>(settings.idempotency_age.count()),
-          static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
-              settings.idempotency_memory / settings.partitions, share_bytes_min, UINT32_MAX))};
-}
-
-/// A reply that filled the cache would evict its own key, and a retry would be executed again.
-std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits) {
-  constexpr std::uint32_t reply_bytes_max = 128u << 10;
-  return reply.size() <= std::min(reply_bytes_max, limits.bytes / 8) ? reply : std::string_view{};
+std::string_view kept_reply(std::string_view reply) {
+  constexpr std::size_t reply_bytes_max = 128u << 10;
+  return reply.size() <= reply_bytes_max ? reply : std::string_view{};
 }
 
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {

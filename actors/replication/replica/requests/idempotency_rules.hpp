@@ -2,10 +2,8 @@
 /// The rules for idempotency keys that all replication patterns share: the scope of a key, which
 /// replies are kept, and the answer to a retry. This module has no state and does no I/O.
 
-#include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/replication/replica/requests/idempotency_cache.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
 
 #include <cstdint>
@@ -13,9 +11,6 @@
 #include <string_view>
 
 namespace understudy {
-
-/// Returns one partition's share of the limits in `settings`.
-idempotency_limits partition_idempotency_limits(const service_config& settings);
 
 /// Returns the key under which the result of `request` is cached, or 0 if the request has no
 /// idempotency key.
@@ -26,7 +21,7 @@ idempotency_limits partition_idempotency_limits(const service_config& settings);
 /// the number of partitions.
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
 
-/// Returns whose share of the cache the key of `request` takes. Each end user of each user has one.
+/// Returns to whom the memory of the key of `request` is charged: its user and end user.
 std::uint32_t key_owner(message::Request::Reader request);
 
 /// Returns a hash that tells a retry from a different request under the same key. The groups of the
@@ -46,7 +41,7 @@ std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::
 
 /// Returns the part of `reply` that is kept for a retry: the whole reply, or nothing if it is too
 /// large. No real reply is empty.
-std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits);
+std::string_view kept_reply(std::string_view reply);
 
 /// Returns the answer to a retry, given the kept_reply() of the first execution. Without a reply,
 /// the outcome is `unknown`, because a rejection would promise that the request had no effect.

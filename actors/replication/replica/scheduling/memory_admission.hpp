@@ -11,7 +11,9 @@
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
 
+#include <functional>
 #include <optional>
+#include <string>
 
 #include "messages/entity.capnp.h"
 
@@ -58,5 +60,13 @@ std::optional<rejection> check_memory(const node_context& node, const View& view
   if (!shortage || (checks_growth && !view.adds_data())) return std::nullopt;
   return rejection{message::Reason::OUT_OF_MEMORY, std::move(*shortage)};
 }
+
+/// Returns the rejection for the new idempotency key of a write to `service` if a replica lacks the
+/// memory, or nullopt. The key's owner has `owned` bytes of keys in the write's `partition`, and
+/// presumably as much in each other one. `is_replica` is as for check_memory().
+std::optional<rejection> check_key_room(const node_context& node, const std::string& service,
+                                        const partition_id& partition, std::size_t owned,
+                                        bool is_delete,
+                                        const std::function<bool(node_id)>& is_replica);
 
 }  // namespace understudy

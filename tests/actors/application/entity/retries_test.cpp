@@ -1,4 +1,5 @@
-// Tests what a repeated request learns about its first attempt, with leader-follower replication.
+// Tests what a repeated request learns about its first attempt, and how long idempotency keys last.
+#include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/entity/backup_cluster.hpp"
 #include "tests/actors/application/entity/flows.hpp"
 #include "tests/support/simulated_console.hpp"
@@ -7,7 +8,7 @@ namespace courier {
 namespace {
 
 /// Counts its requests, like flows::desk, but replies at once.
-struct prompt_desk : us::entity<flows::Notes> {
+struct prompt_desk : us::entity<flows::Fill> {
   using requests = us::list<flows::Ask>;
 
   void on(flows::Ask::Reader, flows::Notes::Builder out) {
@@ -16,16 +17,20 @@ struct prompt_desk : us::entity<flows::Notes> {
   }
 };
 
-/// A cluster whose partitions each hold about 100 keys, and keep a late reply for 20 s.
+/// A cluster that keeps a late reply for 20 s.
 struct desk_cluster : backup_cluster {
-  explicit desk_cluster(std::uint32_t partitions = 1)
+  explicit desk_cluster(std::uint32_t partitions = 1,
+                        replication_pattern pattern = replication_pattern::leader_follower,
+                        std::function<void(us::cluster_config&)> configure = {})
       : backup_cluster(
             {.seed = us::test_seed(),
              .partitions = partitions,
-             .configure = [](auto& config) { config.services.front().idempotency_memory = 1; }},
-            [] {
-              us::service desks{"desks"};
-              desks.add<flows::desk>("desk").add<prompt_desk>("prompt").keep_replies(20s);
+             .replication = pattern,
+             .configure = std::move(configure)},
+            [pattern] {
+              auto desks =
+                  us::has_several_writers(pattern) ? us::service{"flows"} : flows::flows_service();
+              desks.add<prompt_desk>("prompt").keep_replies(20s);
               return us::app{.name = "test", .services = {desks, record_counter_service()}};
             }) {}
 
@@ -33,10 +38,6 @@ struct desk_cluster : backup_cluster {
   us::call_result<flows::Notes> ask(const us::submit_options& options, const char* text = "") {
     const auto fill = [text](auto request) { request.setText(text); };
     return client_at("a").template call<flows::Ask>(us::ref<Desk>{"k"}, fill, options).wait();
-  }
-  void flood(const std::string& end_user) {
-    for (std::uint64_t key = 1; key <= 150; ++key)
-      ASSERT_TRUE(ask({.idempotency_key = key, .on_behalf_of = {{end_user}}}).done());
   }
 };
 
@@ -47,28 +48,79 @@ void expect_forgotten(const us::call_result<flows::Notes>& retry) {
 }
 
 TEST(Retries, SurviveTheFloodOfAnotherEndUser) {
-  desk_cluster cluster;
-  const us::submit_options of_ann{.idempotency_key = 1, .on_behalf_of = {{"ann"}}};
-  EXPECT_EQ(cluster.ask(of_ann).reply().getCount(), 1u);
-  cluster.flood("bob");
-  EXPECT_EQ(cluster.ask(of_ann).reply().getCount(), 1u);
-  expect_forgotten(
-      cluster.ask({.idempotency_key = 1, .on_behalf_of = {{"bob"}}, .retry_age_ms = 60'000}));
+  for (const auto pattern : backup_patterns) {
+    desk_cluster cluster{1, pattern};
+    us::simulated_console console{cluster.world(),
+                                  us::simulated_config("flows", {.replication = pattern})};
+    const auto ask_as = [&](const char* user, std::uint64_t key) {
+      return cluster.ask({.idempotency_key = key, .on_behalf_of = {{user}}});
+    };
+    ASSERT_EQ(ask_as("ann", 1).reply().getCount(), 1u);
+    // Other partitions leave node c room for about 50 keys.
+    us::memory_claim others{&*cluster.node("c").context(), us::memory_use::idempotency_keys};
+    others.set(others.limit() - others.limit() / 16 - 10'000);
+    std::uint64_t accepted = 0;
+    for (; accepted < 100 && ask_as("bob", accepted + 1).done(); ++accepted) cluster.advance(500ms);
+    const auto refused = ask_as("bob", 1000);
+    EXPECT_EQ(refused.http_status(), 503);
+    EXPECT_THAT(refused.error_message(), testing::HasSubstr("keys is nearly full on node c"));
+    EXPECT_THAT(console.status(), testing::HasSubstr("raise memory_max of c"));
+    EXPECT_EQ(ask_as("ann", 1).reply().getCount(), 1u);
+    EXPECT_EQ(ask_as("bob", 1).reply().getCount(), 2u);
+    EXPECT_EQ(ask_as("ann", 2).reply().getCount(), accepted + 2);
+    EXPECT_TRUE(ask_as("bob", 0).done()) << "a write without a key";
+  }
 }
 
-TEST(Retries, HaveAWarningWhileKeysAreEvictedEarly) {
-  for (const std::uint32_t partitions : {1u, 4u}) {
-    desk_cluster cluster{partitions};
-    us::simulated_console console{cluster.world(),
-                                  us::simulated_config("desks", {.partitions = partitions})};
-    const auto names_setting = testing::HasSubstr("raise idempotency_memory");
-    EXPECT_THAT(console.status(), testing::Not(names_setting));
-    cluster.flood("bob");
-    EXPECT_THAT(console.status(), names_setting);
-    cluster.advance(16s);
-    EXPECT_TRUE(cluster.ask({.idempotency_key = 151, .on_behalf_of = {{"bob"}}}).done());
-    EXPECT_THAT(console.status(), testing::Not(names_setting)) << "an old key may leave";
-  }
+TEST(Retries, AreRecognizedForTenMinutesAlsoAfterSnapshots) {
+  desk_cluster cluster{1, replication_pattern::leader_follower, [](auto& config) {
+                         config.log.snapshot_bytes = config.log.retain_bytes =
+                             config.log.segment_bytes = 256u << 10;
+                       }};
+  cluster.node("c").crash();
+  constexpr std::uint64_t keys = 3000;  // Several chunks.
+  for (std::uint64_t key = 1; key <= keys; ++key)
+    ASSERT_TRUE(cluster.ask({.idempotency_key = key}).done());
+  cluster.node("c").start();
+  cluster.advance(10s);
+  for (const auto& name : cluster.nodes()) cluster.node(name).crash();
+  for (const auto& name : cluster.nodes()) cluster.node(name).start();
+  cluster.advance(500s);
+  const auto held_by = [&](const char* name) {
+    return us::memory_account_of(&*cluster.node(name).context())
+        ->held(us::memory_use::idempotency_keys);
+  };
+  EXPECT_GT(held_by("c"), keys * 150);
+  EXPECT_EQ(held_by("c"), held_by("a"));
+  for (std::uint64_t key = 1; key <= keys; key += 100)
+    ASSERT_EQ(cluster.ask({.idempotency_key = key}).reply().getCount(), key);
+  cluster.advance(200s);
+  EXPECT_EQ(held_by("c"), 0u);
+  expect_forgotten(cluster.ask({.idempotency_key = 1, .retry_age_ms = 800'000}));
+}
+
+TEST(Retries, AreUnknownOnceATemporaryKeyHasExpired) {
+  desk_cluster cluster;
+  us::submit_options options{.idempotency_key = 1, .temporary_key_seconds = 65};
+  ASSERT_TRUE(cluster.ask(options).done());
+  cluster.advance(55s);
+  options.retry_age_ms = 55'000;
+  EXPECT_EQ(cluster.ask(options).reply().getCount(), 1u);
+  cluster.advance(100s);
+  options.retry_age_ms = 155'000;
+  expect_forgotten(cluster.ask(options));
+  EXPECT_TRUE(cluster.ask({.idempotency_key = 2, .retry_age_ms = 200'000}).done())
+      << "no lasting key has expired";
+}
+
+TEST(Retries, AreUnknownAfterAStepOfTheClocks) {
+  desk_cluster cluster;
+  ASSERT_TRUE(cluster.ask({.idempotency_key = 1}).done());
+  for (const auto& name : cluster.nodes()) cluster.node(name).clock().jump(std::chrono::hours{48});
+  cluster.advance(5s);
+  ASSERT_TRUE(cluster.ask({}).done());
+  expect_forgotten(cluster.ask({.idempotency_key = 1, .retry_age_ms = 5000}));
+  EXPECT_GT(cluster.world().timeline().count("s ahead with the clocks of most nodes"), 0u);
 }
 
 TEST(Retries, MayNameOtherGroups) {
@@ -80,17 +132,21 @@ TEST(Retries, MayNameOtherGroups) {
 TEST(Retries, FollowTheRecordsOfAnOpenRequest) {
   desk_cluster cluster;
   const us::submit_options kept{.idempotency_key = 1001, .on_behalf_of = {{"ann"}}, .timeout = 1s};
-  us::submit_options evicted{.idempotency_key = 1002, .on_behalf_of = {{"bob"}}, .timeout = 1s};
+  us::submit_options expired{.idempotency_key = 1002,
+                             .on_behalf_of = {{"bob"}},
+                             .timeout = 1s,
+                             .temporary_key_seconds = 2};
   EXPECT_TRUE(cluster.ask<flows::desk>(kept).accepted());
-  EXPECT_TRUE(cluster.ask<flows::desk>(evicted).accepted());
-  cluster.flood("bob");
-  evicted.retry_age_ms = 60'000;
-  EXPECT_TRUE(cluster.ask<flows::desk>(evicted).accepted());
-  EXPECT_EQ(cluster.ask<flows::desk>(evicted, "another").http_status(), 400);
+  EXPECT_TRUE(cluster.ask<flows::desk>(expired).accepted());
+  cluster.advance(3s);
+  EXPECT_TRUE(cluster.ask({}).done());  // Lets the temporary key expire.
+  expired.retry_age_ms = 60'000;
+  EXPECT_TRUE(cluster.ask<flows::desk>(expired).accepted());
+  EXPECT_EQ(cluster.ask<flows::desk>(expired, "another").http_status(), 400);
   ASSERT_TRUE(cluster.client_at("a").call<flows::Release>(us::ref<flows::desk>{"k"}).wait().done());
-  for (const auto& each : {kept, evicted}) EXPECT_TRUE(cluster.ask<flows::desk>(each).done());
+  for (const auto& each : {kept, expired}) EXPECT_TRUE(cluster.ask<flows::desk>(each).done());
   cluster.advance(25s);
-  for (const auto& each : {kept, evicted}) expect_forgotten(cluster.ask<flows::desk>(each));
+  for (const auto& each : {kept, expired}) expect_forgotten(cluster.ask<flows::desk>(each));
   EXPECT_EQ(cluster.state<flows::desk>("k").getCount(), 2u);
 }
 

@@ -1,12 +1,11 @@
 // Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
 // revisions, which detect changes of a record.
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "tests/actors/replication/leader_follower/execution_fixture.hpp"
 
 #include <algorithm>
-#include <map>
-#include <set>
 
 namespace understudy::raft {
 namespace {
@@ -55,58 +54,61 @@ TEST_F(Execution, OnlyExecutedWritesConsumeIdempotencyKey) {
   EXPECT_EQ(text(write(session, 3, 5)), "done 5");
 }
 
-/// Stores the reply for the idempotency key `key` of `user`, at the time `key`, within 8 MiB.
-void record_key(client_sessions& table, std::uint64_t key, std::uint32_t user, std::size_t bytes) {
-  table.record(idempotency_session(key), idempotent_outcome::sequence,
-               idempotent_outcome{user, 0, std::string(bytes, 'x')}.encode(), {key},
-               static_cast<std::int64_t>(key));
-  table.trim_keys(0, {.bytes = 8u << 20});
+/// Stores the idempotency key `key` at the time `key`. The key lasts for 100 s, or is temporary.
+void record_key(client_sessions& table, std::uint64_t key, std::uint64_t temporary_seconds = 0) {
+  table.record(idempotency_session(key),
+               std::max(idempotent_outcome::sequence, {temporary_seconds}),
+               idempotent_outcome{}.encode(), {key}, static_cast<std::int64_t>(key), 100);
 }
 
 bool has_key(const client_sessions& table, std::uint64_t key) {
-  return table.find(idempotency_session(key), idempotent_outcome::sequence) != nullptr;
+  return table.keys().find(idempotency_session(key).value) != nullptr;
 }
 
-TEST(ClientSessions, IdempotencyKeysDoNotEvictClientSessions) {
-  client_sessions table{1};
-  const session_id client{5};
-  table.open_or_advance(client, {1}, {1});
-  for (std::uint64_t key = 1; key <= 32'769; ++key) record_key(table, key, 1, 256 - 132);
-  EXPECT_TRUE(table.contains(client));
-  EXPECT_FALSE(has_key(table, 1)) << "the oldest key is evicted";
-  EXPECT_TRUE(has_key(table, 2));
-}
-
-TEST(ClientSessions, EvictTheKeysOfTheLargestUserAlsoAfterASnapshot) {
-  constexpr std::uint32_t bank = 1, shop = 2, third = 3;
-  client_sessions table;
-  record_key(table, 1, bank, 24);
-  for (std::uint64_t key = 2; key < 200; ++key) record_key(table, key, shop, 100'000);
-  std::string saved;
-  table.save(saved);
-  client_sessions loaded;
-  ASSERT_TRUE(loaded.load(saved));
-  std::string results[2];
-  for (auto* replica : {&table, &loaded}) {
-    for (std::uint64_t key = 200; key < 400; ++key) record_key(*replica, key, third, 100'000);
-    EXPECT_TRUE(has_key(*replica, 1));
-    EXPECT_TRUE(has_key(*replica, 165)) << "each large user keeps half of the cache";
-    EXPECT_FALSE(has_key(*replica, 150));
-    EXPECT_FALSE(has_key(*replica, 350));
-    replica->save(results[replica == &loaded]);
+TEST(ClientSessions, SaveTheKeysOfOneMomentInChunksWithTheirLifetimes) {
+  client_sessions table, loaded;
+  for (std::uint64_t key = 1000; key < 2000; ++key) record_key(table, key);
+  record_key(table, 2000, 70);
+  for (std::optional position = table.keys().begin_scan(); position;) {
+    std::string chunk;
+    position = table.save_keys(*position, 4096, chunk);
+    EXPECT_LE(chunk.size(), 4096u);
+    ASSERT_TRUE(loaded.load(chunk));
+    record_key(table, 2001);
+    table.keys().expire(103'010);
   }
-  EXPECT_TRUE(results[0] == results[1]);
+  EXPECT_FALSE(has_key(loaded, 2001)) << "the log brings this key, unless its entry is lost";
+  EXPECT_TRUE(has_key(loaded, 1010));
+  EXPECT_EQ(loaded.keys().forgotten_until_ms(), 1009) << "a temporary key does not count";
+  loaded.keys().expire(103'500);
+  EXPECT_EQ(loaded.size(), 500u);
+  EXPECT_EQ(loaded.keys().oldest_age_ms(103'500), 102'000);
 }
 
-TEST(ClientSessions, EvictTheOldestKeyAmongManySmallOwners) {
+TEST(ClientSessions, ChargeEachKeyUntilItsOwnLifetimeHasPassed) {
+  const auto account = std::make_shared<memory_account>(256u << 20);
   client_sessions table;
-  for (std::uint32_t key = 1; key <= 1000; ++key) record_key(table, key, key, 10'000);
-  record_key(table, 1001, 1000, 10'000);
-  record_key(table, 1002, 5000, 1u << 20);
-  EXPECT_FALSE(has_key(table, 1));
-  for (const auto key : {500u, 1000u, 1001u, 1002u}) EXPECT_TRUE(has_key(table, key)) << key;
-  const auto usage = table.key_usage(2000);
-  EXPECT_EQ(usage.evicted_age_ms, usage.oldest_age_ms + 1);
+  table.keys().charge_to(account);
+  record_key(table, 1000);
+  const auto one_key = account->held(memory_use::idempotency_keys);
+  record_key(table, 2000, 65);
+  record_key(table, 3000, 200);
+  table.keys().expire(67'000);
+  EXPECT_EQ(table.size(), 3u);
+  table.keys().expire(101'000);
+  EXPECT_TRUE(has_key(table, 1000) && !has_key(table, 2000));
+  table.keys().expire(203'000);
+  EXPECT_TRUE(has_key(table, 3000));
+  EXPECT_EQ(account->held(memory_use::idempotency_keys), one_key);
+}
+
+TEST(IdempotencyRules, RecognizeOnlyTheTemporaryKeysOfOurClient) {
+  using namespace std::chrono_literals;
+  EXPECT_EQ(temporary_key_seconds(make_temporary_key(4500ms, "7")), 65);
+  EXPECT_EQ(temporary_key_seconds(make_temporary_key(1h, "7")), 360);
+  for (const auto* key :
+       {"order-65-7", "understudy-1-7", "understudy-361-7", "understudy-65", "understudy-"})
+    EXPECT_EQ(temporary_key_seconds(key), 0) << key;
 }
 
 TEST(IdempotencyRules, RecognizeARetryAfterAHandlerHasGainedOrLostItsResponder) {
@@ -128,53 +130,20 @@ TEST(IdempotencyRules, RecognizeARetryAfterAHandlerHasGainedOrLostItsResponder) 
       is_retry_across_responder_change(call(2, {"desk", "k", 2}), request_fingerprint(late)));
 }
 
-TEST(ClientSessions, KeepTheAgeOfKeysInASnapshot) {
-  client_sessions table, loaded;
-  record_key(table, 1000, 1, 5);
-  record_key(table, 2000, 2, 5);
-  record_key(table, 3000, 1, 5);
-  std::string saved;
-  table.save(saved);
-  ASSERT_TRUE(loaded.load(saved));
-  EXPECT_EQ(loaded.key_usage(5000).oldest_age_ms, 4000);
-  loaded.trim_keys(5000, {.age_seconds = 2});
-  EXPECT_EQ(loaded.size(), 1u);
-  EXPECT_TRUE(has_key(loaded, 3000));
-}
-
-TEST(ClientSessions, KnowWhichKeysMayBeForgottenAlsoAfterASnapshot) {
-  client_sessions table, loaded;
-  record_key(table, 1000, 1, 5);
-  record_key(table, 2000, 2, 5u << 20);
-  EXPECT_FALSE(table.may_have_forgotten_key(2, -5));
-  record_key(table, 3000, 2, 5u << 20);
-  std::string saved;
-  table.save(saved);
-  ASSERT_TRUE(loaded.load(saved));
-  EXPECT_TRUE(loaded.may_have_forgotten_key(2, 2000));
-  EXPECT_FALSE(loaded.may_have_forgotten_key(2, 2001));
-  EXPECT_FALSE(loaded.may_have_forgotten_key(1, 2000)) << "an older key of this user remains";
-}
-
-TEST_F(Execution, OnlyTheLimitsInTheLogForgetIdempotencyKeys) {
-  replica_group.limits.idempotency.age_seconds = 1;
-  const auto keeps_key_after = [this](const idempotency_limits& limits) {
+TEST_F(Execution, OnlyTheLogDecidesWhenAnIdempotencyKeyExpires) {
+  replica_group.limits.idempotency_seconds = 1;
+  const auto keeps_key_at = [this](std::int64_t now_ms, std::uint64_t added_key,
+                                   std::uint32_t seconds) {
     entry_content content;
-    content.created_ms = 11'000;
-    store.append(encode_entry(next(), {1}, content, limits));
+    content.created_ms = now_ms;
+    content.outcomes.push_back({idempotency_session(added_key), idempotent_outcome::sequence, {}});
+    store.append(encode_entry(next(), {1}, content, seconds));
     store.commit_up_to(store.log->last_index());
-    return store.sessions.key_usage(0).bytes > 0;
+    return has_key(store.sessions, 77);
   };
-  const auto session = open();
-  idempotency_key = 77;
-  write(session, 1, 5);
-  flush_batch(true);
-  EXPECT_TRUE(keeps_key_after({.age_seconds = 20}));
-  EXPECT_FALSE(keeps_key_after({.age_seconds = 5}));
-  EXPECT_EQ(text(write(session, 2, 6)), "done 6") << "a forgotten key counts as new";
-  flush_batch(true);
-  EXPECT_TRUE(keeps_key_after({.bytes = 1000}));
-  EXPECT_FALSE(keeps_key_after({.bytes = 100}));
+  EXPECT_TRUE(keeps_key_at(1000, 77, 20));
+  EXPECT_TRUE(keeps_key_at(21'000, 78, 5)) << "a lower setting applies only to later keys";
+  EXPECT_FALSE(keeps_key_at(22'000, 79, 500));
 }
 
 TEST_F(Execution, RevisionIsStableUntilRecordChanges) {

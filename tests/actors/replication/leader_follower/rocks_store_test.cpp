@@ -342,8 +342,9 @@ TEST_F(RocksStore, RecoversFromInstalledSnapshotBeforeLogReset) {
     (*made)->apply({&put, 1}, {sent.id.index, sent.id.epoch});
     ASSERT_TRUE((*made)->persistence()->flush_and_wait());
   }
-  const auto bytes = encode_snapshot_without_records(sent, client_sessions{}, epoch_history{},
-                                                     group_configuration{});
+  auto bytes =
+      encode_snapshot_prefix(sent, client_sessions{}, epoch_history{}, group_configuration{});
+  encode_snapshot_end(sent, bytes, bytes.size());
   const snapshot_name name{sent.id.index, sent.id.salt, snapshot_kind::installed};
   std::ofstream{home_ / ("lists/snapshots/" + name.text()), std::ios::binary} << bytes;
   open(rocks_);

@@ -91,23 +91,20 @@ TEST(ExecutedRequests, BoundsTheSizeOfTheReplies) {
   EXPECT_EQ(table.state_of({100}, {1}, {100}), request_state::executed);
 }
 
-TEST(ExecutedRequests, KeepsTheFirstReplyOfTheNewestIdempotencyKeys) {
-  constexpr auto key_bytes =
-      idempotency_cache<int>::overhead_bytes + sizeof(executed_requests::outcome) + 5;
-  executed_requests table{{.idempotency = {.age_seconds = 1, .bytes = 3 * key_bytes}}};
+TEST(ExecutedRequests, KeepsTheFirstReplyOfAnIdempotencyKey) {
+  executed_requests table{{.idempotency_seconds = 1}};
   for (std::uint64_t key = 1; key <= 100; ++key) {
     table.record_entry({{1}, key}, {key << 16}, {client, {key}, 7, "", key, 5, "first"});
     table.record_entry({{2}, key}, {key << 16}, {other_client, {key}, 7, "", key, 5, "second"});
   }
-  EXPECT_EQ(table.find_by_idempotency_key(97), nullptr);
-  const auto* found = table.find_by_idempotency_key(98);
-  ASSERT_NE(found, nullptr);
+  const auto found = table.find_by_idempotency_key(98);
+  ASSERT_TRUE(found);
   EXPECT_EQ(found->reply.body, "first");
   EXPECT_EQ(found->fingerprint, 5u);
   EXPECT_EQ(found->entry, (crdt::dot{{1}, 98}));
-  table.expire_keys(1100);
-  EXPECT_EQ(table.find_by_idempotency_key(99), nullptr);
-  EXPECT_EQ(table.key_usage(1100).oldest_age_ms, 1000);
+  table.keys().expire(1120);
+  EXPECT_FALSE(table.find_by_idempotency_key(99));
+  EXPECT_TRUE(table.find_by_idempotency_key(100));
 }
 
 }  // namespace

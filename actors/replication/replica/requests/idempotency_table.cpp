@@ -1,0 +1,118 @@
+#include "actors/replication/replica/requests/idempotency_table.hpp"
+
+#include "runtime/node/wall_clocks.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// A service's clock runs up to 1 % fast while it is being corrected, so keys get a margin.
+bool has_expired(std::int64_t time_ms, key_lifetime lifetime, std::int64_t now_ms) {
+  const auto lifetime_ms = std::int64_t{lifetime.seconds} * 1000;
+  return time_ms < now_ms - lifetime_ms - lifetime_ms / 50;
+}
+
+std::size_t memory_of(const idempotency_table::entry& kept) {
+  return idempotency_table::overhead_bytes + kept.result.size();
+}
+
+}  // namespace
+
+void idempotency_table::charge_to(std::shared_ptr<memory_account> account) {
+  claim_ = std::make_unique<memory_claim>(std::move(account), memory_use::idempotency_keys);
+  update_claim();
+}
+
+void idempotency_table::update_claim() {
+  if (claim_) claim_->set(bytes());
+}
+
+const std::string* idempotency_table::find(std::uint64_t key) const {
+  const auto found = entries_.find(key);
+  return found == entries_.end() ? nullptr : &found->second.result;
+}
+
+void idempotency_table::insert(std::uint64_t key, entry added) {
+  added.time_ms = std::max<std::int64_t>(added.time_ms, 0);
+  if (const auto earlier = entries_.find(key); earlier != entries_.end()) {
+    if (!has_expired(earlier->second.time_ms, earlier->second.lifetime, added.time_ms)) return;
+    erase(earlier);
+  }
+  latest_ms_ = std::max(latest_ms_, added.time_ms);
+  key_bytes_ += memory_of(added);
+  bytes_by_owner_[added.owner] += memory_of(added);
+  queues_[added.lifetime].emplace(added.time_ms, key);
+  entries_.emplace(key, numbered_entry{std::move(added), next_serial_++});
+  update_claim();
+}
+
+void idempotency_table::erase(entry_map::iterator position) {
+  const auto& kept = position->second;
+  if (!kept.lifetime.is_temporary) mark_forgotten_until(kept.time_ms);
+  key_bytes_ -= memory_of(kept);
+  if ((bytes_by_owner_[kept.owner] -= memory_of(kept)) == 0) bytes_by_owner_.erase(kept.owner);
+  entries_.erase(position);
+}
+
+bool idempotency_table::has_expired_key(std::int64_t now_ms) const {
+  return std::ranges::any_of(queues_, [now_ms](const auto& each) {
+    return has_expired(each.second.top().first, each.first, now_ms);
+  });
+}
+
+void idempotency_table::expire(std::int64_t now_ms) {
+  const auto previous_ms = std::exchange(latest_ms_, std::max(latest_ms_, now_ms));
+  if (!has_expired_key(now_ms)) return;
+  // If the clock has stepped, a key that seems to be days old may be only seconds old.
+  if (now_ms - previous_ms > clock_step_threshold_ms) mark_forgotten_until(now_ms);
+  std::size_t removals_left = 32'768;
+  for (auto& [lifetime, queue] : queues_)
+    for (; removals_left > 0 && !queue.empty() && has_expired(queue.top().first, lifetime, now_ms);
+         --removals_left, queue.pop())
+      // A key that was used again after its expiry has a later time.
+      if (const auto found = entries_.find(queue.top().second);
+          found != entries_.end() && found->second.time_ms == queue.top().first)
+        erase(found);
+  std::erase_if(queues_, [](const auto& each) { return each.second.empty(); });
+  update_claim();
+}
+
+void idempotency_table::forget_all(std::int64_t now_ms) {
+  entries_.clear();
+  queues_.clear();
+  bytes_by_owner_.clear();
+  key_bytes_ = 0;
+  mark_forgotten_until(now_ms);
+  update_claim();
+}
+
+void idempotency_table::mark_forgotten_until(std::int64_t ms) {
+  forgotten_until_ms_ = std::max(forgotten_until_ms_, ms);
+}
+
+std::size_t idempotency_table::bytes_of(std::uint32_t owner) const {
+  const auto found = bytes_by_owner_.find(owner);
+  return found == bytes_by_owner_.end() ? 0 : found->second;
+}
+
+std::int64_t idempotency_table::oldest_age_ms(std::int64_t now_ms) const {
+  auto oldest_ms = now_ms;
+  for (const auto& [lifetime, queue] : queues_) oldest_ms = std::min(oldest_ms, queue.top().first);
+  return now_ms - oldest_ms;
+}
+
+std::optional<idempotency_table::cursor> idempotency_table::scan(
+    cursor position, std::size_t bytes_max,
+    const std::function<void(std::uint64_t, const entry&)>& visit) const {
+  std::size_t scanned_bytes = 0;
+  for (auto at = entries_.lower_bound(position.next_key); at != entries_.end(); ++at) {
+    if (scanned_bytes > bytes_max) return cursor{position.serial_end, at->first};
+    if (at->second.serial < position.serial_end) visit(at->first, at->second);
+    scanned_bytes += memory_of(at->second);
+  }
+  return std::nullopt;
+}
+
+}  // namespace understudy

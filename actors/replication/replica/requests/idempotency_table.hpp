@@ -1,0 +1,109 @@
+#pragma once
+/// The idempotency keys of one replica, with the results of their requests, for every replication
+/// pattern. No actor, no clock: the caller passes the time to expire().
+///
+/// A key leaves only when its lifetime has passed. The table has no size limit, because a replica
+/// that evicted a key would run a retry twice once it led. It only reports its size to the node's
+/// memory account, and the admitting node refuses new keys in time (check_key_room()).
+
+#include "runtime/node/limits/memory_account.hpp"
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <queue>
+#include <string>
+#include <utility>
+
+namespace understudy {
+
+/// How long an idempotency key lasts.
+struct key_lifetime {
+  std::uint32_t seconds = UINT32_MAX;
+  /// True if the client has chosen the time (temporary_key.hpp), and not `idempotency_seconds`.
+  bool is_temporary = false;
+
+  friend auto operator<=>(const key_lifetime&, const key_lifetime&) = default;
+};
+
+class idempotency_table {
+ public:
+  /// The memory of a key beside its result: a tree node, its place in an expiry queue, and the
+  /// allocator's rounding.
+  static constexpr std::size_t overhead_bytes = 144;
+
+  struct entry {
+    std::string result;
+    std::int64_t time_ms = 0;  ///< The time of the execution.
+    key_lifetime lifetime = {};
+    std::uint32_t owner = 0;  ///< See key_owner().
+  };
+  /// The position of a scan, which sees only the keys that the table had when the scan began.
+  struct cursor {
+    std::uint64_t serial_end = 0;
+    std::uint64_t next_key = 0;
+  };
+
+  /// Counts the table in `account` from now on.
+  void charge_to(std::shared_ptr<memory_account> account);
+
+  /// Returns the result for `key`, or null if the key is unknown or has been removed.
+  const std::string* find(std::uint64_t key) const;
+  /// Stores `added` under `key`, unless the key has an entry that had not expired by then.
+  void insert(std::uint64_t key, entry added);
+  /// Removes the keys whose lifetime has passed at `now_ms`. One call removes a limited number, to
+  /// keep the turn of the event loop short.
+  void expire(std::int64_t now_ms);
+  /// Returns true if expire() would remove a key.
+  bool has_expired_key(std::int64_t now_ms) const;
+  /// Removes all keys, and declares that any key up to `now_ms` may have been forgotten.
+  void forget_all(std::int64_t now_ms);
+
+  /// Returns a time after which no key has been forgotten, except for temporary keys whose lifetime
+  /// has passed. Returns -1 if no such key was ever forgotten.
+  std::int64_t forgotten_until_ms() const { return forgotten_until_ms_; }
+  void mark_forgotten_until(std::int64_t ms);
+
+  std::size_t size() const { return entries_.size(); }
+  /// Returns the memory of all keys.
+  std::size_t bytes() const { return key_bytes_ + bytes_by_owner_.size() * owner_bytes; }
+  /// Returns the memory of the keys of `owner`.
+  std::size_t bytes_of(std::uint32_t owner) const;
+  /// Returns the age of the oldest key, or 0 if there is no key.
+  std::int64_t oldest_age_ms(std::int64_t now_ms) const;
+
+  cursor begin_scan() const { return {next_serial_}; }
+  /// Visits the keys at `position` that take about `bytes_max` of memory. The table may change
+  /// between two calls. Returns the next position, or nullopt at the end.
+  std::optional<cursor> scan(cursor position, std::size_t bytes_max,
+                             const std::function<void(std::uint64_t, const entry&)>& visit) const;
+
+ private:
+  static constexpr std::size_t owner_bytes = 48;  ///< One node of `bytes_by_owner_`.
+
+  struct numbered_entry : entry {
+    std::uint64_t serial = 0;  ///< Counts the insertions.
+  };
+  using entry_map = std::map<std::uint64_t, numbered_entry>;
+  using timed_key = std::pair<std::int64_t, std::uint64_t>;
+  using expiry_queue = std::priority_queue<timed_key, std::deque<timed_key>, std::greater<>>;
+
+  void erase(entry_map::iterator position);
+  void update_claim();
+
+  entry_map entries_;  ///< A tree, because a hash table would stall the event loop when it grows.
+  /// The keys of each lifetime, oldest first. No queue is empty.
+  std::map<key_lifetime, expiry_queue> queues_;
+  std::map<std::uint32_t, std::size_t> bytes_by_owner_;
+  std::size_t key_bytes_ = 0;
+  std::uint64_t next_serial_ = 0;
+  std::int64_t latest_ms_ = 0;  ///< The latest time that the table has seen.
+  std::int64_t forgotten_until_ms_ = -1;
+  std::unique_ptr<memory_claim> claim_;  ///< Null until charge_to().
+};
+
+}  // namespace understudy

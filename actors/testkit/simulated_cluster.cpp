@@ -165,6 +165,9 @@ cluster_config simulated_config(const std::string& service, const cluster_option
     if (config.find_node(name) == nullptr)
       throw std::invalid_argument{"priorities names " + name + ", but the nodes are a to " +
                                   config.nodes.back().name};
+  if (options.reads != read_policy{} && (!traits_of(options.replication).has_read_policy ||
+                                         options.reads.mode == read_policy::kind::linearizable))
+    throw std::invalid_argument{"reads needs leaderless replication, which is never linearizable"};
   if (!service.empty())
     config.services.push_back(
         {.name = service,

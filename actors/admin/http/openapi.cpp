@@ -35,7 +35,7 @@ constexpr std::string_view openapi_frame = R"json({
       "limit": {"in": "query", "schema": {"type": "integer", "minimum": 1, "maximum": 1000}},
       "Idempotency-Key": {"in": "header", "description": "A retry with the same key is not executed again. Needs a replicated service."},
       "Understudy-Retry-Age": {"in": "header", "schema": {"type": "integer", "minimum": 1, "maximum": 4294967295}, "description": "The milliseconds since the first attempt. With leader-follower replication, the status is 412 if the Idempotency-Key may be forgotten."},
-      "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
+      "If-Match": {"in": "header", "description": "The ETag that the changed records must have. Needs leader-follower replication."},
       "traceparent": {"in": "header", "description": "The W3C trace context of the caller. An invalid value is ignored."},
       "Prefer": {"in": "header", "description": "wait=SECONDS, at most 300, sets how long the node waits for the reply. Only a late reply and a plain actor take less than the request timeout."},
       "node": {"in": "query", "description": "The node whose actor answers, instead of the receiving node."},

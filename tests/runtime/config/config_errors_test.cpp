@@ -236,6 +236,10 @@ TEST(ConfigError, RejectsKeysThatConflictWithOrRequireLeaderless) {
   EXPECT_EQ(error("witnesses = [\"a\"]\n"),
             "demo.toml:5: service.kv.witnesses: replication = \"leaderless\" has no elections; "
             "remove this key");
+  EXPECT_NE(error("reads = 'linearizable'\n").find("write \"quorum\""), std::string::npos);
+  EXPECT_NE(
+      after_cluster("acknowledge = 'async'\nreads = 'linearizable'\n").find("replaced leader"),
+      std::string::npos);
   EXPECT_EQ(error("read_lease = true\n"),
             "demo.toml:5: service.kv.read_lease: needs replication = \"leader-follower\"; remove "
             "this key");

@@ -134,6 +134,17 @@ TEST(Config, ParsesAcknowledgementAndDurability) {
             std::chrono::milliseconds{20});
 }
 
+TEST(Config, LoadsAStoredLinearizableAsQuorumButRefusesItAsAChange) {
+  const auto with = [](const std::string& reads) {
+    return "[cluster]\nname='x'\n[service.kv]\nreplication='leaderless'\nreads='" + reads + "'\n";
+  };
+  const auto stored = with("linearizable");
+  EXPECT_EQ(to_string(understudy::parse_shared_settings(stored)->services.at(0).reads), "quorum");
+  EXPECT_TRUE(understudy::compare_settings(stored, with("quorum")).empty());
+  EXPECT_TRUE(understudy::check_settings_change(stored, stored + "[service.added]\n"));
+  EXPECT_FALSE(understudy::check_settings_change(with("local"), stored));
+}
+
 TEST(Config, ParsesStateBackend) {
   const auto state_of = [](const std::string& service) {
     auto config =

@@ -506,9 +506,19 @@ TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
       EXPECT_EQ(add_at(server).outcome(), outcome_kind::unknown);
       EXPECT_EQ(server.requests().size(), 3u);
     }
-  scripted_server server{{directory_response("none"), busy, reply}};
-  EXPECT_EQ(value_of(add_at(server, {.idempotency_key = 7})), 5);
-  EXPECT_THAT(server.requests().back(), Not(HasSubstr("Idempotency-Key")));
+}
+
+TEST_F(OutsideClient, RefusesTheOptionsThatAPatternCannotKeep) {
+  const auto error = [](const char* replication, const submit_options& options) {
+    scripted_server server{{directory_response(replication), json_response(200, "{}")}};
+    return add_at(server, options).error_message();
+  };
+  EXPECT_THAT(error("none", {.idempotency_key = 7}), HasSubstr("is not replicated"));
+  for (const auto* replication : {"leader-leader", "leaderless"})
+    EXPECT_THAT(error(replication, {.reads = {read_policy::kind::linearizable}}),
+                HasSubstr("linearizable needs"));
+  EXPECT_THAT(error("leaderless", {.reads = {read_policy::kind::local}, .read_only = true}),
+              HasSubstr("omit one of them"));
 }
 
 TEST_F(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {

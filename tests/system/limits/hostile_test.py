@@ -107,7 +107,8 @@ class HostileCluster(Cluster):
         settings = f'memory_max = "{LIMIT_MIB}MiB"' + (f"\nhttp_threads = {options.http_threads}" if options.http_threads else "")
         super().__init__(options.program,
                          f'profile = "lan"\nusers = "users.toml"\n[service.kv]\nfailover = "active-active"\n'
-                         f'replication = "{options.replication}"\npartitions = {partitions}',
+                         f'replication = "{options.replication}"\npartitions = {partitions}'
+                         + ("" if options.replication == "leader-follower" else "\n[kv]\nallow_two_winners = true"),
                          redis=True, tls=True, node_settings=dict.fromkeys(NODES, settings))
         self.held, self.offenders = [], []
         self.kv("certs init --dir certs")

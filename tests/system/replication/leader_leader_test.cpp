@@ -117,7 +117,51 @@ TEST_F(LeaderLeaderProcesses, RejectsReusedIdempotencyKeysAndLinearizableReads) 
   EXPECT_NE(named("\"SET\",\"n\",\"7\"").find("a different request"), std::string::npos);
   const auto read = cluster_.http_post("a", std::string{path} + "?reads=linearizable",
                                        "{\"arguments\":[\"GET\",\"n\"]}");
-  EXPECT_NE(read.find("every node leads kv"), std::string::npos) << read;
+  EXPECT_NE(read.find("reads: linearizable needs"), std::string::npos) << read;
+  redis_client client{cluster_.redis_port("a"), 10'000};
+  EXPECT_TRUE(client.run({"CLIENT", "READS", "linearizable"}).text.starts_with("ERR reads: "));
+  EXPECT_EQ(client.run({"CLIENT", "READS", "50ms"}).text, "OK");
+  EXPECT_EQ(client.run({"CLIENT", "READS", "DEFAULT"}).text, "OK");
+  EXPECT_EQ(client.run({"CLIENT", "READS"}).text, "default");
+}
+
+TEST_F(LeaderLeaderProcesses, RefusesCommandsThatPickOneWinner) {
+  start();
+  redis_client client{cluster_.redis_port("a"), 10'000};
+  const auto is_refused = [&](const std::vector<std::string>& command) {
+    return client.run(command).text.find("needs replication = \"leader-follower\"") !=
+           std::string::npos;
+  };
+  using commands = std::vector<std::vector<std::string>>;
+  for (const auto& each : commands{{"SET", "k", "v", "PX", "900", "nx"},
+                                   {"SET", "k", "v", "XX"},
+                                   {"SET", "k", "v", "GET"},
+                                   {"SETNX", "k", "v"},
+                                   {"MSETNX", "k", "v"},
+                                   {"RENAMENX", "up-a", "k"},
+                                   {"COPY", "up-a", "k"},
+                                   {"GETSET", "k", "v"},
+                                   {"GETDEL", "up-a"},
+                                   {"PEXPIRE", "up-a", "1", "LT"}}) {
+    EXPECT_TRUE(is_refused(each)) << each[0];
+    client.run({"MULTI"});
+    client.run({"SET", "k", "queued"});
+    client.run(each);
+    EXPECT_TRUE(is_refused({"EXEC"})) << each[0];
+  }
+  EXPECT_TRUE(is_refused({"WATCH", "k"}));
+  client.run({"MULTI"});
+  client.run({"SET", "k", "unguarded"});
+  EXPECT_TRUE(is_refused({"EXEC"}));
+  EXPECT_EQ(client.run({"GET", "k"}).text, "");
+  EXPECT_EQ(client.run({"SET", "NX", "NX"}).text, "OK");
+  EXPECT_FALSE(is_refused({"COPY", "up-a", "k", "REPLACE"}));
+
+  process_cluster cache{{"a"}, "[kv]\nallow_two_winners = true\n", leaders};
+  cache.start_all();
+  EXPECT_TRUE(eventually([&] {
+    return redis_client{cache.redis_port("a"), 10'000}.run({"SET", "k", "v", "NX"}).text == "OK";
+  }));
 }
 
 // With `after`, a node first applies the writes that the client has observed on another node.

@@ -21,6 +21,29 @@ TEST(LeaderlessLevels, EveryNodeAcceptsRequestsWithOrWithoutAReplica) {
   }
 }
 
+TEST(LeaderlessLevels, EachPatternRefusesTheOptionsThatItCannotKeep) {
+  using enum replication_pattern;
+  const submit_options linearizable{.reads = {read_policy::kind::linearizable}};
+  const std::pair<replication_pattern, std::vector<submit_options>> refused[]{
+      {leaderless, {linearizable, {.if_match = 7}, {.reads = {.min_index = {1}}}}},
+      {leader_leader,
+       {linearizable, {.if_match = 7}, {.reads = quorum_reads}, {.reads = all_reads}}},
+      {leader_follower, {{.reads = all_reads}, {.reads = {.min_vector = {0, 0, 1}}}}},
+      {none, {linearizable, {.idempotency_key = 7}}}};
+  for (const auto& [pattern, choices] : refused) {
+    simulated_cluster cluster{{.seed = test_seed(), .replication = pattern},
+                              record_counter_service};
+    cluster.advance(3s);
+    const service_ref through_gateway{record_counter_service().name()};
+    for (const auto& options : choices)
+      for (const auto& call : {begin_add(cluster, "a", "x", options),
+                               cluster.client_at("a").call<counter::Add, counter::Total>(
+                                   through_gateway, [](auto) {}, options)})
+        EXPECT_EQ(call.wait().state()->result().reason, message::Reason::MALFORMED)
+            << traits_of(pattern).name << ", choice " << &options - choices.data();
+  }
+}
+
 TEST(LeaderlessLevels, EveryNodeServesEveryPartition) {
   auto options = leaderless_options(5);
   options.partitions = 4;

@@ -188,6 +188,25 @@ TEST(FiveNodeReads, DeposedLeaderGivesNoReadIndex) {
   EXPECT_EQ(seen.reply().getItems().size(), 1u);
 }
 
+TEST(AsyncReads, IsolatedLeaderServesNoLinearizableRead) {
+  sim_cluster cluster{{.seed = test_seed()}, small_segments(), {acknowledgement::async}};
+  cluster.work().stopped = true;
+  ASSERT_TRUE(cluster.wait_for_leader(2s));
+  auto& client = cluster.cluster().client_at(cluster.leader());
+  const auto read = [&](const read_policy& how) {
+    return client.call<Read, Register>([](auto what) { what.setKey("list"); }, {.reads = how});
+  };
+  ASSERT_TRUE(read({kind::linearizable}).wait().done());
+  cluster.sim().network().isolate({cluster.leader()});
+  const auto usual = read({});
+  const auto linearizable = read({kind::linearizable});
+  const auto after_write = read({.min_index = {1000}});
+  cluster.sim().run_for(1s);
+  EXPECT_TRUE(usual.done());
+  EXPECT_FALSE(linearizable.done());
+  EXPECT_FALSE(after_write.done());
+}
+
 // A majority is down, so the group has no leader.
 TEST_F(Reads, LocalReadsWorkWithoutMajority) {
   expect_appended(one, 1);

@@ -28,15 +28,17 @@ bool read_refuses_conditions(const understudy::toml_reader& file,
 }  // namespace
 
 int main(int argc, char** argv) {
-  return understudy::main(argc, argv, [] {
-    const auto refuses_conditions = std::make_shared<std::atomic<bool>>();
+  // Each node gets an app of its own, but only the first app reads the configuration.
+  const auto refuses_conditions = std::make_shared<std::atomic<bool>>();
+  return understudy::main(argc, argv, [refuses_conditions] {
     return understudy::app{
         .name = "kv",
-        .services = {kv::make_service_with([=] { return refuses_conditions->load(); })},
+        .services = {kv::make_service_with(
+            [refuses_conditions] { return refuses_conditions->load(); })},
         .frontends = {kv::redis_frontend()},
         .config_tables = {"kv"},
         .read_config =
-            [=](const auto& file, const auto& cluster) {
+            [refuses_conditions](const auto& file, const auto& cluster) {
               *refuses_conditions = read_refuses_conditions(file, cluster);
             },
         .description = "a Redis-compatible store that stays available when a node fails",

@@ -192,6 +192,7 @@ TEST_P(UnfitNode, GivesWayWhenItsLinkIsDown) {
       notices_of(cluster, first),
       "warning: " + first + " cannot hold the address of counter: the network link is down\n");
   EXPECT_EQ(notices_of(cluster, second), "");
+  EXPECT_EQ(cluster.log_count("leads counter, epoch 0"), 0u);
 
   cluster.tracker().set_link_up(second, false);
   const auto third = steady_holder(cluster);

@@ -105,6 +105,16 @@ TEST_F(ContainerConfig, ListenFollowsTheRulesOfOtherListeners) {
       HasSubstr("is taken by node a's address"));
 }
 
+TEST_F(ContainerConfig, EachMachineHasItsOwnLoopbackPorts) {
+  const auto nodes = [](const std::string& second) {
+    return "[[node]]\nname = 'a'\naddress = '10.0.0.1:1'\ndata = 'a'\nadmin = '127.0.0.1:8101'\n"
+           "[[node]]\nname = 'b'\naddress = '" +
+           second + "'\ndata = 'b'\nadmin = '127.0.0.1:8101'\n";
+  };
+  EXPECT_EQ(problem(insecure + nodes("10.0.0.2:1")), "accepted");
+  EXPECT_THAT(problem(insecure + nodes("10.0.0.1:2")), HasSubstr("is taken by node a's admin"));
+}
+
 TEST_F(ContainerConfig, EndpointsHaveOneForm) {
   EXPECT_EQ(to_string(*parse_endpoint("[FD00:0::01]:1")), "[fd00::1]:1");
   EXPECT_EQ(to_string(*parse_endpoint("Shop_KV_1:1")), "shop_kv_1:1");

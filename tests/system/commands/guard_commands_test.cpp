@@ -97,6 +97,10 @@ TEST_F(GuardCommands, ReportUnknownOrUnreachableNode) {
   const auto down = run({"maintenance", "--config", file, "--node", "a", "on"});
   EXPECT_EQ(down.code, 1);
   EXPECT_THAT(down.output, HasSubstr("a: "));
+  const auto status = run({"status", "--config", file, "--json"});
+  EXPECT_EQ(status.code, 1);
+  for (const auto* text : {"\"verdict\"", "no_response", "no node responds; a: nothing listens"})
+    EXPECT_THAT(status.output, HasSubstr(text));
 }
 
 TEST_F(GuardCommands, PreferConfigOptionThenEnvironmentThenDefaultFile) {

@@ -65,6 +65,10 @@ class Creation(unittest.TestCase):
             cluster.expect_waiting("ab")
             self.assertIn(WAITING, cluster.command("status", code=1))
             self.assertRegex(cluster.command("init", code=1), "not created: no reply from (b and )?c")
+            cluster.wait_until("the error of the link", lambda: re.search("no reply from c: .*refused", cluster.command("init", code=1)))
+            cluster.start("c", f"--join=127.0.0.1:{cluster.link_ports['a']}")
+            cluster.wait_until("the advice", lambda: "start this node without --join" in cluster.output("c"))
+            cluster.kill("c")
             cluster.start("c")
             cluster.expect_waiting("abc")
             with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -87,6 +91,28 @@ class Creation(unittest.TestCase):
             self.assertIn("differ in cluster.anonymous", cluster.command("init", code=1))
             cluster.config.write_text(cluster.config.read_text().rpartition("[[node]]")[0])
             self.assertIn("list different nodes", cluster.command("init", code=1))
+
+    def test_init_and_the_verdict_name_the_nodes_outside_the_cluster(self):
+        with ManualCluster(nodes="ab") as cluster:
+            both = cluster.config.read_text()
+            head, *tables = both.split("[[node]]")
+
+            def start_alone(index):
+                cluster.config.write_text(f"{head}[[node]]{tables[index]}")
+                cluster.start("ab"[index])
+                cluster.run_init()
+                cluster.config.write_text(both)
+
+            self.assertIn("no node responds; a: nothing listens", cluster.command("status", code=1))
+            start_alone(0)
+            self.assertIn("b is in the file, but not in the cluster", cluster.command("init", code=1))
+            cluster.start("b")
+            cluster.expect_waiting("b")
+            cluster.wait_until("the finding", lambda: "degraded: b is in the file, but not in" in cluster.command("status", code=None))
+            cluster.kill("b")
+            start_alone(1)
+            self.assertIn("belong to different clusters", cluster.command("init", code=1))
+            self.assertRegex(cluster.command("status", code=1), "unavailable: . and . belong to different clusters")
 
     def test_a_waiting_node_starts_with_another_layout(self):
         with ManualCluster(nodes="a") as cluster:

@@ -345,7 +345,7 @@ TEST_F(Verdict, CountsNoLinkToAReplicaThatHasLostItsData) {
   report("a", "ac", replica("replica", "a", 2));
   report("b", "b", replica("replica", "b", 2));
   report("c", "ac", replica("recovering", "a", 2));
-  EXPECT_THAT(verdict(), HasSubstr("the replicas cannot reach each other"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas; a receives no"));
 }
 
 TEST_F(Verdict, IgnoresALeaderWithoutAMajority) {

@@ -6,6 +6,7 @@
 #include "runtime/storage/state/state.hpp"
 #include "tests/actors/application/entity/backup_cluster.hpp"
 #include "tests/support/colliding_keys.hpp"
+#include "tests/support/simulated_console.hpp"
 
 #include <random>
 
@@ -264,6 +265,9 @@ TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
   ASSERT_EQ(error_text(plain), "");
   EXPECT_EQ(records(plain), records(file)) << "the timer has fired";
 
+  us::simulated_console console{source.world(), us::simulated_config("counter")};
+  EXPECT_THAT(console.status(), testing::Not(HasSubstr("are waiting")))
+      << "would outlive the freeze";
   ASSERT_EQ(source.unfreeze(), "");
   source.advance(5s);
   EXPECT_GT(attempts, 0);

@@ -3,7 +3,10 @@
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
+#include "tests/support/simulated_console.hpp"
 #include "tests/support/soak.hpp"
+
+#include <gmock/gmock.h>
 
 namespace understudy::leader_leader {
 namespace {
@@ -150,6 +153,18 @@ TEST(LeaderLeaderDisks, EntriesOfAPreviousIncarnationAreFetchedImmediately) {
     cluster.network().heal();
     EXPECT_TRUE(agree(cluster, 250ms));
   });
+}
+
+TEST(LeaderLeaderDisks, TheVerdictHasTheErrorOfAnUnusableLog) {
+  simulated_cluster cluster{leaders(1, test_seed()), record_counter_service};
+  ASSERT_TRUE(all_lead(cluster));
+  add_now(cluster, "a", "x");
+  cluster.node("a").disk().fail_writes();
+  (void)add(cluster, "a", "x");
+  cluster.advance(500ms);
+  simulated_console console{cluster.world(), simulated_config("counter")};
+  EXPECT_THAT(console.status(),
+              testing::ContainsRegex("replica counter on a keeps failing: .*log"));
 }
 
 /// Overwrites the cluster id on the disk of `node`, as if a volume from another cluster with the

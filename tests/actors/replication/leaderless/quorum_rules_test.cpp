@@ -188,6 +188,13 @@ TEST_F(WriteQuorum, CountsTheFastestReplicasEvenWithoutTheLocalDisk) {
   EXPECT_TRUE(quorum_.empty());
 }
 
+TEST_F(WriteQuorum, NamesTheLocalDiskIfOnlyThatIsMissing) {
+  hold({.level = acknowledgement::async}, first_entry);
+  for (auto& each : progress_.peers) each.durable.advance_to(first_entry);
+  EXPECT_EQ(release(start_time + 1s),
+            "other replicas have stored the write, but the disk of the executing node has not");
+}
+
 TEST_F(WriteQuorum, ReportsAnOverdueWriteAsUnknownWithTheNumbers) {
   hold({.level = acknowledgement::all}, first_entry);
   progress_.durable.advance_to(first_entry);

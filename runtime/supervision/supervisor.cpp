@@ -181,9 +181,10 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   const supervision::planned_restart next{name_, entry.spec.name,
                                           exit_reason_text(system(), reason), attempt, delay};
   supervision::log_restart(node(), next);
-  // The long window of a root supervisor would keep the notice for minutes after the cure.
+  // The framework's actors loop when their start fails, so their notice need not last a window.
+  const restart_policy until_started{.window = node().timing.heartbeat_timeout};
   if (supervision::is_crash_loop(attempt))
-    supervision::report_crash_loop(node(), next, may_escalate ? restart_policy{} : policy_);
+    supervision::report_crash_loop(node(), next, may_escalate ? until_started : policy_);
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else

@@ -303,9 +303,13 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& 
 finding no_response_finding(const cluster_health& health) {
   const auto foreign = std::ranges::find(health.nodes, true, &node_health::is_foreign);
   if (foreign != health.nodes.end()) return {finding_code::no_response, {}, {foreign->error}};
-  const auto error = first_error_of(health, names_where(health, [](auto) { return true; }));
-  return {
-      finding_code::no_response, {}, {"no node responds" + (error.empty() ? "" : "; " + error)}};
+  // If node a is down and the certificate of node b has expired, the longer error tells more.
+  const auto most = std::ranges::max_element(health.nodes, {},
+                                             [](const auto& each) { return each.error.size(); });
+  const bool is_known = most != health.nodes.end() && !most->error.empty();
+  return {finding_code::no_response,
+          {},
+          {"no node responds" + (is_known ? "; " + most->name + ": " + most->error : "")}};
 }
 
 bool is_deaf_to(const node_health& listener, const std::string& speaker) {

@@ -92,7 +92,9 @@ printed() {
   numbers_aside <"$1" >expected
   { cat "$last.out" && echo && cat "$last.log"; } | numbers_aside >found
   while read -r line; do
-    [ -z "$line" ] || grep -qxF -e "$line" found || { echo "$page: missing output line: $line"; exit 1; }
+    # A verdict may end with the error of a link, depending on the moment.
+    [ -z "$line" ] || sed 'p; s/; [a-z]: .*//' found | grep -xF -e "$line" >/dev/null ||
+      { echo "$page: missing output line: $line"; exit 1; }
   done <expected
 }
 

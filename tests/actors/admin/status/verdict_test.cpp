@@ -195,6 +195,7 @@ TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) 
 
 TEST_F(Verdict, IsUnavailableIfNoNodeResponds) {
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds |"));
+  observations[0].error = "nothing listens";
   observations[1].error = "certificate has expired";
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds; b: certificate has expired |"));
 }

@@ -155,16 +155,16 @@ TEST(LeaderLeaderDisks, EntriesOfAPreviousIncarnationAreFetchedImmediately) {
   });
 }
 
-TEST(LeaderLeaderDisks, TheVerdictHasTheErrorOfAnUnusableLog) {
+TEST(LeaderLeaderDisks, TheVerdictHasTheErrorOfAFailingReplica) {
   simulated_cluster cluster{leaders(1, test_seed()), record_counter_service};
   ASSERT_TRUE(all_lead(cluster));
   add_now(cluster, "a", "x");
   cluster.node("a").disk().fail_writes();
   (void)add(cluster, "a", "x");
-  cluster.advance(500ms);
   simulated_console console{cluster.world(), simulated_config("counter")};
-  EXPECT_THAT(console.status(),
-              testing::ContainsRegex("replica counter on a keeps failing: .*log"));
+  for (int i = 0; i < 500 && !console.finds(finding_code::actor_failing); ++i)
+    cluster.advance(10ms);
+  EXPECT_THAT(console.status(), testing::ContainsRegex("on a keeps failing: .*input/output error"));
 }
 
 /// Overwrites the cluster id on the disk of `node`, as if a volume from another cluster with the

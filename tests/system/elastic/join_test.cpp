@@ -201,6 +201,24 @@ TEST_F(Join, KeepsAWipedFirstNodeFromFoundingASecondCluster) {
   EXPECT_TRUE(replies("a", {"GET", "key"}, "value"));
 }
 
+TEST_F(Join, ANodeThatHasMovedRejoinsAlsoThePeersThatItsFileOmits) {
+  for (const auto& founders : {arguments{"a"}, arguments{"a", "b"}}) {
+    found(founders);
+    ASSERT_TRUE(replies("a", {"SET", "key", "value"}, "OK"));
+    join("d", "a");
+    for (const auto* node : {"d", "a"}) {
+      cluster->kill_hard(node);
+      cluster->change_address(node);
+      cluster->start(node);
+      EXPECT_TRUE(is_linked("a", "d")) << node;
+      EXPECT_TRUE(replies(node, {"GET", "key"}, "value"));
+      ASSERT_TRUE(eventually([&] {
+        return entry_of(node).address == "127.0.0.1:" + std::to_string(cluster->link_port(node));
+      }));
+    }
+  }
+}
+
 // See hashicorp/consul#1580.
 TEST_F(Join, FindsAllNodesAtNewAddressesThroughOneSeed) {
   found({"a", "b", "c"});

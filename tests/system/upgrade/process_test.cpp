@@ -331,26 +331,57 @@ INSTANTIATE_TEST_SUITE_P(Patterns, LostMajorityOf,
                              {recovery_setup{raft + "partitions = 4\nstate = \"rocksdb\"\n"},
                               recovery_setup{leader_leader}})));
 
-TEST(LostMajority, OfATestCopyIsRefusedWhileTheOriginalClusterAnswers) {
-  operated_cluster original{raft};
-  original.write_everywhere("1");
-  original.stop("a");
-  process_cluster copy{{"a", "b", "c"}, "", raft, "lan"};
-  if (tls_from_environment()) {
-    GTEST_SKIP() << "the clusters have different authorities";
+/// Copies of directories at other addresses, beside the original node c. Nodes a and b are down, so
+/// node c would admit their copies.
+class Rehearsal : public testing::Test {
+ protected:
+  void SetUp() override {
+    if (tls_from_environment()) GTEST_SKIP() << "the clusters have different authorities";
+    original.write_everywhere("1");
+    original.stop_all();
+    // The rehearsal gets the very files, which like disk images show no sign of being copies.
+    for (const auto* node : {"a", "b"}) {
+      fs::rename(original.data(node), copy.directory() + "/" + node);
+      fs::copy(copy.directory() + "/" + node, original.data(node), fs::copy_options::recursive);
+    }
+    original.start("c");
+    ASSERT_TRUE(eventually([&] { return !original.http_get("c", "/readyz").empty(); }));
   }
-  fs::copy(original.data("a"), copy.directory() + "/a", fs::copy_options::recursive);
-  original.start("a");
+
+  void change_the_copy() {
+    ASSERT_TRUE(copy.wait_until_ready()) << copy.output("a");
+    EXPECT_EQ(redis_client(copy.redis_port("a"), 20'000).run({"SET", "x", "2"}).text, "OK");
+  }
+
+  void expect_untouched_original() {
+    for (const auto* node : {"a", "b"}) original.start(node);
+    ASSERT_TRUE(original.wait_until_ready()) << original.output("a");
+    EXPECT_EQ(original.run("c", {"GET", "x"}), "1");
+  }
+
+  operated_cluster original{raft};
+  process_cluster copy{{"a", "b", "c"}, "", raft, "lan"};
+};
+
+TEST_F(Rehearsal, OfARecoveryDoesNotMeetTheOriginals) {
   copy.start("a");
-  // The copied view has the addresses of the original nodes.
-  ASSERT_TRUE(eventually([&] {
-    return copy.command("a", "recover --lost b,c --yes").output.find("b is running") !=
-           std::string::npos;
-  }));
-  ASSERT_TRUE(original.wait_until_ready());
-  original.stop("c");
-  original.write_everywhere("2");
-  EXPECT_FALSE(fs::exists(original.data("b") / "cluster_id/FORMER_MEMBER"));
+  ASSERT_TRUE(eventually([&] { return copy.command("a", "recover --lost b,c --yes").code == 0; }));
+  change_the_copy();
+  expect_untouched_original();
+}
+
+TEST_F(Rehearsal, WithTwoCopiesLeavesTheThirdOriginalAloneAfterARestart) {
+  for (const auto* node : {"a", "b"}) copy.start(node);
+  change_the_copy();
+  for (const auto* node : {"a", "b"})
+    ASSERT_TRUE(eventually([&] {
+      const auto address = "127.0.0.1:" + std::to_string(copy.link_port(node));
+      return copy.http_get("a", "/api/v1/nodes").find(address) != std::string::npos;
+    }));
+  for (const auto* node : {"a", "b"}) copy.kill_hard(node);
+  for (const auto* node : {"a", "b"}) copy.start(node);
+  change_the_copy();
+  expect_untouched_original();
 }
 
 class Recipe : public testing::TestWithParam<std::string> {

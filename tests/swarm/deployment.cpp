@@ -55,12 +55,6 @@ void apply_config(node_context& node, const cluster_config& config) {
   if (node.view()->generation() > 0) node.settings->follow(*node.view());
 }
 
-/// docs/operate/deploy.md: with `auto_init`, an empty node that knows no other node is a new
-/// cluster.
-bool would_create_cluster(const machine& host) {
-  return !host.joined && host.file.nodes.size() == 1 && host.file.has_auto_init();
-}
-
 duration watch_period_of(const cluster_config& config) {
   return config.timing.election_timeout_min / 4;
 }
@@ -421,13 +415,13 @@ bool deployment::try_lose_disk(const std::string& name, duration length) {
 }
 
 bool deployment::try_swap_disk(const std::string& name) {
-  return (view()->is_provisional || !would_create_cluster(machines.at(name))) &&
+  return (view()->is_provisional || !machines.at(name).would_create_cluster()) &&
          try_lose_disk(name);
 }
 
 void deployment::try_damage_file(const std::string& name, duration length,
                                  sim::random_stream& random) {
-  if (would_create_cluster(machines.at(name)) || !try_spend_disk(name, length)) return;
+  if (machines.at(name).would_create_cluster() || !try_spend_disk(name, length)) return;
   for (auto count = one_of<int>(random, {1, 1, 3, 6}); count > 0; --count) {
     const auto damaged = sim::damage_random_file(world_.node(name).disk(), random);
     if (!damaged) return;

@@ -28,6 +28,12 @@ struct machine {
   bool is_witness = false;
   bool is_lost = false;                     ///< True if the machine never starts again.
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
+
+  /// docs/operate/deploy.md: with `auto_init`, an empty node that knows no other node is a new
+  /// cluster.
+  bool would_create_cluster() const {
+    return !joined && file.nodes.size() == 1 && file.has_auto_init();
+  }
 };
 
 /// The events so far after which the documentation promises less. For the events that may lose

@@ -4,6 +4,7 @@
 #include "runtime/node/cluster/view_codec.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"
+#include "tests/swarm/volume_drills.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -15,14 +16,14 @@ class Directories : public testing::Test {
  protected:
   /// Each letter of `nodes` is a node.
   void create(std::string_view nodes, const cluster_file::table& service = {}) {
-    scenario plan;
-    plan.seed = 1;
-    plan.file.shared = {
+    plan_ = {};
+    plan_.seed = 1;
+    plan_.file.shared = {
         {"cluster", {{"name", "'simulated'"}, {"auto_init", "false"}}},
         {"log", {{"segment_bytes", "65536"}, {"snapshot_bytes", "65536"}, {"retain_bytes", "0"}}},
         {"service.kv", service}};
-    for (const auto each : nodes) plan.file.add_node({each});
-    admin_.emplace(cluster_.emplace(plan));
+    for (const auto each : nodes) plan_.file.add_node({each});
+    admin_.emplace(cluster_.emplace(plan_));
     ASSERT_EQ(cluster_->await([this] { return admin_->create_cluster(); }, 30s), "");
     settle();
   }
@@ -39,6 +40,13 @@ class Directories : public testing::Test {
       return cluster_->describe_pending_moves();
     };
     ASSERT_EQ(cluster_->await(find_problem, 60s), "");
+  }
+
+  void grow_to(std::size_t count) {
+    for (std::uint64_t seed = 1; cluster_->members().size() < count && seed < 10; ++seed) {
+      admin_->run({{}, "join", seed});
+      settle();
+    }
   }
 
   sim::node& node(const std::string& name) { return cluster_->world().node(name); }
@@ -67,6 +75,7 @@ class Directories : public testing::Test {
     EXPECT_THAT(node(name).exit_message(), testing::HasSubstr("is outdated"));
   }
 
+  scenario plan_;
   std::optional<deployment> cluster_;
   std::optional<cluster_operator> admin_;
 };
@@ -96,6 +105,25 @@ TEST_F(Directories, AnAbandonedOneIsRefused) {
   boot("b", newer);
   settle();
   EXPECT_EQ(add("b", 0), 1003);
+}
+
+TEST_F(Directories, OneThatNoViewCanRefuseCountsNothingTwice) {
+  for (const auto* pattern : {"'leader-leader'", "'leaderless'"}) {
+    create("abc", {{"replication", pattern}});
+    EXPECT_EQ(find_double_count(*cluster_, "kv", sim::random_stream{1}), "") << pattern;
+    settle();
+  }
+}
+
+TEST_F(Directories, CopiesAtOtherAddressesNeverDialTheOriginals) {
+  for (const auto* founders : {"a", "abc"}) {
+    create(founders);
+    grow_to(4);
+    for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+      deployment copies{plan_};
+      EXPECT_EQ(find_dialed_original(*cluster_, copies, sim::random_stream{seed}), "") << founders;
+    }
+  }
 }
 
 TEST_F(Directories, ACopyReplacesItsOriginal) {
@@ -158,10 +186,7 @@ TEST_F(Directories, OneWithoutAnIdGetsOne) {
 
 TEST_F(Directories, TheEmptyFirstNodeOfAGrownClusterWaitsForIt) {
   create("a");
-  for (std::uint64_t seed = 1; cluster_->members().size() < 3 && seed < 10; ++seed) {
-    admin_->run({{}, "join", seed});
-    settle();
-  }
+  grow_to(3);
   add("a", 7);
   for (const auto& each : cluster_->members()) node(each).kill();
   node("a").restart_empty();

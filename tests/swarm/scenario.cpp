@@ -227,6 +227,12 @@ scenario draw_scenario(choices& draw) {
   draw_creation(plan, draw);
   if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
   plan.backups_freeze = draw.on("freeze", 0.6);
+  plan.starts_copies = draw.on("copies", 0.25);
+  for (const std::string name : {"shop", "kv"})
+    if (const auto* service = config.find_service(name);
+        service && service->replication != replication_pattern::leader_follower &&
+        draw.on("empty_majority", 0.4))
+      plan.unmounted_service = name;
   return plan;
 }
 
@@ -270,6 +276,8 @@ std::string to_string(const scenario& plan) {
   if (std::ranges::count(plan.commands, "backup", &planned_command::name) > 0)
     text += fmt::format("backups {}, and are restored with the factors {}\n",
                         plan.backups_freeze ? "freeze" : "do not freeze", plan.restore_factors);
+  if (plan.starts_copies) text += "finally, copies of directories start at other addresses\n";
+  if (!plan.unmounted_service.empty()) text += "finally, a majority boots without its volumes\n";
   return text;
 }
 

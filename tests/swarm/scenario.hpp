@@ -94,6 +94,10 @@ struct scenario {
   bool backups_freeze = false;
   /// By service: how many times as many partitions the cluster has into which a backup is restored.
   std::map<std::string, std::uint32_t> restore_factors;
+  /// True if copies of some directories finally start at other addresses (volume_drills.hpp).
+  bool starts_copies = false;
+  /// A service with several writers that is in use while a majority finally boots without volumes.
+  std::string unmounted_service;
 
   bool has_habit(std::string_view name) const { return std::ranges::count(habits, name) > 0; }
 };

@@ -10,6 +10,7 @@
 #include "tests/swarm/majority.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/slow_nodes.hpp"
+#include "tests/swarm/volume_drills.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -115,6 +116,13 @@ class trial {
     check_leftovers();
     cluster_.stats.mark(check::end);
     if (admin_.last_backup()) check_restore(*admin_.last_backup());
+    const choices draw{plan_.seed};
+    if (plan_.starts_copies)
+      require("copies",
+              find_dialed_original(cluster_, copies_.emplace(plan_), draw.stream("copies")));
+    if (!plan_.unmounted_service.empty())
+      require("volumes",
+              find_double_count(cluster_, plan_.unmounted_service, draw.stream("volumes")));
   }
 
   simulation& world() { return cluster_.world(); }
@@ -135,7 +143,8 @@ class trial {
   }
   std::string timeline() {
     return world().timeline().text(SIZE_MAX) +
-           (restored_ ? restored_->world().timeline().text(SIZE_MAX) : "");
+           (restored_ ? restored_->world().timeline().text(SIZE_MAX) : "") +
+           (copies_ ? copies_->world().timeline().text(SIZE_MAX) : "");
   }
 
  private:
@@ -534,6 +543,7 @@ class trial {
   cluster_operator admin_;
   actor_trial actors_;
   std::optional<deployment> restored_;
+  std::optional<deployment> copies_;
 };
 
 }  // namespace

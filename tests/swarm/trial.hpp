@@ -10,6 +10,7 @@
 /// 5. The final state must match what the clients were told (*safety*).
 /// 6. The nodes must have released everything (*leftovers*).
 /// 7. A backup from the storm must restore into a new cluster.
+/// 8. Copies of directories must stay apart (*copies*), and returning ones count once (*volumes*).
 
 #include "runtime/core/coverage.hpp"
 #include "tests/swarm/scenario.hpp"

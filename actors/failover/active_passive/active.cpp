@@ -282,7 +282,10 @@ class active_actor final : public role_base {
 
   void on_tick(duration) override {
     if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
-    tally_ ? request_lease(*tally_) : extend_hold(heartbeat_hold_deadline());
+    if (tally_)
+      request_lease(*tally_);
+    else
+      extend_hold(heartbeat_hold_deadline());
     report_abandoned_hooks();
     hand_over_if_cut_off();
     give_way_if_failing();

@@ -5,6 +5,7 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
+#include <set>
 
 namespace understudy::active_passive {
 
@@ -141,7 +142,7 @@ class candidate_actor final : public role_base {
 
   void on_lease_granted() {
     if (has_fresh_lease()) return advance();
-    if (!std::exchange(has_renewed_early_, true)) request_lease(*tally_);
+    if (!std::exchange(has_renewed_early_, true)) request_ = request_lease(*tally_);
   }
 
   void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
@@ -152,6 +153,9 @@ class candidate_actor final : public role_base {
         on_lease_granted();
       return;
     }
+    // The request may have overtaken the release of the previous holder, which uses another link.
+    if (reply.getHolder() != 0 && asked_twice_.insert(from.node).second)
+      (void)node().send(from.node, *request_);
     // Giving up would not help against a slow disk, because the next epoch needs another write.
     if (reply.getWriting()) progress_at_ = now();
     if (reply.getLeaseMicros() != 0)
@@ -171,7 +175,7 @@ class candidate_actor final : public role_base {
         takeover().startup_obstacle())
       return abandon_candidacy("the operator's command has ended");
     has_renewed_early_ = false;
-    if (tally_) request_lease(*tally_);
+    if (tally_) request_ = request_lease(*tally_);
     if (has_started_) advance();
   }
 
@@ -204,8 +208,10 @@ class candidate_actor final : public role_base {
   bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
-  bool has_started_ = false;  ///< False during the first tick, which runs inside serve_role().
-  bool fencing_ = false;      ///< True while a fence of this candidacy runs.
+  std::optional<frame> request_;   ///< The LeaseRequest of the latest round.
+  std::set<node_id> asked_twice_;  ///< The granters to which a request has been repeated.
+  bool has_started_ = false;       ///< False during the first tick, which runs inside serve_role().
+  bool fencing_ = false;           ///< True while a fence of this candidacy runs.
 };
 
 }  // namespace

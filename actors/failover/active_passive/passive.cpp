@@ -87,7 +87,8 @@ class passive_actor final : public role_base {
     } else if (const auto left_at = latest_departure(view());
                left_at && *left_at > view().listening_since) {
       observed.left_at = left_at;
-    } else if (!group().selector_name.empty() && view().peer_released_at > view().listening_since) {
+    } else if (!group().selector_name.empty() &&
+               view().peer_released_at >= view().listening_since) {
       // Only the selected node may campaign, so there is no need to wait for a successor.
       observed.left_at = view().peer_released_at;
     }

@@ -94,7 +94,7 @@ rules::lease_tally role_base::make_lease_tally() const {
   return {rules::hold_time(timing().lease, timing().drift_ppm), node().ports.random->next() >> 2};
 }
 
-void role_base::request_lease(rules::lease_tally& tally) {
+frame role_base::request_lease(rules::lease_tally& tally) {
   const auto current = granters();
   const auto round = tally.start_round(now(), current);
   const auto fill = [&](message::LeaseRequest::Builder request) {
@@ -103,7 +103,7 @@ void role_base::request_lease(rules::lease_tally& tally) {
     request.setAssignmentVersion(current.version);
     request.setRenewal(advertised_role_ == message::FailoverRole::ACTIVE);
   };
-  send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);
+  return send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);
 }
 
 void role_base::release_lease() {

@@ -110,8 +110,8 @@ class role_base : public supervised_role {
 
   rules::lease_tally make_lease_tally() const;
   /// Starts a lease round by sending LeaseRequest to every granter. The active role also uses this
-  /// function to renew the lease.
-  void request_lease(rules::lease_tally& tally);
+  /// function to renew the lease. Returns the request.
+  frame request_lease(rules::lease_tally& tally);
   /// Sends LeaseRelease to every granter.
   void release_lease();
 
@@ -145,10 +145,12 @@ class role_base : public supervised_role {
 
  private:
   template <class Body, class Fill>
-  void send_to_each(const std::vector<node_id>& nodes, understudy::epoch frame_epoch, Fill&& fill) {
-    const auto f =
+  frame send_to_each(const std::vector<node_id>& nodes, understudy::epoch frame_epoch,
+                     Fill&& fill) {
+    auto f =
         make_frame<Body>({0, {node().id, key()}, group_->supervisor_key, frame_epoch}, fill, 16);
     for (const auto each : nodes) (void)node().send(each, f);
+    return f;
   }
   assignment granters() const { return rules::granters_of(*node().view(), group_->name); }
   unsigned configured_priority() const;

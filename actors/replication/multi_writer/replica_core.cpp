@@ -368,7 +368,9 @@ std::string replica_core::catch_up_reason() const {
 }
 
 bool replica_core::is_disk_degraded() const {
-  return missed_vector_ || (open_ && open_->data->log().is_full());
+  const auto& space = self_.node().disk_space;
+  return missed_vector_ || (space && space->is_exhausted()) ||
+         (open_ && open_->data->log().is_full());
 }
 
 void replica_core::report_disk_and_metrics() {

@@ -196,6 +196,23 @@ int actor_trial::count_recent_failures(const std::string& node, std::size_t befo
   return count;
 }
 
+/// Returns true if the chief has kept failing when it last ran in the current process of `node`:
+/// its last two objects there were restarts, and have failed within `lifetime_max`. Considers the
+/// lives before the index `end`.
+bool actor_trial::has_given_way(const std::string& node, std::size_t end,
+                                duration lifetime_max) const {
+  int failed_restarts = 0;
+  for (auto i = end; i-- > 0 && failed_restarts < 2;) {
+    const auto& each = ledger_.lives[i];
+    if (each.actor != "chief" || each.node != node) continue;
+    if (each.process != world().node(node).start_count() || each.reason != start_reason::restart ||
+        each.is_stopped || !each.ended_at || *each.ended_at - each.started_at > lifetime_max)
+      return false;
+    ++failed_restarts;
+  }
+  return failed_restarts == 2;
+}
+
 std::string actor_trial::find_needless_move(std::size_t last_index, const actor_life& next) {
   const auto& last = ledger_.lives[last_index];
   const auto& settings = *cluster_.config().find_singleton("chief");
@@ -220,6 +237,9 @@ std::string actor_trial::find_needless_move(std::size_t last_index, const actor_
        disturbances_[last.node].paused_until <= stable_since) ||
       (bystander != nullptr && bystander->started_at > stable_since))
     return "a running singleton moves to a node that has not been stable";
+  // An object that has ended at once has certainly failed, and has not just lost its lease.
+  if (is_calm_ && !has_framework_restarts(next.node) && has_given_way(next.node, last_index, 1ms))
+    return "a running singleton moves to a node that has given way";
   return is_calm_ && count_recent_failures(next.node, last_index,
                                            next.started_at - actor_restarts.window) >= 3
              ? "a running singleton moves to a node where it has just kept failing"
@@ -316,11 +336,7 @@ bool actor_trial::finish(duration limit) {
 }
 
 void actor_trial::settle(duration limit) {
-  auto problem = cluster_.await([this] { return find_unsettled_actor(); }, limit);
-  // A preferred node on which the singleton has kept failing stays away for up to 32 restart
-  // windows.
-  if (!problem.empty() && cluster_.console().finds(finding_code::singleton_failed))
-    problem = cluster_.await([this] { return find_unsettled_actor(); }, 32 * actor_restarts.window);
+  const auto problem = cluster_.await([this] { return find_unsettled_actor(); }, limit);
   if (!problem.empty()) require_of_actors(problem + "\n" + cluster_.console().status());
 }
 
@@ -361,6 +377,8 @@ std::string actor_trial::find_misplaced_chief() {
   for (const auto& each : view->nodes)
     if (priority(each.id) > priority(node_id_of(host)) &&
         each.membership == node_membership::active &&
+        !has_given_way(each.name, ledger_.lives.size(),
+                       actor_restarts.window * 106 / 100 + slack()) &&
         (view->find_assignment("chief", 0)->has_replica(each.id) ||
          (!view->are_moves_paused && !each.is_witness)))
       return "a singleton stays on a lower priority\n  on " + host + ", not on " + each.name;

@@ -54,6 +54,7 @@ class actor_trial {
   std::string find_late_replacement(const actor_life& last, const actor_life& next);
   std::string find_needless_move(std::size_t last, const actor_life& next);
   int count_recent_failures(const std::string& node, std::size_t before, duration since) const;
+  bool has_given_way(const std::string& node, std::size_t end, duration lifetime_max) const;
   void check_chores();
   std::string find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const;
   std::string find_untimely_outcome(std::uint64_t id, const sent_chore& sent) const;

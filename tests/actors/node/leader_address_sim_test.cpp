@@ -3,6 +3,7 @@
 // UNDERSTUDY_SEEDS sets the number of seeds per sweep.
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
+#include "tests/actors/node/readiness.hpp"
 #include "tests/actors/node/vip_cluster.hpp"
 #include "tests/support/corrupt_file.hpp"
 #include "tests/support/soak.hpp"
@@ -13,6 +14,8 @@
 
 #include <cstdio>
 #include <utility>
+
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::test {
 namespace {
@@ -204,6 +207,39 @@ TEST_P(UnfitNode, GivesWayWhenItsLinkIsDown) {
   cluster.tracker().set_link_up(second, true);
   cluster.nodes().advance(500ms);
   EXPECT_EQ(notices_of(cluster, third), "");
+}
+
+TEST_P(UnfitNode, GivesWayWhenItsDiskIsFull) {
+  cluster.nodes().node(first).disk().capacity(1);
+  const auto add = [&](const std::string& node) {
+    return cluster.nodes()
+        .client_at(node)
+        .call<counter::Add, counter::Total>([](auto request) {
+          request.setName(std::string(4000, 'x'));
+          request.setAmount(1);
+        })
+        .wait()
+        .done();
+  };
+  for (int i = 0; i < 150; ++i, cluster.nodes().advance(10ms)) (void)add(first);
+  const auto second = steady_holder(cluster);
+  ASSERT_THAT(second, testing::Not(testing::AnyOf("", first)));
+  EXPECT_TRUE(add(second));
+}
+
+/// With several writers, the address also returns to the first replica as soon as that one serves.
+TEST_P(UnfitNode, IsNotReadyAfterARestartUntilItCanTakeOver) {
+  auto& nodes = cluster.nodes();
+  const auto began_at = nodes.now();
+  for (const auto* name : {"a", "b", "c", "c", "b", "a", "b", "c"}) {
+    ASSERT_TRUE(nodes.node(name).stop());
+    nodes.advance(50ms);
+    nodes.node(name).start();
+    for (const auto* group : {"counter", "counter-address"})
+      ASSERT_EQ(await_ready(nodes, name, {group}), "");
+  }
+  ASSERT_NE(steady_holder(cluster), "");
+  EXPECT_LT(cluster.tracker().longest_gap(began_at, nodes.now()), 60ms);
 }
 
 TEST_P(UnfitNode, IsAvoidedAfterARestartWithoutItsLink) {

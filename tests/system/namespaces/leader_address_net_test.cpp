@@ -168,6 +168,18 @@ TEST_F(LeaderAddressHosts, ReportsMissingCapabilities) {
   EXPECT_NE(output.find("needs CAP_NET_ADMIN and CAP_NET_RAW"), std::string::npos) << output;
 }
 
+TEST_F(LeaderAddressHosts, RejectsANodeThatWouldNotListenAtTheAddress) {
+  kv_hosts hosts;
+  const netns_guard in_namespace{hosts.net(), "a"};
+  ASSERT_EQ(run_command({"sed", "-i", "0,/0.0.0.0/s//10.77.0.1/", hosts.config()}), 0);
+  std::string output;
+  EXPECT_EQ(
+      run_command({"timeout", "60", KV_PROGRAM, "run", "--config", hosts.config(), "--node", "a"},
+                  &output),
+      2);
+  EXPECT_NE(output.find("set the host of redis to 0.0.0.0"), std::string::npos) << output;
+}
+
 TEST_F(LeaderAddressHosts, RejectsRunningAllNodesOnOneMachine) {
   kv_hosts hosts;
   for (const auto* command : {"run", "cluster"}) {

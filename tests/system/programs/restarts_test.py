@@ -4,6 +4,8 @@
 Takes each bundled program with three nodes through a first start, a restart of each node, a restart of all, a join and `settings apply`.
 After each step, the program must accept a write, and every node must give the answer that all writes so far imply. A feature that all
 programs share can break just one of them, so every program in apps/ needs a row in ROWS.
+
+A program with an address or a singleton also gets a rolling restart that only /readyz paces. No handover may wait for a lease to expire.
 """
 
 import collections
@@ -15,6 +17,7 @@ import pathlib
 import socket
 import subprocess
 import sys
+import time
 import urllib.request
 
 sys.dont_write_bytecode = True
@@ -23,6 +26,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 from cluster import PATIENCE_S, Cluster, free_port, request
 
 PROFILE = 'profile = "lan"\n'
+LONG_LEASE_S = 16  # Far longer than any handover. A new group waits for one lease, while the other rows run.
 
 
 def tables_of(sample):
@@ -229,6 +233,12 @@ ROWS = {
     "throttle": service("apps/samples/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
     "workers": Workers,
 }
+# The group that has a lease, and its table.
+LEASES = {
+    "guard": ("vip", '[vip]\naddresses = []\nsafety = "lease"\n'),
+    "throttle": ("throttle", "[singleton.throttle]\n"),
+    "workers": ("dispatcher", "[singleton.dispatcher]\n"),
+}
 WITHOUT_NODES = {"cli", "demo", "lab", "samples"}
 
 
@@ -289,10 +299,33 @@ def walk(program):
         Walk(row).run()
 
 
+def restart_in_turn(program):
+    group, table = LEASES[program.name]
+    with Row(program, f"{table}lease_ms = {LONG_LEASE_S * 1000}\n") as row:
+        def holder():
+            for node in row.processes:
+                services = (row.request(node, "GET", "/api/v1/status")[1] or {}).get("services", [])
+                if any(each["name"] == group and each["role"] == "active" for each in services):
+                    return node
+
+        row.start("abc")
+        row.wait_until("the first holder", holder)
+        row.wait_until_healthy("a")
+        for node in "abccba":
+            row.wait_until_ready()
+            stopped_at, process = time.monotonic(), row.processes.pop(node)
+            process.terminate()
+            process.wait(PATIENCE_S)
+            row.wait_until("a holder", holder)
+            assert time.monotonic() - stopped_at < LONG_LEASE_S / 2, f"after the stop of node {node}, {group} waited for a lease to expire"
+            row.start(node)
+
+
 folders = {each.name for each in [*ROOT.glob("apps/*"), *ROOT.glob("apps/samples/*")] if each.is_dir()} - WITHOUT_NODES
 assert folders == set(ROWS), f"these programs need a row, or no longer exist: {folders ^ set(ROWS)}"
 programs = [path for each in sys.argv[1:] if (path := pathlib.Path(each)).name not in WITHOUT_NODES]
-with concurrent.futures.ThreadPoolExecutor(len(programs)) as pool:  # The rows mostly wait for elections and leases.
-    walks = [pool.submit(walk, each) for each in programs]
-failures = [f"{program.name}: {each.exception()!r}" for program, each in zip(programs, walks) if each.exception()]
+jobs = [(walk, each) for each in programs] + [(restart_in_turn, each) for each in programs if each.name in LEASES]
+with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:  # The rows mostly wait for elections and leases.
+    walks = [pool.submit(*each) for each in jobs]
+failures = [f"{program.name}: {each.exception()!r}" for (_, program), each in zip(jobs, walks) if each.exception()]
 sys.exit("\n".join(failures) or 0)

@@ -1,6 +1,7 @@
 // Tests the restarts of a singleton, and how it follows the nodes' priorities, in a whole node.
 #include <understudy/testing.hpp>
 
+#include "actors/failover/active_passive/roles.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/corrupt_file.hpp"
 #include "tests/support/simulated_console.hpp"
@@ -190,21 +191,45 @@ TEST(PreferredNode, TakesTheSingletonBackOnceItHasBeenStable) {
   }
 }
 
-TEST(PreferredNode, IsTriedAgainEverMoreRarelyWhileTheSingletonFailsThere) {
+TEST(PreferredNode, StaysAwayAfterFailuresUntilItRestartsOrAnOperatorAsks) {
+  for (const bool restarts : {false, true}) {
+    importer_cluster cluster{{.seed = test_seed(), .priorities = {{"b", 100}, {"c", 2}}}};
+    cluster.broken = {"b"};
+    ASSERT_TRUE(cluster.runs_within(5s, "c"));
+    const auto starts = cluster.starts;
+    cluster.advance(restarts ? 30s : 400s);
+    EXPECT_EQ(cluster.starts, starts);
+    EXPECT_THAT(cluster.status(),
+                HasSubstr("has failed on its preferred node b: the database is down"));
+    cluster.broken.clear();
+    auto& host = cluster.world().node(restarts ? "b" : "c");
+    if (restarts) {
+      ASSERT_TRUE(host.stop());
+      host.start();
+    } else {
+      host.call([&] {
+        post(host.context()->registry->find(replica_key("importer")),
+             active_passive::handover_command{});
+      });
+    }
+    cluster.advance(10s);
+    EXPECT_EQ(cluster.starts, starts + "b");
+    EXPECT_THAT(cluster.status(), Not(HasSubstr("the database is down")));
+  }
+}
+
+TEST(PreferredNode, TakesOverAfterFailuresOnlyIfNoOtherNodeWorks) {
   importer_cluster cluster{{.seed = test_seed(), .priorities = {{"b", 100}, {"c", 2}}}};
   cluster.broken = {"b"};
   ASSERT_TRUE(cluster.runs_within(5s, "c"));
+  cluster.advance(15s);
   const auto starts = cluster.starts;
-  cluster.advance(9s);
-  EXPECT_EQ(cluster.starts, starts);
-  cluster.advance(170s);
-  EXPECT_LE(std::ranges::count(cluster.starts, 'c'), 5) << cluster.starts;
-  EXPECT_THAT(cluster.starts, Not(HasSubstr("a")));
-  EXPECT_THAT(cluster.status(),
-              HasSubstr("has failed on its preferred node b: the database is down"));
-  cluster.broken.clear();
-  EXPECT_TRUE(cluster.runs_within(330s, "b"));
-  EXPECT_THAT(cluster.status(), Not(HasSubstr("the database is down")));
+  cluster.node("c").crash();
+  cluster.advance(5s);
+  EXPECT_EQ(cluster.starts, starts + "a");
+  cluster.broken = {"a"};
+  ASSERT_TRUE(crash_actor(cluster.node("a"), "importer"));
+  EXPECT_TRUE(cluster.runs_within(5s, "b"));
 }
 
 TEST(PreferredNode, ChangesWithThePrioritiesOfTheClusterView) {

@@ -101,6 +101,39 @@ TEST(GuardStart, RestartsAndHandoversFenceNobody) {
   EXPECT_THAT(group.fenced(), IsEmpty());
 }
 
+TEST(GuardFence, SparesAStoppedNodeAfterARollingRestartOfTheOthers) {
+  sim_guard group{{.nodes = three_guards, .seed = test_seed(), .has_fence = true}};
+  ASSERT_TRUE(group.serves("a"));
+  ASSERT_TRUE(group.sim().node("c").stop());
+  for (const std::string node : {"b", "a", "b"}) {
+    ASSERT_TRUE(group.sim().node(node).stop());
+    ASSERT_TRUE(group.serves());
+    group.boot(node);
+    for (int i = 0; i < 1000 && group.status().ready.size() < 2; ++i) group.sim().run_for(1ms);
+  }
+  EXPECT_THAT(group.fenced(), IsEmpty());
+}
+
+// Node a never hears c again, so it tells the restarted b that c is stopped. Node c has seen the
+// shutdown of b, and must not rely on it.
+TEST(GuardFence, TwoRunningNodesDoNotTakeEachOtherForStopped) {
+  sim_guard group{{.nodes = three_guards, .seed = test_seed(), .has_fence = true}};
+  ASSERT_TRUE(group.serves("a"));
+  ASSERT_TRUE(group.sim().node("c").stop());
+  group.sim().run_for(1s);
+  group.sim().network().cut_for("c", "a", 1h);
+  group.boot("c");
+  group.sim().run_for(1s);
+  ASSERT_TRUE(group.sim().node("b").stop());
+  group.sim().run_for(1s);
+  group.sim().network().split({"b"}, {"c"});
+  group.boot("b");
+  group.sim().run_for(1s);
+  group.power_off("a");
+  group.sim().run_for(10s);
+  EXPECT_TRUE(group.serves());
+}
+
 TEST(GuardFence, CountsAlthoughItsCandidacyHasEnded) {
   for_each_seed(1, 10, [](std::uint64_t seed) {
     sim_guard group{{.seed = seed, .has_fence = true}};
@@ -367,6 +400,18 @@ TEST(GuardHooks, FollowStartsAndStops) {
   EXPECT_EQ(group["c"].hook_log, "");
 }
 
+TEST(GuardHooks, DoNotRunOnTheActiveNodeAfterTheCrashOfAStandby) {
+  for (const auto& options : {with_witness(), {.seed = test_seed(), .has_fence = true}}) {
+    sim_guard group{options};
+    ASSERT_TRUE(group.serves("a"));
+    group.power_off("b");
+    group.sim().run_for(2s);
+    group.boot("b");
+    group.sim().run_for(2s);
+    EXPECT_EQ(group["a"].hook_log, "passive active");
+  }
+}
+
 TEST(GuardHooks, OnlyNodeStaysActiveAndRetries) {
   sim_guard group{{.seed = test_seed()}};
   group["a"].hooks[hook_kind::active] = conduct::fails;
@@ -382,11 +427,12 @@ TEST(GuardHooks, OnlyNodeStaysActiveAndRetries) {
 }
 
 TEST(GuardHooks, NodeThatHasGivenWayIsReportedUntilItsHookSucceeds) {
-  sim_guard group{{.seed = test_seed()}};
+  sim_guard group{{.nodes = three_guards, .seed = test_seed(), .preempt = true}};
   group["a"].hooks[hook_kind::active] = conduct::fails;
   ASSERT_TRUE(group.serves("b", 5s, 50ms));
-  EXPECT_THAT(group.status().ready, ElementsAre("b"));
-  group.sim().run_for(5s);
+  EXPECT_THAT(group.status().ready, ElementsAre("b", "c"));
+  group.sim().run_for(30s);
+  EXPECT_EQ(group["a"].activations, 1u) << "a must not preempt";
   EXPECT_THAT(group.status().text(), HasSubstr("kept failing when a was last active"));
   group["a"].hooks.clear();
   group.send("b", active_passive::handover_command{});

@@ -150,6 +150,18 @@ TEST(LeaseLedger, GrantsOnlyToLastHolderForOneLeaseAfterStart) {
   EXPECT_EQ(other.evaluate(for_b, at(100ms)), grant_decision::persist_first);
 }
 
+TEST(LeaseLedger, EndsAGrantToAKnownHolderAtARenewalInANewerEpoch) {
+  constexpr auto renewal = lease_purpose::renewal;
+  lease_ledger ledger{for_a, at(0s), 100ms};
+  EXPECT_EQ(ledger.evaluate({for_a.epoch, b}, at(1ms), renewal), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate(for_b, at(1ms), renewal), grant_decision::persist_first);
+  ledger.on_persisted(for_b);
+  EXPECT_EQ(ledger.evaluate(for_b, at(2ms), renewal), grant_decision::granted);
+  EXPECT_EQ(ledger.evaluate(for_a, at(3ms), renewal), grant_decision::rejected) << "a late one";
+  lease_ledger restored{{for_a.epoch, {}}, at(0s), 100ms};
+  EXPECT_EQ(restored.evaluate(for_b, at(1ms), renewal), grant_decision::rejected);
+}
+
 TEST(LeaseTally, MeasuresFromRequestTimeAndCountsEachNodeOnce) {
   lease_tally tally{90ms, 1000};
   const assignment granters{.replicas = {a, b, c}};

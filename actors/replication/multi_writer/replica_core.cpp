@@ -305,7 +305,8 @@ void replica_core::tick() {
 }
 
 /// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
-/// saturated disk is not stalled either, as long as the wait resembles its recent syncs.
+/// saturated disk is not stalled either, as long as the wait resembles its recent syncs. A full
+/// disk counts as stalled, because the peers stop sending their entries.
 ///
 /// The node's clients write through a peer meanwhile. They return only once this replica has caught
 /// up, because they would otherwise read values that are older than their own writes.
@@ -314,13 +315,16 @@ void replica_core::track_disk_stall() {
   const auto writing = write_progress_of(open_->data->log().changes());
   stalled_ticks_ =
       std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
+  const bool is_full = open_->data->log().is_full();
   // The log may be idle only because other partitions have used up the memory for writes.
-  if (!writing && !missed_vector_ && open_->backlog.admits_write(group_.limits.chunk_bytes)) return;
+  if (!writing && !is_full && !missed_vector_ &&
+      open_->backlog.admits_write(group_.limits.chunk_bytes))
+    return;
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
   const auto own = node.speeds->of(node.id);
-  const bool is_stalled =
-      (wait > limit && is_much_slower(wait, own.sync)) || (own.is_impaired && own.sync > limit);
+  const bool is_stalled = is_full || (wait > limit && is_much_slower(wait, own.sync)) ||
+                          (own.is_impaired && own.sync > limit);
   if (mutant(bug::stalled_disk_executes) ||
       (!is_stalled &&
        (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_))))

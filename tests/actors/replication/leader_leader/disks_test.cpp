@@ -120,6 +120,21 @@ TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
   clients.expect_all_at("c");
 }
 
+// While the disk of node a is full, its clients write through a peer, and node a misses the writes.
+TEST(LeaderLeaderDisks, ClientsReturnToAFullDiskOnlyOnceItHasCaughtUp) {
+  simulated_cluster cluster{leaders(3, test_seed()), record_counter_service};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.node("a").disk().capacity(1);
+  writers clients{cluster, 10ms, 2000};
+  cluster.advance(3s);
+  clients.end();
+  add_now(cluster, "a", "x");
+  cluster.node("a").disk().heal();
+  for (int i = 0; i < 3000; ++i, cluster.advance(1ms)) ASSERT_EQ(value_at(cluster, "a", "x"), 1);
+  cluster.network().isolate({"a"});
+  add_now(cluster, "a", "x");
+}
+
 // Node d joins under write load.
 TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
   for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {

@@ -35,7 +35,7 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
       call_node(config, seed, {"GET", std::string{view_path}, ""}, view_query_timeout);
   if (!response) return response.error();
   const auto& body = (*response).body;
-  if ((*response).status != 200) return failure{errc::not_permitted, explanation_in(*response)};
+  if ((*response).status != 200) return failure{errc::unreachable, explanation_in(*response)};
   auto words = kj::heapArray<capnp::word>(body.size() / sizeof(capnp::word));
   std::copy_n(body.begin(), words.asChars().size(), words.asChars().begin());
   capnp::FlatArrayMessageReader reader{words};
@@ -121,20 +121,15 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
     threads.emplace_back(std::move(query));
   }
   std::vector<seed_response> answers;
-  std::vector<std::pair<node_config, cluster_id>> running;
-  for (std::size_t i = 0; const auto* each : admin_nodes(config)) {
-    auto answer = queries[i++].get();
-    // A node without data may refuse the query.
-    if (answer || answer.error().code == errc::not_permitted)
-      running.emplace_back(*each, answer ? answer->id : cluster_id{});
-    if (answer) answers.push_back(std::move(*answer));
-  }
+  for (auto& each : queries)
+    if (auto answer = each.get()) answers.push_back(std::move(*answer));
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
   auto found =
       with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
-  for (const auto& [node, id] : running)
-    if (id != chosen->id && !found.config.find_node(node.name)) found.outsiders.push_back(node);
+  for (const auto& each : answers)
+    if (each.id != chosen->id && !found.config.find_node(each.seed.name))
+      found.outsiders.push_back(each.seed);
   return found;
 }
 

@@ -86,7 +86,7 @@ struct Heartbeat {
     roomBytes @1 :Int64;
     recordBytes @2 :UInt64;
     keyBytes @3 :UInt64;
-    keyShareBytes @4 :UInt64;
+    keyShareBytes @4 :UInt64 = 0xffffffffffffffff;  # An older node reports no share.
   }
 }
 

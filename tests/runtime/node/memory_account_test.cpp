@@ -7,6 +7,8 @@
 #include <list>
 #include <thread>
 
+#include "messages/link.capnp.h"
+
 namespace understudy {
 namespace {
 
@@ -110,6 +112,8 @@ TEST(MemoryAccount, AdmitsTheKeysOfSmallOwnersAndOfDeletesLongest) {
   EXPECT_FALSE(rules::has_room_for_key(940, 1000, 0, false));
   EXPECT_TRUE(rules::has_room_for_key(990, 1000, 10, true));
   EXPECT_FALSE(rules::has_room_for_key(1000, 1000, 0, true));
+  const message::Heartbeat::Memory::Reader of_older_node;
+  EXPECT_TRUE(rules::has_room_for_key(0, of_older_node.getKeyShareBytes(), 0, false));
 }
 
 TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {

@@ -79,7 +79,9 @@ status distrusted_addresses::follow(disk& storage, const cluster_view& view) {
 
 void distrusted_addresses::confirm(const std::string& address) {
   std::lock_guard lock{mutex_};
-  if (addresses_.erase(address) > 0) confirmed_.insert(address);
+  if (addresses_.erase(address) == 0) return;
+  confirmed_.insert(address);
+  has_unstored_ = true;
 }
 
 bool distrusted_addresses::contains(const std::string& address) const {

@@ -37,7 +37,8 @@ class distrusted_addresses {
   /// Adds the addresses of `view` that this node must not dial. They are durable when the function
   /// succeeds, and count even if it fails. Call before the node stores or uses `view`.
   status follow(disk& storage, const cluster_view& view);
-  /// Trusts `address` again, because an admitted peer has announced it or a seed has named it.
+  /// Trusts `address` again, because an admitted peer has announced it or a seed has named it. The
+  /// next follow() stores that, or nodes that have moved back would distrust each other forever.
   void confirm(const std::string& address);
 
   bool contains(const std::string& address) const;

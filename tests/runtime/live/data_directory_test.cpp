@@ -1,6 +1,7 @@
 // Tests the ownership rules of a node's data directory on real files: the manifest, the lock,
 // and the detection of deleted directories.
 #include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
@@ -98,6 +99,23 @@ TEST_F(DataDirectory, DetectsExternalDeletionOfItselfOrASubdirectory) {
   EXPECT_TRUE(user->is_in_place());
   std::filesystem::remove_all(path);
   EXPECT_FALSE(user->is_in_place());
+}
+
+TEST_F(DataDirectory, DistrustsAnAddressUntilThePeerThereHasConnected) {
+  const auto storage = opened();
+  cluster_config file;
+  auto& moved = file.nodes.emplace_back();
+  moved.name = "a";
+  moved.address = {"new", 1};
+  file.is_received = true;
+  cluster_view view;
+  for (const std::string name : {"a", "b", "c"})
+    view.nodes.push_back({.id = node_id_of(name), .name = name, .address = name + ":1"});
+  ASSERT_TRUE(distrusted_addresses(*storage, file, "a").follow(*storage, view));
+  distrusted_addresses restarted{*storage, file, "a"};
+  restarted.confirm("b:1");
+  ASSERT_TRUE(restarted.follow(*storage, view));
+  EXPECT_THAT(load_distrusted_addresses(*storage), testing::ElementsAre("c:1"));
 }
 
 TEST_F(DataDirectory, CanBeOpenedAgainAfterRelease) {

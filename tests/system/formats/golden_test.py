@@ -183,12 +183,12 @@ def write(program, target):
                 files.add(cluster.directory / name, name)
 
 
-def start_from(cluster, golden, names, clock_library):
-    """Starts the nodes two hours after `golden` was written: the timers are due, and the kept replies have not expired."""
+def start_from(cluster, golden, names, clock_library, age_ms=2 * HOUR_MS):
+    """Starts the nodes `age_ms` after `golden` was written. By default, the timers are due, and the late replies have not expired."""
     with tarfile.open(golden) as files:
         files.extractall(cluster.directory, [each for each in files if each.name.split("/")[0] in names])
         facts = json.load(files.extractfile("facts.json"))
-    (cluster.directory / "clock").write_bytes(struct.pack("q", facts["time_ms"] + 2 * HOUR_MS - int(time.time() * 1000)))
+    (cluster.directory / "clock").write_bytes(struct.pack("q", facts["time_ms"] + age_ms - int(time.time() * 1000)))
     cluster.start("abc", env=os.environ | {"LD_PRELOAD": os.path.abspath(clock_library), "UNDERSTUDY_WRONG_CLOCK": "clock",
                                            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"})
     cluster.wait_until_ready()
@@ -198,10 +198,13 @@ def start_from(cluster, golden, names, clock_library):
 def test(program, clock_library, golden):
     _, finish = CONTENTS[golden.name]
     with Archive(program) as cluster:
-        locations = start_from(cluster, golden, list("abc"), clock_library)
+        start_from(cluster, golden, list("abc"), clock_library, age_ms=60_000)
         for service in WITH_LEADER:
             for node in "ab":
                 add(cluster, service, node)  # The stored idempotency key makes this call a retry.
+            cluster.expect(f"{service} after the retries", lambda: cluster.ledger(service, "sum").get("total"), 10)
+    with Archive(program) as cluster:
+        locations = start_from(cluster, golden, list("abc"), clock_library)
         check_records(cluster)
         finish(cluster, locations)
         expect_rest(cluster)

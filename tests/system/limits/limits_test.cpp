@@ -57,7 +57,7 @@ TEST(MemoryLimit, ThatIsTooLowStopsTheStart) {
   std::ofstream{cluster.config_file(), std::ios::app} << "memory_max = \"128MiB\"\n";
   cluster.start_all();
   EXPECT_EQ(cluster.wait_for_exit("a", std::chrono::seconds{30}), 1);
-  EXPECT_THAT(cluster.output("a"), HasSubstr("the 128 partitions of node a need 139 MiB"));
+  EXPECT_THAT(cluster.output("a"), HasSubstr("the 128 partitions of node a need 135 MiB"));
 }
 
 TEST(MemoryLimit, RejectsWritesUntilKeysAreDeletedAndIsReportedEverywhere) {

@@ -50,9 +50,15 @@ std::int64_t memory_room(const memory_sample& sample) {
                   signed_bytes(sample.limit - headroom / 2) - signed_bytes(sample.resident));
 }
 
-bool has_room_for_key(std::uint64_t held, std::uint64_t share, std::uint64_t owned,
-                      bool is_delete) {
-  const auto usable = is_delete ? share : share - share / 16;
+std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete) {
+  if (is_delete) return node.key_share;
+  const auto room = static_cast<std::uint64_t>(std::max<std::int64_t>(node.room, 0));
+  // Even a node that is full of records accepts overwrites.
+  const auto half = std::max(node.keys / 2 + room / 2, memory_headroom(node.limit) / 16);
+  return std::min(node.key_share - node.key_share / 16, half);
+}
+
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, std::uint64_t owned) {
   return held < usable && std::min(owned, held) / 4 < usable - held;
 }
 
@@ -110,14 +116,15 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 /// down.
 std::optional<std::string> memory_limit::find_full_key_share(
     std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const {
-  const std::uint64_t own_keys = account_->held(memory_use::idempotency_keys);
-  if (!rules::has_room_for_key(own_keys, account_->key_share(), owned, is_delete)) return node_;
+  const auto has_room = [&](std::uint64_t held, const memory_report& node) {
+    return rules::has_room_for_key(held, rules::usable_key_bytes(node, is_delete), owned);
+  };
+  const auto own = report();
+  if (!has_room(own.keys, own)) return node_;
   for (const auto& other : peers_) {
     const auto keys =
-        std::max(other.is_up ? other.reported.keys : 0, is_smaller(other) ? own_keys : 0);
-    if (!rules::has_room_for_key(keys, other.reported.key_share, owned, is_delete) &&
-        is_replica(other.id))
-      return other.name;
+        std::max(other.is_up ? other.reported.keys : 0, is_smaller(other) ? own.keys : 0);
+    if (!has_room(keys, other.reported) && is_replica(other.id)) return other.name;
   }
   return std::nullopt;
 }

@@ -40,14 +40,6 @@ std::uint64_t memory_headroom(std::uint64_t limit);
 /// new records do not always fit into the gaps that deleted records have left.
 std::int64_t memory_room(const memory_sample& sample);
 
-/// Returns true if a node whose idempotency keys take `held` of their `share` has room for a
-/// further key of an owner who holds `owned`. All three are in bytes.
-///
-/// A dynamic threshold (Choudhury and Hahne 1998): an owner may hold four times as much as is free.
-/// A flood thus stops at three quarters of the share, and leaves the rest to smaller owners. The
-/// last sixteenth is a reserve for deletes.
-bool has_room_for_key(std::uint64_t held, std::uint64_t share, std::uint64_t owned, bool is_delete);
-
 }  // namespace rules
 
 /// The state of a node's memory, as the node tells its peers. All fields are in bytes.
@@ -58,6 +50,22 @@ struct memory_report {
   std::uint64_t keys = 0;                ///< The memory of the idempotency keys.
   std::uint64_t key_share = UINT64_MAX;  ///< See memory_account::key_share().
 };
+
+namespace rules {
+
+/// Returns the bytes that the idempotency keys of `node` may take. Writes leave a sixteenth of the
+/// share to deletes. They also leave half of the room to the records, because keys that took all of
+/// it would stop the writes without a key.
+std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete);
+
+/// Returns true if keys that take `held` of `usable` bytes leave room for a further key of an owner
+/// who holds `owned` bytes.
+///
+/// A dynamic threshold (Choudhury and Hahne 1998): an owner may hold four times as much as is free.
+/// A flood thus stops at four fifths, and leaves the rest to smaller owners.
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, std::uint64_t owned);
+
+}  // namespace rules
 
 /// A write for which the caller asks for memory.
 struct memory_request {
@@ -89,7 +97,7 @@ class memory_limit {
   /// Returns the reason why a replica has no memory for `write`, or nullopt if all replicas have.
   std::optional<std::string> find_shortage(const memory_request& write);
   /// Returns the name of a replica's node that has no room for a new idempotency key, or nullopt.
-  /// rules::has_room_for_key() and memory_request explain the arguments.
+  /// The rules above and memory_request explain the arguments.
   std::optional<std::string> find_full_key_share(
       std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const;
 

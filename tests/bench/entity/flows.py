@@ -221,11 +221,12 @@ def keys():
         for minute in range(12):
             script.write_text(f"local n = 0\nrequest = function() n = n + 1; return wrk.format('POST', '{path}' .. n % 1000 .. '/Add', "
                               f"""{{['Idempotency-Key'] = '{minute}-' .. n}}, '{{"amount":1}}') end\n"""
-                              "delay = function() return 30 end\n")
-            calls = int(re.search(r"(\d+) requests in", run_wrk(cluster, script, 60))[1])
+                              "delay = function() return 25 end\n")
+            output = run_wrk(cluster, script, 60)
+            calls, slowest = int(re.search(r"(\d+) requests in", output)[1]), re.search(r"Latency +\S+ +\S+ +(\S+)", output)[1]
             used = [json.loads(cluster.get(node, "/api/v1/status"))["memory"]["used"] >> 20 for node in "abc"]
             own = status(cluster)["services"][0]
-            print(f"{calls // 60} keyed calls per second, none refused: {used} MiB used, {own['idempotency_bytes'] >> 20} MiB of keys, "
+            print(f"{calls // 60} keyed calls per second, none refused, the slowest {slowest}: {used} MiB used, {own['idempotency_bytes'] >> 20} MiB of keys, "
                   f"the oldest {own['idempotency_oldest_ms']} ms", flush=True)
 
 

@@ -105,15 +105,19 @@ TEST(MemoryAccount, KeepsThePoolOfAFullNodeBesideEarlierKeys) {
 }
 
 TEST(MemoryAccount, AdmitsTheKeysOfSmallOwnersAndOfDeletesLongest) {
-  EXPECT_TRUE(rules::has_room_for_key(740, 1000, 64'000, false));
-  EXPECT_FALSE(rules::has_room_for_key(760, 1000, 760, false));
-  EXPECT_TRUE(rules::has_room_for_key(760, 1000, 760, true));
-  EXPECT_TRUE(rules::has_room_for_key(930, 1000, 10, false));
-  EXPECT_FALSE(rules::has_room_for_key(940, 1000, 0, false));
-  EXPECT_TRUE(rules::has_room_for_key(990, 1000, 10, true));
-  EXPECT_FALSE(rules::has_room_for_key(1000, 1000, 0, true));
-  const message::Heartbeat::Memory::Reader of_older_node;
-  EXPECT_TRUE(rules::has_room_for_key(0, of_older_node.getKeyShareBytes(), 0, false));
+  EXPECT_TRUE(rules::has_room_for_key(790, 1000, 64'000));
+  EXPECT_FALSE(rules::has_room_for_key(810, 1000, 810));
+  EXPECT_TRUE(rules::has_room_for_key(990, 1000, 10));
+  EXPECT_FALSE(rules::has_room_for_key(1000, 1000, 0));
+  memory_report node{
+      .limit = 128u << 20, .room = 60 << 20, .keys = 8u << 20, .key_share = 32u << 20};
+  EXPECT_EQ(rules::usable_key_bytes(node, false), 30u << 20);
+  node.room = 12 << 20;
+  EXPECT_EQ(rules::usable_key_bytes(node, false), 10u << 20) << "half of the room is for records";
+  node.room = -1;
+  EXPECT_EQ(rules::usable_key_bytes(node, false), 4u << 20);
+  EXPECT_EQ(rules::usable_key_bytes(node, true), 32u << 20);
+  EXPECT_EQ(message::Heartbeat::Memory::Reader{}.getKeyShareBytes(), UINT64_MAX) << "an older node";
 }
 
 TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {

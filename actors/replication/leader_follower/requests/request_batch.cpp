@@ -354,7 +354,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
     if (auto refused =
             check_key_room(node_, group_.service.name(), group_.partition,
                            uncommitted_.committed_sessions().keys().bytes_of(key_owner(request)),
-                           view.counts_as_delete(), stores_records(limits)))
+                           view.has_changes() && view.counts_as_delete(), stores_records(limits)))
       return reject(session, sequence, std::move(*refused));
   if (next_index > limits.last_timely_index &&
       bytes_ + total_bytes >= group_.limits.append_bytes / 4)

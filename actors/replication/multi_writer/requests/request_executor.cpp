@@ -295,9 +295,10 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     return {};
   }
   if (idempotency.idempotency_key != 0)
-    if (auto refused = check_key_room(node_, group_.service.name(), group_.partition,
-                                      store_.requests().keys().bytes_of(key_owner(request)),
-                                      view.counts_as_delete(), stores_partition(group_)))
+    if (auto refused =
+            check_key_room(node_, group_.service.name(), group_.partition,
+                           store_.requests().keys().bytes_of(key_owner(request)),
+                           view.has_changes() && view.counts_as_delete(), stores_partition(group_)))
       return reject(reply, std::move(*refused));
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);

@@ -21,12 +21,13 @@ namespace understudy {
 
 namespace {
 
-/// Returns true if the node did not execute the request for a reason of its own: it is starting or
-/// stopping, or it has checked the rights against users that have changed since.
+/// Returns true if the node did not execute the request for a reason of its own: it has no data, is
+/// starting or stopping, or has checked the rights against users that have changed since.
 bool is_not_serving(const http_response& response) {
   if (response.status != 503) return false;
-  const auto reason = codes_in(response).reason;
-  return reason == "stopping" || reason == "rightsWithdrawn";
+  const auto codes = codes_in(response);
+  return codes.reason == "stopping" || codes.reason == "rightsWithdrawn" ||
+         codes.code == users_pending_code;
 }
 
 /// Returns true if the node did not execute the request, because it has too much work now.

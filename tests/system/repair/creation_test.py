@@ -160,6 +160,20 @@ class Creation(unittest.TestCase):
                 cluster.wait_until_settled()
                 self.assertEqual(cluster.redis("GET", "x"), b"1")
 
+    def test_a_command_skips_a_node_without_data(self):
+        with ManualCluster() as cluster:
+            cluster.start("abc")
+            cluster.init()
+            cluster.kill("a")
+            cluster.unmount("a")
+            text = cluster.config.read_text()
+            cluster.config.write_text(text.replace('address = "127.0.0.1', 'address = "127.0.0.2'))  # Cuts the links of node a.
+            cluster.start("a")
+            cluster.expect_waiting("a")
+            cluster.config.write_text(text)
+            cluster.wait_until("a leader", lambda: cluster.redis("SET", "x", "1", node="b") == "+OK")
+            cluster.command('call Command {"arguments":["GET","x"]}')
+
     def grow_and_boot_the_first_node_empty(self, cluster):
         cluster.start("a")
         cluster.init()

@@ -247,6 +247,7 @@ class node_runner {
  private:
   void start(running_node& n);
   bool all_up();
+  bool awaits_auto_init(const node_context& node) const;
 
   const assembly_factory& assemble_;
   const cluster_config& config_;
@@ -255,6 +256,7 @@ class node_runner {
   live_system system_{!options_.embedding};
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
+  const std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
 };
 
 result<bool> node_runner::prepare(const node_config& node) {
@@ -327,10 +329,17 @@ bool node_runner::all_up() {
       n.node().ports.log->write(severity::event,
                                 n.node().name + " is up, process " + std::to_string(getpid()));
     }
-    all = all && n.up;
+    all = all && n.up && !awaits_auto_init(n.node());
   }
   if (all) shutdown_.owner().on_up();
   return all;
+}
+
+// A node refuses requests until its first view, and scripts send theirs as soon as the command
+// `cluster` reports that every node is up. A node that cannot get a view delays that only briefly.
+bool node_runner::awaits_auto_init(const node_context& node) const {
+  return options_.ready_fd >= 0 && config_.auto_init && node.view()->is_provisional &&
+         std::chrono::steady_clock::now() - started_at_ < node.timing.request_timeout;
 }
 
 }  // namespace

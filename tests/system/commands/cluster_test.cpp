@@ -1,6 +1,7 @@
 // Tests the command line of an application (the counter example) with real processes on loopback:
 // launching and stopping nodes, signals, operator commands, error messages and exit codes.
 #include "runtime/live/net/free_ports.hpp"
+#include "runtime/live/net/http/http_client.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>
@@ -72,6 +73,11 @@ struct Cluster : testing::Test {
 TEST_F(Cluster, ServesRequestsAndShutsDownGracefully) {
   program cluster{counter, command_line("cluster")};
   ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
+  for (const auto port : {ports[3], ports[4], ports[5]}) {  // Unlike `call`, curl does not retry.
+    const auto listed = understudy::http_call({"127.0.0.1", port}, {"GET", "/api/v1/services", ""},
+                                              std::chrono::seconds{30});
+    EXPECT_TRUE(listed && (*listed).status == 200);
+  }
   auto added = add("2");
   EXPECT_EQ(added.code, 0) << added.output;
   EXPECT_EQ(added.output, "{\"value\":2}\n");

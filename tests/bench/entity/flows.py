@@ -215,13 +215,13 @@ def rocksdb():
 
 
 def keys():
-    """2,000 calls per second with idempotency keys go to one partition for 12 minutes, which is longer than a key lasts."""
+    """Up to 3,200 calls per second with idempotency keys go to one partition for 12 minutes, which is longer than a key lasts."""
     with running(1, node_settings='memory_max = "2GiB"', program="bin/counter", service="counter") as cluster:
         path, script = "/api/v1/services/counter/counter/", cluster.directory / "keys.lua"
         for minute in range(12):
             script.write_text(f"local n = 0\nrequest = function() n = n + 1; return wrk.format('POST', '{path}' .. n % 1000 .. '/Add', "
                               f"""{{['Idempotency-Key'] = '{minute}-' .. n}}, '{{"amount":1}}') end\n"""
-                              "delay = function() return 25 end\n")
+                              "delay = function() return 20 end\n")
             output = run_wrk(cluster, script, 60)
             calls, slowest = int(re.search(r"(\d+) requests in", output)[1]), re.search(r"Latency +\S+ +\S+ +(\S+)", output)[1]
             used = [json.loads(cluster.get(node, "/api/v1/status"))["memory"]["used"] >> 20 for node in "abc"]

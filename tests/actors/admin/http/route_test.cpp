@@ -88,6 +88,7 @@ TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
 TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {
   auto view = *node->view();
   view.is_provisional = true;
+  ++view.version;
   node->views->publish(std::move(view));
   std::string served;
   for (const auto& row : rows)

@@ -389,8 +389,10 @@ TEST_F(Verdict, CountsNoReplicaThatHasLostItsDataTowardTheQuorum) {
 TEST_F(Verdict, NamesTheNodeForWhichTheBootstrapWaits) {
   for (const auto* node : {"a", "b"})
     report(node, "ab", replica("bootstrap", "") + R"(,"reason":"waits for c")");
-  EXPECT_THAT(verdict(),
-              testing::EndsWith("; waits for c | start or restart c, or repair the network"));
+  EXPECT_THAT(
+      verdict(),
+      testing::EndsWith("(3 of 3 are needed); waits for c | start or restart c, or repair the "
+                        "network; if c has lost its disk, start it with an empty data directory"));
 }
 
 TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {

@@ -101,8 +101,9 @@ TEST_F(RequestParsing, RefusesDotSegmentsInTheDecodedPath) {
 
 TEST_F(RequestParsing, RefusesHeadWithoutABody) {
   const raw_http client{server->port()};
-  client.send("HEAD /%4 HTTP/1.1\r\nHost: h\r\n\r\n");
-  EXPECT_THAT(client.read_until_closed(), testing::EndsWith("\r\n\r\n"));
+  client.send("HEAD /healthz HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\n");
+  EXPECT_THAT(client.read_until_closed(),
+              testing::AllOf(testing::StartsWith("HTTP/1.1 400"), testing::EndsWith("\r\n\r\n")));
 }
 
 // `curl -d` labels any body as a form. Data in the body must not be parsed as query parameters.
@@ -170,7 +171,7 @@ TEST_F(RequestParsing, LimitsTheEncodedSlashesToThoseOfTheLongestKey) {
 
 // A probe needs no login, so a trickling body would keep its connection open for weeks.
 TEST_F(RequestParsing, RejectsABodyOfAnyMethodButPostBeforeItArrives) {
-  for (const std::string method : {"GET", "HEAD", "DELETE", "OPTIONS"})
+  for (const std::string method : {"GET", "DELETE", "OPTIONS"})
     for (const std::string length : {"Content-Length: 1000", "Transfer-Encoding: chunked"})
       ASSERT_EQ(rejection_status(method + " /healthz HTTP/1.1\r\n" + length + "\r\n\r\n"), 400)
           << method << ", " << length;
@@ -282,7 +283,7 @@ TEST_F(RequestParsing, JoinsAFewRepeatedHeaders) {
   EXPECT_EQ(got.headers.at("A"), "1, 2");
   EXPECT_EQ(got.headers.at("TE"), "x, y");
   std::string many = "GET / HTTP/1.1\r\n";
-  for (int i = 0; i < 100; ++i) many += "TE: x\r\n";
+  for (int i = 0; i < 99; ++i) many += "TE: x\r\n";
   EXPECT_EQ(rejection_status(many + "\r\n"), 400);
 }
 

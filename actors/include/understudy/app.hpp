@@ -57,7 +57,8 @@ struct app {
   std::vector<std::string> config_tables = {};
   /// Reads the tables of `config_tables`, after the framework has parsed the rest of the file. The
   /// function reports invalid input by throwing `config_error`. See
-  /// `<understudy/config_reader.hpp>`.
+  /// `<understudy/config_reader.hpp>`. Only the first app of an `app_factory` gets this call, and
+  /// each node runs a later one, so store the values outside the factory, as apps/kv/main.cpp does.
   std::function<void(const toml_reader&, const cluster_config&)> read_config = {};
   /// Adds the program's own fields to the status of a node. The function runs outside the event
   /// loop, and must be thread-safe.

@@ -74,8 +74,12 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
                              acknowledgement acknowledge, bool is_stored) {
   const bool is_async = acknowledge == acknowledgement::async;
   if (!pattern.has_read_policy) {
-    if (from.choice_or("reads", {"linearizable", "quorum", "local"}, "local") != "local" &&
-        is_async && !is_stored)
+    const auto level = from.string_or("reads", "local");
+    // read_pattern() has refused those of the three levels that the pattern lacks.
+    if (level != "linearizable" && level != "quorum" && level != "local")
+      for (const auto& each : pattern.rejected_keys)
+        if (each.key == "reads") from.fail("reads", std::string{each.reason});
+    if (level != "local" && is_async && !is_stored)
       from.fail("reads",
                 "with acknowledge = \"async\", a replaced leader may still serve reads; remove "
                 "this key, or write acknowledge = \"quorum\"");
@@ -150,7 +154,10 @@ service_config read_service(const std::string& name, const toml_reader& from, co
       "durability",      "sync_interval_ms", "state",       "read_lease",
       "clock_drift_ppm", "partitions",       "witnesses",   "reads",
       "conflicts",       "replicas",         "coordinator", "idempotency_seconds"};
-  if (is_stored) known.emplace_back("idempotency_memory");  // A removed key.
+  if (is_stored)
+    known.emplace_back("idempotency_memory");  // A removed key.
+  else if (from.has("idempotency_memory"))
+    from.fail("idempotency_memory", "idempotency keys take a share of memory_max; remove this key");
   if (passive)
     for (const auto* key : address_keys) known.emplace_back(key);
   else if (from.has("addresses"))

@@ -56,8 +56,7 @@ constexpr rejected_key leader_follower_rejects[]{
 
 constexpr std::string_view only_local_reads =
     "replication = \"leader-leader\" supports only \"local\" reads, because another leader may "
-    "have a newer write that is not replicated yet; use \"leader-follower\" or \"leaderless\", or "
-    "remove this key";
+    "have a newer write that is not replicated yet; use \"leader-follower\", or remove this key";
 
 constexpr rejected_key leader_leader_rejects[]{
     {"replicas", "", leaders_store_everything},

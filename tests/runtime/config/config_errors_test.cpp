@@ -217,7 +217,9 @@ TEST(ConfigError, RejectsKeysUnsupportedByLeaderLeader) {
   EXPECT_EQ(error("reads = \"linearizable\"\n"),
             "demo.toml:5: service.kv.reads: replication = \"leader-leader\" supports only "
             "\"local\" reads, because another leader may have a newer write that is not replicated "
-            "yet; use \"leader-follower\" or \"leaderless\", or remove this key");
+            "yet; use \"leader-follower\", or remove this key");
+  EXPECT_EQ(error("reads = \"50ms\"\n"), error("reads = \"linearizable\"\n"));
+  EXPECT_NE(error("idempotency_memory = 1\n").find("a share of memory_max"), std::string::npos);
   EXPECT_EQ(error("read_lease = true\n"),
             "demo.toml:5: service.kv.read_lease: needs replication = \"leader-follower\"; remove "
             "this key");

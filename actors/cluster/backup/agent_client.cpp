@@ -82,7 +82,7 @@ status agent_client::connect() {
   return failure{errc::unreachable,
                  unreachable_.empty()
                      ? "no node has an admin address"
-                     : "no node is reachable; " + unreachable_.front() +
+                     : "no node can serve the command; " + unreachable_.front() +
                            "; if these nodes have left the cluster, pass --admin HOST:PORT"};
 }
 

@@ -263,9 +263,9 @@ class founder final : public node_actor {
              differences.front().key + "; correct the wrong file, and restart its node";
     if (const auto& users = node().view()->users.text;
         request.hasUsers() && request.getUsers().cStr() != users)
-      return "the users files of " + coordinator + " and " + node().name + " differ (" +
-             describe_users_change(request.getUsers(), users) + " on " + node().name +
-             "); correct the wrong file, and restart its node";
+      return "the users files of " + coordinator + " and " + node().name + " differ in " +
+             describe_first_difference(request.getUsers(), users) +
+             "; copy the right file to the other node, and restart that node";
     if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
                                                    bound.front() != node().name &&
                                                    !mutant(bug::init_proposal_not_binding))
@@ -279,7 +279,9 @@ class founder final : public node_actor {
     return node().name + " already belongs to a cluster; add new nodes with `run --join`";
   }
   std::string describe_other_file(const std::string& other) const {
-    return "the files of " + other + " and " + node().name + " list different nodes";
+    return "the files of " + other + " and " + node().name + " list different nodes (" +
+           node().name + " lists " + join_names(names_) +
+           "); correct the wrong file, and restart its node";
   }
   std::string describe_silence(const std::vector<std::string>& names) const {
     std::string error;

@@ -68,6 +68,18 @@ std::string describe_users_change(const std::string& before_text, const std::str
   return join_changes(words);
 }
 
+std::string describe_first_difference(const std::string& one_text, const std::string& other_text) {
+  const auto one = users_or_none(one_text), other = users_or_none(other_text);
+  for (const auto& [first, second] : {std::pair{&one, &other}, std::pair{&other, &one}})
+    for (const auto& [name, entry] : first->users()) {
+      const auto known = second->users().find(name);
+      if (known == second->users().end()) return "the user " + name + ", whom only one lists";
+      if (describe_rights(entry) != describe_rights(known->second)) return "the rights of " + name;
+      if (!has_all_secrets(entry, known->second)) return "the secrets of " + name;
+    }
+  return "their revoked certificates, or in the order of a user's secrets";
+}
+
 std::string describe_settings_change(const std::string& before, const std::string& after) {
   std::vector<std::string> words;
   for (const auto& each : compare_settings(before, with_removed_services(after, before)))

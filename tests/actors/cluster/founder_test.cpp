@@ -153,7 +153,7 @@ TEST(AutoInit, RefusesFilesWithOtherUsers) {
   ASSERT_TRUE(users.add({"bob", user_role::operate, {}, {hash_secret("bob")}}));
   restart_with_file(cluster, "a", {"a", "b", "c"}, /*auto_init=*/true, {}, users.to_toml());
   EXPECT_THAT(obstacle_of(cluster.init("b")),
-              HasSubstr("the users files of a and b differ (remove:bob on b)"));
+              HasSubstr("the users files of a and b differ in the user bob, whom only one lists"));
 }
 
 /// Interrupts `init` at the moment at which node b has stored the proposal.

@@ -135,7 +135,7 @@ TEST_F(BackupCommands, ProtectTheFileAndTheCluster) {
 
   for (const auto& node : source_.nodes()) source_.kill_hard(node);
   EXPECT_THAT(source_.command("a", "backup --to " + file_).output,
-              HasSubstr("no node is reachable"));
+              HasSubstr("no node can serve the command"));
   EXPECT_EQ(source_.command("a", "restore --verify-only --from " + file_).code, 0)
       << "a failed backup keeps the previous file";
   for (const auto& entry : fs::directory_iterator{source_.directory()})

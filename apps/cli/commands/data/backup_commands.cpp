@@ -83,8 +83,9 @@ result<std::string> call_over_http(const cluster_config& config, const std::stri
                                      : backup::step_timeout(config.timing) + event_loop_grace);
   if (!response) return response.error();
   if (response->status == 200) return std::move(response->body);
-  const bool is_refused = response->status == 401 || response->status == 403;
-  return failure{is_refused ? errc::invalid_config : errc::unreachable, response->body};
+  if (response->status == 401 || response->status == 403)
+    return failure{errc::invalid_config, response->body};
+  return failure{errc::unreachable, explanation_in(*response)};
 }
 
 backup::transport admin_transport(const cluster_config& config, const std::string& preferred) {

@@ -725,7 +725,10 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
     server.tls.emplace(
         server.node, std::exchange(server.listeners, {}),
         tls_acceptor::options{
-            "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
+            "http",
+            serialize_http(http_error(400,
+                                      "this port uses TLS; use https://, or for a command, set tls "
+                                      "in its file or UNDERSTUDY_TLS")),
             server.table->connections_max(),
             std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher),
             std::bind_front(&connection_dispatcher::is_behind, &*server.dispatcher)});

@@ -21,6 +21,8 @@ namespace understudy {
 
 namespace {
 
+constexpr std::string_view misdirected_text = "another node responds at ";
+
 /// Returns true if the node did not execute the request for a reason of its own: it has no data, is
 /// starting or stopping, or has checked the rights against users that have changed since.
 bool is_not_serving(const http_response& response) {
@@ -80,13 +82,18 @@ result<http_response> call_node(const cluster_config& config, const node_config&
     response = call();
   }
   if (response && response->status == http_misdirected_request)
-    return failure{errc::unreachable,
-                   "another node responds at " + to_string(address) + ": " + response->body};
+    return failure{errc::unreachable, fmt::format("{}{}: {}", misdirected_text, to_string(address),
+                                                  explanation_in(*response))};
   // A node responds to these requests only with JSON or Cap'n Proto, including errors.
   if (response && !response->content_type.starts_with("application/json") &&
       response->content_type != capnp_content_type)
     return failure{errc::unreachable, "another program responds at " + to_string(address)};
   return response;
+}
+
+bool is_from_another_cluster(const failure& error, const cluster_config& config) {
+  return error.text.starts_with(misdirected_text) &&
+         !error.text.ends_with(" of cluster " + config.name);
 }
 
 result<http_response> call_first_reachable(const cluster_config& config,

@@ -27,6 +27,9 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout);
 
+/// Returns true if `error`, from call_node(), means that a cluster with another name has responded.
+bool is_from_another_cluster(const failure& error, const cluster_config& config);
+
 /// Sends `request` to the first of `nodes` that is reachable and serving. Tries the next node only
 /// if the request was definitely not executed. Returns the same errors as call_node().
 result<http_response> call_first_reachable(const cluster_config& config,

@@ -4,6 +4,7 @@
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/admin/status/verdict.hpp"
 #include "apps/cli/admin_client.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/json/json.hpp"
 
 #include <capnp/message.h>
@@ -69,11 +70,23 @@ void append_nodes(const std::vector<node_config>& nodes, cluster_status::Builder
   }
 }
 
+/// Returns the outsider of `cluster` that has the name of the member `name`, or null.
+const node_config* find_impostor(const discovered_cluster& cluster, const std::string& name) {
+  const auto found = std::ranges::find(cluster.outsiders, name, &node_config::name);
+  return found != cluster.outsiders.end() && cluster.config.find_node(name) ? &*found : nullptr;
+}
+
+std::string describe_impostor(const node_config& node) {
+  return "the file's " + node.name + " at " + to_string(admin_endpoint(node)) +
+         " and the other nodes belong to different clusters, or to a cluster and its copy";
+}
+
 }  // namespace
 
 status query_node_status(const cluster_config& config, const node_config& node,
                          cluster_status::Node::Builder out) {
-  if (node.admin.port == 0) return failure{errc::not_found, "the node has no admin address"};
+  if (node.admin.port == 0)
+    return failure{errc::not_found, "no admin address is known for the node"};
   auto response = call_node(config, node, {"GET", "/api/v1/status", "", {{"partitions", "true"}}},
                             node_query_timeout);
   if (!response) return response.error();
@@ -103,8 +116,11 @@ void collect_cluster_status(const discovered_cluster& cluster, cluster_status::B
     out.initNodes(0);
     append_nodes(config.nodes, out);
   }
-  append_nodes(cluster.outsiders, out);
-  config.nodes.insert(config.nodes.end(), cluster.outsiders.begin(), cluster.outsiders.end());
+  for (const auto& each : cluster.outsiders) {
+    if (config.find_node(each.name)) continue;
+    append_nodes({each}, out);
+    config.nodes.push_back(each);
+  }
   for (auto node : out.getNodes()) {
     if (node.hasStatus()) continue;
     const auto* listed = config.find_node(node.getNode().cStr());
@@ -116,8 +132,18 @@ void collect_cluster_status(const discovered_cluster& cluster, cluster_status::B
     node.disownStatus();
     node.setError(queried.error().text);
     node.setAccessDenied(queried.error().code == errc::not_permitted);
+    node.setForeign(is_from_another_cluster(queried.error(), config));
   }
   exclude_foreign_nodes(out);
+  for (auto node : out.getNodes()) {
+    const auto* impostor = find_impostor(cluster, node.getNode().cStr());
+    if (impostor == nullptr || node.getForeign()) continue;
+    is_assessed = false;
+    node.setForeign(true);
+    node.setReachable(false);
+    node.setError(describe_impostor(*impostor));
+    node.disownStatus();
+  }
   if (!is_assessed) reassess(cluster, layout.value_or(layout_of(cluster.config)), out);
 }
 
@@ -132,6 +158,10 @@ status check_listed_nodes(const cluster_config& config) {
     if (node.getForeign()) return refuse(node.getError());
     if (node.getStatus().getViewVersion() > newest.getViewVersion()) newest = node.getStatus();
   }
+  const auto cluster = discover_cluster(config, {});
+  for (const auto& each : config.nodes)
+    if (find_impostor(cluster, each.name))
+      return refuse(describe_impostor(each) + "; correct the file");
   const auto unknown_to = [&](message::NodeStatus::Reader node) {
     std::vector<std::string> names;
     for (const auto& each : config.nodes) names.push_back(each.name);
@@ -145,11 +175,16 @@ status check_listed_nodes(const cluster_config& config) {
                   " in the file, but not in the cluster of " + newest.getNode().cStr() +
                   "; add new nodes with `run --join`, or correct the file");
   }
-  for (const auto node : nodes)
-    if (node.getReachable() && (node.getStatus().getNodes().size() != config.nodes.size() ||
-                                !unknown_to(node.getStatus()).empty()))
+  for (const auto node : nodes) {
+    std::vector<std::string> listed;
+    for (const auto each : node.getStatus().getNodes()) listed.push_back(each.getName());
+    if (node.getReachable() &&
+        (listed.size() != config.nodes.size() || !unknown_to(node.getStatus()).empty()))
       return refuse(std::string{"the files of "} + node.getNode().cStr() +
-                    " and of this command list different nodes");
+                    " and of this command list different nodes (" + node.getNode().cStr() +
+                    " lists " + join_names(listed) +
+                    "); pass the nodes' file, or correct it and restart the node");
+  }
   return done{};
 }
 

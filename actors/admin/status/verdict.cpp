@@ -2,6 +2,7 @@
 
 #include "actors/admin/status/backend_findings.hpp"
 #include "actors/admin/status/key_option.hpp"
+#include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/wall_clocks.hpp"
 
@@ -262,7 +263,8 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
 
 void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& found) {
   const auto silent = names_where(health, [&](std::size_t i) {
-    return health.nodes[i].is_member && health.nodes[i].presence == node_presence::silent;
+    const auto& node = health.nodes[i];
+    return node.is_member && node.presence == node_presence::silent && !node.is_foreign;
   });
   if (!silent.empty())
     found.push_back({finding_code::node_silent, silent, {first_error_of(health, silent)}});
@@ -320,6 +322,7 @@ bool is_deaf_to(const node_health& listener, const std::string& speaker) {
 
 void add_link_findings(const cluster_health& health, const node_health& node, findings& found) {
   const auto peers = node.status->getNodes();
+  name_list distrusted;
   for (unsigned i = 0; i < std::min<std::size_t>(peers.size(), assessed_nodes_max); ++i) {
     const auto other = peers[i];
     const std::string name = other.getName();
@@ -334,13 +337,23 @@ void add_link_findings(const cluster_health& health, const node_health& node, fi
       found.push_back({finding_code::foreign_node, {node.name}, {name, other.getForeign()}});
     // A drained node may be stopped.
     if (other.getState() == "alive" || known == health.nodes.end() || !known->is_member) continue;
-    if (other.hasDialError())
-      found.push_back({finding_code::dial_failed, {node.name}, {name, other.getDialError()}});
+    if (const std::string error = other.getDialError(); error.ends_with(not_dialed_text))
+      distrusted.push_back(name);
+    else if (!error.empty())
+      found.push_back({finding_code::dial_failed,
+                       {node.name},
+                       {name, error, "check that " + name + " runs at this address"}});
     // The first of the two nodes reports a link that fails in both directions.
     const bool is_mutual = is_deaf_to(*known, node.name);
     if (known->status && !is_foreign && !(is_mutual && name < node.name))
       found.push_back({finding_code::link_cut, {node.name}, {name, is_mutual ? name : ""}});
   }
+  if (!distrusted.empty())
+    found.push_back({finding_code::dial_failed,
+                     {node.name},
+                     {join_names(distrusted),
+                      "the stored addresses, which a node does not dial after its own has changed",
+                      std::string{not_dialed_advice}}});
 }
 
 /// Returns the size, the type and the receiver of a backlog that may have filled the memory.
@@ -527,8 +540,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
   });
   auto found = backend_findings(health);
   for (const auto& node : health.nodes) {
-    // The nodes themselves report a foreign node that has the name of a member.
-    if (node.is_foreign && !node.is_in_cluster)
+    // The nodes themselves report a foreign node that has taken the place of a member.
+    if (node.is_foreign && (!node.is_in_cluster || node.presence != node_presence::unreachable))
       found.push_back({finding_code::foreign_node, {reporter->name}, {node.name, node.error}});
     if (!node.status) continue;
     add_notices(node, has_cluster, found);

@@ -50,11 +50,39 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
   return failure{errc::corrupted, "the node's response is malformed"};
 }
 
+/// Returns true if the view of `node` has another address for `other` than that of `other` itself.
+bool has_other_address(const seed_response& node, const seed_response& other) {
+  const auto id = node_id_of(other.seed.name);
+  const auto *seen = node.view.find(id), *own = other.view.find(id);
+  return seen != nullptr && own != nullptr && seen->address != own->address;
+}
+
+/// Returns true if `node` distrusts the address at which the file lists `other`. A node withholds
+/// the admin address of such a peer.
+bool distrusts_seed(const seed_response& node, const seed_response& other) {
+  const auto id = node_id_of(other.seed.name);
+  const auto *seen = node.view.find(id), *own = other.view.find(id);
+  return seen != nullptr && own != nullptr && seen->admin.empty() && !own->admin.empty() &&
+         seen->address == to_string(other.seed.address);
+}
+
+/// Returns true if two seeds belong to different clusters. A copy has the id of its original, but
+/// either distrusts the original's addresses, or has replaced them.
+bool are_apart(const seed_response& x, const seed_response& y) {
+  if (x.id.is_none() || y.id.is_none()) return false;
+  if (x.id != y.id) return true;
+  return x.view.generation() != 0 && y.view.generation() != 0 &&
+         (distrusts_seed(x, y) || distrusts_seed(y, x) ||
+          (has_other_address(x, y) && has_other_address(y, x)));
+}
+
 /// Returns the newest view of the cluster to which the most seeds belong. Returns null if there is
 /// no view, or if two clusters tie.
 const seed_response* choose_view(const std::vector<seed_response>& answers) {
   const auto support = [&](const seed_response& each) -> std::ptrdiff_t {
-    return each.id.is_none() ? 0 : std::ranges::count(answers, each.id, &seed_response::id);
+    return std::ranges::count_if(answers, [&](const seed_response& other) {
+      return !each.id.is_none() && other.id == each.id && !are_apart(each, other);
+    });
   };
   const auto best = std::ranges::max_element(answers, {}, [&](const seed_response& each) {
     return std::pair{support(each), each.view.version};
@@ -114,22 +142,34 @@ cluster_config with_settings_of(const cluster_view& view, cluster_config file,
 discovered_cluster discover_cluster(cluster_config config, const config_schema& schema) {
   std::vector<std::future<result<seed_response>>> queries;
   std::vector<std::jthread> threads;
-  for (const auto* each : admin_nodes(config)) {
+  const auto seeds = admin_nodes(config);
+  for (const auto* each : seeds) {
     std::packaged_task<result<seed_response>()> query{
         [&config, each] { return query_view(config, *each); }};
     queries.push_back(query.get_future());
     threads.emplace_back(std::move(query));
   }
   std::vector<seed_response> answers;
-  for (auto& each : queries)
-    if (auto answer = each.get()) answers.push_back(std::move(*answer));
+  std::vector<node_config> outsiders;
+  for (std::size_t i = 0; i < seeds.size(); ++i) {
+    if (auto answer = queries[i].get())
+      answers.push_back(std::move(*answer));
+    else if (is_from_another_cluster(answer.error(), config))
+      outsiders.push_back(*seeds[i]);
+  }
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
+  std::vector<seed_response> members;
+  for (const auto& each : answers) {
+    if (are_apart(each, *chosen) ||
+        (each.id != chosen->id && !chosen->view.find(node_id_of(each.seed.name))))
+      outsiders.push_back(each.seed);
+    else
+      members.push_back(each);
+  }
   auto found =
-      with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
-  for (const auto& each : answers)
-    if (each.id != chosen->id && !found.config.find_node(each.seed.name))
-      found.outsiders.push_back(each.seed);
+      with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), members);
+  found.outsiders = std::move(outsiders);
   return found;
 }
 

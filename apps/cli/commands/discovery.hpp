@@ -16,12 +16,13 @@ struct discovered_cluster {
   view_ptr view = std::make_shared<const cluster_view>();
   /// The node that has returned `view`, or an empty string.
   std::string contact = {};
-  /// The nodes of the file that have responded, but are not in `view` and lack its cluster id.
+  /// The nodes of the file that have responded, but are not members: they belong to another
+  /// cluster or to a copy of this one, or they have no data and are not in `view`.
   std::vector<node_config> outsiders = {};
 };
 
 /// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the
-/// nodes of another cluster with the same name.
+/// views of another cluster with the same name, and of a copy.
 discovered_cluster discover_cluster(cluster_config config, const config_schema& schema);
 
 /// Asks only the node with the admin address `admin` (HOST:PORT). If `config` is empty, the result

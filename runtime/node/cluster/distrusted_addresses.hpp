@@ -23,8 +23,15 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <string_view>
 
 namespace understudy {
+
+/// The end of the dial error for a distrusted address, and what the operator can do about it.
+inline constexpr std::string_view not_dialed_text = "not dialed by a node with a new address";
+inline constexpr std::string_view not_dialed_advice =
+    "if the node has moved, list the other nodes in its file, or pass --join; if it is a copy, do "
+    "neither, because a copy that rejoins replaces its original";
 
 class distrusted_addresses {
  public:

@@ -90,7 +90,7 @@ class Creation(unittest.TestCase):
             cluster.expect_waiting("b")
             self.assertIn("differ in cluster.anonymous", cluster.command("init", code=1))
             cluster.config.write_text(cluster.config.read_text().rpartition("[[node]]")[0])
-            self.assertIn("list different nodes", cluster.command("init", code=1))
+            self.assertIn("list different nodes (a lists a and b)", cluster.command("init", code=1))
 
     def test_init_and_the_verdict_name_the_nodes_outside_the_cluster(self):
         with ManualCluster(nodes="ab") as cluster:
@@ -103,7 +103,7 @@ class Creation(unittest.TestCase):
                 cluster.run_init()
                 cluster.config.write_text(both)
 
-            self.assertIn("no node responds; a: nothing listens", cluster.command("status", code=1))
+            self.assertRegex(cluster.command("status", code=1), "(?s)no node responds; a: nothing listens.*start the nodes")
             start_alone(0)
             self.assertIn("b is in the file, but not in the cluster", cluster.command("init", code=1))
             cluster.start("b")
@@ -113,6 +113,44 @@ class Creation(unittest.TestCase):
             start_alone(1)
             self.assertIn("belong to different clusters", cluster.command("init", code=1))
             self.assertRegex(cluster.command("status", code=1), "unavailable: . and . belong to different clusters")
+
+    def test_init_and_the_verdict_notice_a_stranger_with_the_name_of_a_member(self):
+        with ManualCluster() as cluster, ManualCluster() as other:
+            cluster.start("abc")
+            cluster.init()
+            own, (head, *tables) = cluster.config.read_text(), other.config.read_text().split("[[node]]")
+            mixed = own.rpartition("[[node]]")[0] + "[[node]]" + tables[2]
+
+            def expect_stranger():
+                cluster.config.write_text(mixed)
+                cluster.wait_until("the finding", lambda: "a foreign node named c" in cluster.command("status", code=None))
+                self.assertRegex(cluster.command("init", code=1), "different clusters|of cluster other")
+                cluster.config.write_text(own)
+                other.kill_all()
+                for node in "abc":
+                    shutil.rmtree(other.directory / node, ignore_errors=True)
+
+            def copy(nodes):
+                cluster.kill_all()
+                for node in nodes:
+                    shutil.copytree(cluster.directory / node, other.directory / node)
+                cluster.start("abc")
+                other.start(nodes)
+
+            copy("abc")
+            other.wait_until("the new addresses", lambda: all(
+                each["address"].endswith(f":{other.link_ports[each['name']]}") for each in other.node_list("c")["nodes"]))
+            expect_stranger()
+            other.config.write_text(f"{head}[[node]]{tables[2]}".replace("replicas = 3\n", ""))
+            copy("c")
+            other.wait_until("the advice", lambda: other.command("status", code=None).count("replaces its original") == 1)
+            expect_stranger()
+            other.start("c")
+            other.run_init()
+            expect_stranger()
+            other.config.write_text(other.config.read_text().replace('"test"', '"other"'))
+            other.start("c")
+            expect_stranger()
 
     def test_a_waiting_node_starts_with_another_layout(self):
         with ManualCluster(nodes="a") as cluster:

@@ -531,12 +531,11 @@ void link_broker::dial(link_peer& other) {
   if (other.connection()) return;
   const auto address = directory_.dial_address(other.id());
   if (address.port == 0 && !node_->distrusted->empty()) {
+    const auto view = node_->view();
+    const auto* stored = view->find(other.id());
     const auto error =
-        "the stored address of " + other.name() + " is not dialed, because the address of " +
-        node_->name +
-        " has changed and its data directory may be a copy; to rejoin that cluster, list " +
-        other.name() + " in the configuration file, or pass its address to --join";
-    other.log_dial_error(error, severity::warning);
+        (stored ? stored->address : "its address") + ": " + std::string{not_dialed_text};
+    other.log_dial_error(error + "; " + std::string{not_dialed_advice}, severity::warning);
     setup_->network->set_dial_error(other.id(), error);
     return dial_after_backoff(other);
   }

@@ -15,7 +15,8 @@
 /// each other for stopped, however. Suppose that b and c have both restarted, and that only their
 /// heartbeats are lost. The active node a would tell each that the other is down. A node therefore
 /// relies on that list, and on a peer's announced shutdown, only once node a has heard the node,
-/// and so no longer lists it.
+/// and so no longer lists it. A node's own fences always count. That leaves one gap, which only a
+/// lease closes: a node that no peer hears fences b and then a, and b reboots in between.
 ///
 /// A recent heartbeat cannot replace the consent. Suppose that a and b are passive, and lose their
 /// link just before a takes over. A moment later, b still has a recent heartbeat of a passive a.

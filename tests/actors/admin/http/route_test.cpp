@@ -92,7 +92,8 @@ TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {
   node->views->publish(std::move(view));
   std::string served;
   for (const auto& row : rows)
-    if (send(row, [](auto&) {}).status != 503 && row.path.starts_with("/api/v1/"))
+    if (send(row, [](auto&) {}).body.find("has no data") == std::string::npos &&
+        row.path.starts_with("/api/v1/"))
       served += row.path.substr(7);
   EXPECT_EQ(served, "/node-keys/status/cluster/nodes/view/init");
 }

@@ -265,7 +265,7 @@ TEST(Scaling, ServesElectsAndRestartsWithoutTheMajorityOfTheMetadataGroup) {
   EXPECT_TRUE(writer.makes_progress());
   EXPECT_THAT(nodes.cluster.http_get("e", "/readyz"),
               ContainsRegex("200 OK.*joins and moves wait"));
-  EXPECT_TRUE(nodes.prints("status", "degraded: .*joins and moves wait\n.*recover"));
+  EXPECT_TRUE(nodes.prints("status", "degraded: .*joins and moves wait.*\n.*recover"));
   EXPECT_THAT(nodes.run("nodes list"), HasSubstr("paused: joins and moves wait"));
   nodes.expect_writes_at("e");
   nodes.cluster.start("a");

@@ -27,16 +27,15 @@ using active_passive::workload_state;
 
 constexpr restart_policy instance_restarts{};
 
-/// Returns true if `node` has a higher priority than all other nodes.
+/// Returns true if `node` has a higher priority than another node.
 bool is_preferred(const node_context& node) {
   const auto view = node.view();
   const auto priority = [&](node_id each) {
     const auto found = view->priorities.find(each);
     return found == view->priorities.end() ? node_config{}.priority : found->second;
   };
-  return view->nodes.size() > 1 && std::ranges::all_of(view->nodes, [&](const peer& other) {
-           return other.id == node.id || priority(other.id) < priority(node.id);
-         });
+  return std::ranges::any_of(
+      view->nodes, [&](const peer& other) { return priority(other.id) < priority(node.id); });
 }
 
 std::string warning_source(const std::string& singleton) {

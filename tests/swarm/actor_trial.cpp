@@ -372,15 +372,20 @@ std::string actor_trial::find_misplaced_chief() {
     return raft::rules::priority_of(node, view->priorities);
   };
   const auto& host = running("chief")->node;
-  // An operator's pause keeps a node from becoming a granter, and no witness is made one for its
-  // priority.
+  const auto& granters = *view->find_assignment("chief", 0);
+  // Only one node with the highest priority is made a granter. An operator's pause prevents that,
+  // and a witness never is.
+  const auto must_become_granter = [&](const peer& node) {
+    return !view->are_moves_paused && !node.is_witness &&
+           std::ranges::none_of(granters.replicas,
+                                [&](node_id each) { return priority(each) >= priority(node.id); });
+  };
   for (const auto& each : view->nodes)
     if (priority(each.id) > priority(node_id_of(host)) &&
         each.membership == node_membership::active &&
         !has_given_way(each.name, ledger_.lives.size(),
                        actor_restarts.window * 106 / 100 + slack()) &&
-        (view->find_assignment("chief", 0)->has_replica(each.id) ||
-         (!view->are_moves_paused && !each.is_witness)))
+        (granters.has_replica(each.id) || must_become_granter(each)))
       return "a singleton stays on a lower priority\n  on " + host + ", not on " + each.name;
   return {};
 }

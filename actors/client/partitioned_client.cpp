@@ -172,8 +172,9 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
   next_sequence_.value += count;
   const auto sequence_at = [first](std::size_t i) { return request_sequence{first.value + i}; };
   if (pending_count_ + count > options_.pending_max) {
-    node_->failures->record_failure(options_.service, "too many requests wait for an outcome",
-                                    /*lacks_room=*/true, node_->ports.clock->now());
+    node_->observed->failures.record_failure(options_.service,
+                                             "too many requests wait for an outcome",
+                                             /*lacks_room=*/true, node_->ports.clock->now());
     for (std::size_t i = 0; i < count; ++i)
       reject(sequence_at(i), message::Reason::OVERLOADED, "too many requests wait for an outcome");
     return first;

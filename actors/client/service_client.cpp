@@ -54,13 +54,13 @@ void report_outcome(const node_context& node, const std::string& group, const pe
   const bool is_silent =
       reason == Reason::TIMED_OUT || reason == Reason::NO_LEADER || reason == Reason::UNREACHABLE;
   if (reason == Reason::RIGHTS_WITHDRAWN) return;  // This client has ended the request itself.
-  if (!is_silent && !batch.read_only) node.failures->record_response(group);
+  if (!is_silent && !batch.read_only) node.observed->failures.record_response(group);
   // The metadata group, a restore and a freeze have findings of their own.
   if (!(is_silent || lacks_room) || group == metadata_group_name) return;
   const auto now = node.ports.clock->now();
-  node.failures->record_failure(group, result.text, lacks_room, now);
+  node.observed->failures.record_failure(group, result.text, lacks_room, now);
   if (is_silent && !batch.read_only && !has_own_demands(batch, reason))
-    node.failures->record_silence(group, now, node.timing.request_timeout);
+    node.observed->failures.record_silence(group, now, node.timing.request_timeout);
 }
 
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
@@ -151,8 +151,9 @@ request_sequence service_client::submit(
         !error.empty())
       return reject_all(message::Reason::MALFORMED, error);
   if (batches_.request_count() + count > options_.pending_max) {
-    channel_.node().failures->record_failure(group_, "too many requests wait for an outcome",
-                                             /*lacks_room=*/true, channel_.now());
+    channel_.node().observed->failures.record_failure(group_,
+                                                      "too many requests wait for an outcome",
+                                                      /*lacks_room=*/true, channel_.now());
     return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
   pending_batch batch{first, count};
@@ -312,7 +313,7 @@ void service_client::on_reply_frame(const frame& replies, const sender& from) {
         batch && batch->session.value == header.getSession())
       batch->attempts.postpone_retry(channel_.now());
   // Requests that wait for their turn show overload, which must not make the node unready.
-  if (header.hasWaiting()) channel_.node().failures->record_response(group_);
+  if (header.hasWaiting()) channel_.node().observed->failures.record_response(group_);
   if (header.getAcksRequired() == 0) return on_replies(header, from);
   coordinator_.hold(replies, header);
   release_acknowledged();
@@ -335,7 +336,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
     // A refusal is a response even if it is late, is inconclusive, or concerns a read.
-    if (is_admission_refusal(reply.getReason())) channel_.node().failures->record_response(group_);
+    if (is_admission_refusal(reply.getReason()))
+      channel_.node().observed->failures.record_response(group_);
     const request_sequence request{reply.getSequence()};
     auto* batch = batches_.find_pending(request);
     if (batch == nullptr || batch->session.value != replies.getSession()) continue;

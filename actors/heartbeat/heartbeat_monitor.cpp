@@ -167,7 +167,7 @@ void heartbeat_monitor::forget(const monitored_node& target) {
   if (table_) table_->erase(other.id);
   if (node().memory) node().memory->on_peer_removed(other.id);
   forget_reports(other.id);
-  node().clocks->forget(other.id);
+  node().observed->clocks.forget(other.id);
   node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
   node().ports.busy_heartbeat->set_incarnation(other.id, 0);
   skew_monitor_.forget(other);
@@ -215,7 +215,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
             if (other == nullptr) return;
             on_heartbeat(*other, heartbeat.getIncarnation());
             node().views->record_peer_version(from.node, heartbeat.getViewVersion());
-            node().clocks->record(from.node, heartbeat.getWallMillis(), now());
+            node().observed->clocks.record(from.node, heartbeat.getWallMillis(), now());
             record_reports(*other, heartbeat);
           }),
       on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
@@ -236,7 +236,7 @@ void heartbeat_monitor::tick() {
   node().ports.busy_heartbeat->on_loop_iteration();
   const auto delay = time - tick_due_;
   loop_delays_.observe(delay);
-  node().failures->record_busy_loop(delay, time, node().timing.request_timeout);
+  node().observed->failures.record_busy_loop(delay, time, node().timing.request_timeout);
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
   follow_view();
@@ -283,9 +283,9 @@ address_table::node_reports read_address_reports(message::Heartbeat::Reader hear
 void heartbeat_monitor::send_heartbeats() {
   ++sequence_;
   const auto unheard = unheard_nodes();
-  const auto deaf = node().links->reporters_deaf_to(node().id);
+  const auto deaf = node().observed->links.reporters_deaf_to(node().id);
   const auto report = node().memory ? node().memory->report() : memory_report{};
-  const auto addresses = node().address_reports->all_of(node().id);
+  const auto addresses = node().observed->address_reports.all_of(node().id);
   const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
     builder.setSequence(sequence_);
     speed_monitor_.write(to, builder.initTimes());
@@ -325,9 +325,9 @@ std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
 }
 
 void heartbeat_monitor::check_links(time_point time) {
-  node().links->record(node().id, unheard_nodes());
-  if (node().links->update(time,
-                           std::max<duration>(node().timing.heartbeat_timeout, first_contact_time)))
+  node().observed->links.record(node().id, unheard_nodes());
+  if (node().observed->links.update(
+          time, std::max<duration>(node().timing.heartbeat_timeout, first_contact_time)))
     post(node().registry->find(partition_manager_key()), conditions_changed{});
 }
 
@@ -351,8 +351,8 @@ void heartbeat_monitor::poll_resources() {
 }
 
 void heartbeat_monitor::forget_reports(node_id of) {
-  node().links->forget(of);
-  node().address_reports->replace(of, {});
+  node().observed->links.forget(of);
+  node().observed->address_reports.replace(of, {});
   if (node().disk_space) node().disk_space->forget_peer(of);
 }
 
@@ -374,9 +374,10 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
     if (each.joined_at > heartbeat.getViewVersion() && each.id != target.identity.id &&
         std::ranges::count(unheard, each.id) == 0)
       unheard.push_back(each.id);
-  node().links->record(target.identity.id, std::move(unheard),
-                       members_of(heartbeat.getUnheardBy()));
-  node().address_reports->replace(target.identity.id, read_address_reports(heartbeat, *view_));
+  node().observed->links.record(target.identity.id, std::move(unheard),
+                                members_of(heartbeat.getUnheardBy()));
+  node().observed->address_reports.replace(target.identity.id,
+                                           read_address_reports(heartbeat, *view_));
   if (node().disk_space)
     node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
   if (!node().memory || !heartbeat.hasMemory()) return;
@@ -412,8 +413,8 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
   if (time - last_busy < target.detector.silence(time)) {
     target.detector.skip_interval(last_busy);
     target.local_pauses = 0;
-    node().failures->record_busy_loop(last_busy - target.last_contact.value_or(last_busy), time,
-                                      node().timing.request_timeout);
+    node().observed->failures.record_busy_loop(last_busy - target.last_contact.value_or(last_busy),
+                                               time, node().timing.request_timeout);
   }
   const auto silence = target.detector.silence(time);
   const auto phi = target.detector.phi(time);

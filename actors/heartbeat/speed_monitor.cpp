@@ -123,7 +123,7 @@ bool speed_monitor::tick() {
   const auto now = node_.ports.clock->now();
   if (++ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
   loop_delays_[1] = std::max(loop_delays_[1], now - tick_due_);
-  traffic_.add(node_.speeds->take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
+  traffic_.add(node_.observed->speeds.take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
   tick_due_ = now + node_.timing.heartbeat;
   if (node_.ports.disk) syncs_.add(node_.ports.disk->activity(), now);
   return ticks_ % ticks_per_evaluation == 0 && evaluate();
@@ -155,7 +155,7 @@ bool speed_monitor::evaluate() {
   }
   sync_gauge_.set(std::chrono::duration<double>{own_.sync.high}.count());
   node_.notices->replace("speed monitor", notices());
-  return node_.speeds->replace(std::move(speeds));
+  return node_.observed->speeds.replace(std::move(speeds));
 }
 
 /// A saturated disk keeps writes from their responses, as a slow handler does. That is overload,
@@ -165,7 +165,7 @@ void speed_monitor::report_busy_disks() {
   auto longest = disk_load_.update(own_.sync, now);
   for (auto& [id, other] : peers_)
     longest = std::max(longest, other.disk_load.update(other.reported.sync, now));
-  node_.failures->record_busy_loop(longest, now, node_.timing.request_timeout);
+  node_.observed->failures.record_busy_loop(longest, now, node_.timing.request_timeout);
 }
 
 /// Each node reports its own disk and its worst links.
@@ -178,7 +178,7 @@ std::vector<finding> speed_monitor::notices() const {
                      {whole_millis(own_.sync.high), rounded_millis(majority.sync.high)}});
   std::pair<node_id, node_times> lossiest, longest;
   for (const auto& [id, other] : peers_) {
-    if (!node_.links->is_running(id)) continue;
+    if (!node_.observed->links.is_running(id)) continue;
     const auto link = other.link.times();
     if (has_lossier_links(link, majority) && link.jitter.low > lossiest.second.jitter.low)
       lossiest = {id, link};

@@ -89,7 +89,7 @@ class data_directory_monitor final : public node_actor {
     register_as(data_directory_monitor_key());
     schedule_check();
     // A simulated_cluster has no operator who could empty a directory that is refused.
-    if (node().settings) create_id();
+    if (node().access.settings) create_id();
     run_job(
         lane::bulk,
         [disk = node().ports.disk] {

@@ -481,8 +481,8 @@ node_program make_program(const app& application, const cluster_config& config,
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
     node->move_budget = std::make_shared<transfer_budget>(
-        node->settings ? node->settings->move_rate()
-                       : live_rate{shared.config->moves.bytes_per_second});
+        node->access.settings ? node->access.settings->move_rate()
+                              : live_rate{shared.config->moves.bytes_per_second});
     plan->rocks = rocks_engine_if_used(*shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     plan->root_children = std::make_shared<child_registry>();

@@ -109,7 +109,7 @@ void key_exchange::accept_from(int listener) {
   added.socket = std::move(socket);
   added.remote_address = peer_address_text(descriptor);
   added.deadline = monotonic_now() + exchange_timeout;
-  added.channel.emplace(node_->certificates->current(), client_certificate::required);
+  added.channel.emplace(node_->access.certificates->current(), client_certificate::required);
   if (const auto evicted = inbound_.add(descriptor, host_of(added.remote_address)))
     finish(static_cast<int>(*evicted));
 }
@@ -144,8 +144,8 @@ void key_exchange::serve(connection& served) {
   const int descriptor = served.socket.get();
   std::string outgoing;
   if (!served.channel) {
-    served.channel.emplace(node_->certificates->current(), served.dialed->settings.certificate_name,
-                           outgoing);
+    served.channel.emplace(node_->access.certificates->current(),
+                           served.dialed->settings.certificate_name, outgoing);
   } else {
     std::array<char, 16u << 10> bytes;
     const auto size = ::recv(descriptor, bytes.data(), bytes.size(), 0);

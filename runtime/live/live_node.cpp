@@ -119,15 +119,15 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
 
 /// Gives `context` its users and shared settings.
 status live_node::follow_settings(node_context& context, const cluster_config& cluster) {
-  context.users =
+  context.access.users =
       std::make_shared<user_directory>(context.ports.clock, context.ports.log, context.metrics);
   if (!cluster.shared_settings.empty()) {
-    context.settings = std::make_shared<node_settings>(cluster, load_repair(*disk_), context.users,
-                                                       context.ports.log);
-    if (context.view()->generation() > 0) context.settings->follow(*context.view());
+    context.access.settings = std::make_shared<node_settings>(
+        cluster, load_repair(*disk_), context.access.users, context.ports.log);
+    if (context.view()->generation() > 0) context.access.settings->follow(*context.view());
     return done{};
   }
-  context.users->replace(user_table{anonymous_role_of(cluster)});
+  context.access.users->replace(user_table{anonymous_role_of(cluster)});
   const auto file = std::make_shared<users_file>(cluster, context);
   if (cluster.users.empty()) return done{};
   if (auto loaded = file->load(); !loaded) return loaded;
@@ -202,9 +202,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   live->disk_->measure_syncs(*context->metrics);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
-  context->distrusted = std::make_shared<distrusted_addresses>(**disk, cluster, self_config.name);
+  context->observed->distrusted =
+      std::make_shared<distrusted_addresses>(**disk, cluster, self_config.name);
   // A node with a full disk must still start. The view agent repeats a failed write.
-  (void)context->distrusted->follow(**disk, *context->view());
+  (void)context->observed->distrusted->follow(**disk, *context->view());
   context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
   context->loop = system.loop();
   context->threads = std::make_shared<thread_clocks>();
@@ -212,7 +213,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->memory = options.memory;
   context->on_stall = options.on_stall;
   context->records_crashes = options.records_crashes;
-  context->certificates = certificates;
+  context->access.certificates = certificates;
   if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
     return connected.error();

@@ -50,7 +50,7 @@ status users_file::adopt(const result<std::string>& contents) {
   last_adopted_ = *contents;
   auto parsed = user_table::parse(*contents, path_, anonymous_);
   if (!parsed) return parsed.error();
-  node_.users->replace(std::move(*parsed));
+  node_.access.users->replace(std::move(*parsed));
   return done{};
 }
 

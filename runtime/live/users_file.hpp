@@ -14,7 +14,7 @@ namespace understudy {
 /// Not thread-safe. All functions block.
 class users_file {
  public:
-  /// `node.users` receives the users. `node` must outlive this object.
+  /// `node.access.users` receives the users. `node` must outlive this object.
   users_file(const cluster_config& cluster, const node_context& node);
 
   /// Reads the file for the first time. Fails with `errc::invalid_config`.

@@ -8,11 +8,11 @@
 namespace understudy {
 
 std::shared_ptr<const user_table> node_context::current_users() const {
-  return users ? users->current() : nullptr;
+  return access.users ? access.users->current() : nullptr;
 }
 
 std::uint64_t node_context::withdrawal_count() const {
-  return users ? users->withdrawal_count() : 0;
+  return access.users ? access.users->withdrawal_count() : 0;
 }
 
 std::string node_context::name_of(node_id node) const {
@@ -30,12 +30,12 @@ bool node_context::has_node(node_id node) const {
 }
 
 std::int64_t node_context::cluster_time_ms() const {
-  const auto median = median_of(clocks->readings(*ports.clock));
+  const auto median = median_of(observed->clocks.readings(*ports.clock));
   return std::clamp(ports.clock->wall_ms(), median.low_ms, median.high_ms);
 }
 
 std::optional<std::int64_t> node_context::majority_time_ms() const {
-  auto readings = clocks->readings(*ports.clock);
+  auto readings = observed->clocks.readings(*ports.clock);
   const auto majority = view()->nodes.size() / 2 + 1;
   if (readings.size() < majority) return std::nullopt;
   std::ranges::sort(readings);
@@ -43,7 +43,7 @@ std::optional<std::int64_t> node_context::majority_time_ms() const {
 }
 
 std::int64_t node_context::clock_offset_ms(node_id node) const {
-  return clocks->offset_ms(node == id ? node_id{} : node, *ports.clock);
+  return observed->clocks.offset_ms(node == id ? node_id{} : node, *ports.clock);
 }
 
 backlog_registration node_context::inspect_backlog(std::string_view what,
@@ -58,7 +58,7 @@ backlog_registration node_context::inspect_backlog(std::string_view what,
 errc node_context::send(node_id to, const frame& f) const {
   if (to == id) return registry->deliver(f) ? errc::none : errc::unreachable;
   const auto sent = ports.network->send(to, f);
-  if (sent == errc::none) speeds->count_sent(f.size());
+  if (sent == errc::none) observed->speeds.count_sent(f.size());
   return sent;
 }
 

@@ -49,6 +49,31 @@ namespace entities {
 class entity_host;
 }
 
+/// The tables in which a node's actors record what they learn about the cluster.
+struct node_observations {
+  leader_table leaders;           ///< The leader of each partition, as far as this node knows.
+  link_table links;               ///< The cut links between running nodes. Only for the event loop.
+  speed_table speeds;             ///< The round trips and sync times of the nodes.
+  address_table address_reports;  ///< The fitness for virtual addresses. Only for the event loop.
+  request_failures failures;  ///< The recent failures of the requests that entered at this node.
+  wall_clocks clocks;         ///< The estimates of the other nodes' wall clocks.
+  /// The addresses in the view that may belong to the cluster from which this node was copied.
+  std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
+};
+
+/// Decides which nodes and clients may connect, and what they may do.
+struct node_access {
+  /// The node's current TLS certificates. Present only if uses_tls().
+  std::shared_ptr<const certificate_store> certificates;
+  /// The users that may log in, and the rights of anonymous clients. May be null in a test.
+  std::shared_ptr<user_directory> users;
+  /// The shared settings that are in effect. Null if the node has no cluster file, as in `guard`.
+  std::shared_ptr<node_settings> settings;
+
+  /// Returns true if the node's connections use TLS, which they never do in a simulation.
+  bool uses_tls() const { return certificates != nullptr; }
+};
+
 /// The identity, configuration and shared services of one running node.
 struct node_context {
   /// The name of the cluster.
@@ -70,40 +95,24 @@ struct node_context {
   std::shared_ptr<understudy::metrics> metrics;
   /// Maps the destination keys of incoming frames (serialized messages) to this node's actors.
   std::shared_ptr<understudy::actor_registry> registry;
-  /// The leader of each partition, as far as this node knows.
-  std::shared_ptr<leader_table> leaders = std::make_shared<leader_table>();
-  /// The links between running nodes that are cut. Only the event loop accesses the table.
-  std::shared_ptr<link_table> links = std::make_shared<link_table>();
-  /// The round trips and sync times of the nodes.
-  std::shared_ptr<speed_table> speeds = std::make_shared<speed_table>();
-  /// How fit the nodes are to hold virtual addresses. Only the event loop accesses the table.
-  std::shared_ptr<address_table> address_reports = std::make_shared<address_table>();
   /// The conditions that the node's actors add to its status.
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
-  /// The recent failures of the requests that entered at this node.
-  std::shared_ptr<request_failures> failures = std::make_shared<request_failures>();
-  /// This node's estimates of the other nodes' wall clocks.
-  std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
+  /// What this node has learned about the cluster.
+  std::shared_ptr<node_observations> observed = std::make_shared<node_observations>();
   /// Lets the simulator check the invariants of running replicas. Null in a live node.
   std::shared_ptr<understudy::replica_inspector> inspector;
   /// Shows the application's actors, exceptions and calls to the simulator. Null in a live node.
   std::shared_ptr<application_observer> observer;
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
-  /// The addresses in the view that may belong to the cluster from which this node was copied.
-  std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
   /// The event loop that runs this node's actors. In a live node, the same thread serves the
   /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
   /// the actors.
   actor_loop* loop = nullptr;
   /// The CPU clocks of the event loop and of the HTTP threads. Null in a simulation.
   std::shared_ptr<thread_clocks> threads;
-  /// The node's current TLS certificates. Null if the node does not use TLS, and in a simulation.
-  std::shared_ptr<const certificate_store> certificates;
-  /// The users that may log in, and the rights of anonymous clients. May be null in a test.
-  std::shared_ptr<user_directory> users;
-  /// The shared settings that are in effect. Null if the node has no cluster file, as in `guard`.
-  std::shared_ptr<node_settings> settings;
+  /// The certificates, users and shared settings.
+  node_access access;
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
   mutable std::shared_ptr<entities::entity_host> entity_host;

@@ -322,7 +322,7 @@ void schedule_refusals(world& sim, const node& ended) {
         for (std::size_t i = 0; i < sim.nodes().size(); ++i) {
           auto& peer = *sim.nodes()[i];
           if (!peer.running() || peer.paused() || peer.foreign() ||
-              peer.context()->links->is_running(ended.id()) ||
+              peer.context()->observed->links.is_running(ended.id()) ||
               sim.network().is_cut(i, ended.index()) || sim.network().is_cut(ended.index(), i))
             continue;
           if (const auto monitor = peer.context()->registry->find(monitor_key()))

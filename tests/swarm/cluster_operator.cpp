@@ -392,7 +392,7 @@ void cluster_operator::change_users() {
 std::string cluster_operator::find_outdated_node() {
   for (const auto& name : cluster_.reachable()) {
     const auto node = cluster_.world().node(name).context();
-    const auto current = node->settings->current();
+    const auto current = node->access.settings->current();
     if (current->settings != cluster_.view()->settings || current->users != cluster_.view()->users)
       return name + " does not follow the cluster's settings and users";
     const auto table = node->current_users();
@@ -596,7 +596,7 @@ std::string cluster_operator::finish() {
   for (auto& [name, host] : cluster_.machines) {
     const auto node = cluster_.world().node(name).context();
     if (host.file.shared.contains("service.counter") == is_second &&
-        (!node || node->settings->current()->restart_keys.empty()))
+        (!node || node->access.settings->current()->restart_keys.empty()))
       continue;
     set_version(host.file, is_second);
     restart(name);

@@ -47,12 +47,15 @@ void apply_config(node_context& node, const cluster_config& config) {
   node.views = std::make_shared<view_cell>();
   node.views->publish(std::move(listed));
   if (auto stored = load_view(*node.ports.disk)) node.views->publish(std::move(*stored));
-  node.distrusted = std::make_shared<distrusted_addresses>(*node.ports.disk, config, node.name);
-  (void)node.distrusted->follow(*node.ports.disk, *node.view());
+  node.observed->distrusted =
+      std::make_shared<distrusted_addresses>(*node.ports.disk, config, node.name);
+  (void)node.observed->distrusted->follow(*node.ports.disk, *node.view());
   node.timing = config.timing;
-  node.users = std::make_shared<user_directory>(node.ports.clock, node.ports.log, node.metrics);
-  node.settings = std::make_shared<node_settings>(config, repair{}, node.users, node.ports.log);
-  if (node.view()->generation() > 0) node.settings->follow(*node.view());
+  node.access.users =
+      std::make_shared<user_directory>(node.ports.clock, node.ports.log, node.metrics);
+  node.access.settings =
+      std::make_shared<node_settings>(config, repair{}, node.access.users, node.ports.log);
+  if (node.view()->generation() > 0) node.access.settings->follow(*node.view());
 }
 
 duration watch_period_of(const cluster_config& config) {
@@ -207,7 +210,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   std::erase_if(outside.fencing_tokens, [&](const auto& each) {
     return each.first.second == node->name && each.first.first > world_.now();
   });
-  node->settings->start_again = [this, &host, start = host.start_count()] {
+  node->access.settings->start_again = [this, &host, start = host.start_count()] {
     world_.after({}, [&host, start] {
       if (!host.running() || host.start_count() != start || host.stopping()) return;
       host.request_stop();

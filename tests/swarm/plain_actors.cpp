@@ -62,7 +62,7 @@ void recorded_actor::stop() {
   own->is_stopped = true;
   own->priority = own_priority(node());
   own->has_outside_cause = ledger_->world->node(own->node).stopping() ||
-                           node().links->cut_links(node().id) > 0 || granters == nullptr ||
+                           node().observed->links.cut_links(node().id) > 0 || granters == nullptr ||
                            !granters->has_replica(node().id);
 }
 

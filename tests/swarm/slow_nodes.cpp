@@ -77,7 +77,8 @@ std::string find_unmoved_address(deployment& cluster) {
 std::string find_slow_node(deployment& cluster) {
   for (const auto& name : cluster.reachable())
     for (const auto& other : cluster.members())
-      if (const auto speed = cluster.world().node(name).context()->speeds->of(node_id_of(other));
+      if (const auto speed =
+              cluster.world().node(name).context()->observed->speeds.of(node_id_of(other));
           speed.is_impaired || speed.is_distant)
         return name + " counts " + other + " as slow";
   return {};

@@ -28,7 +28,7 @@ std::string describe_dial(deployment& copies, const std::string& name, const clu
   if (!node) return {};
   auto config = *copies.machines.at(name).file.parse();
   config.is_received = copies.machines.at(name).joined != nullptr;
-  peer_directory peers{config, node->id, node->distrusted};
+  peer_directory peers{config, node->id, node->observed->distrusted};
   peers.follow(node->view());
   for (const auto& each : stored.nodes) peers.add_member(each.name, each.address);
   for (const auto& each : peers.take_changed())

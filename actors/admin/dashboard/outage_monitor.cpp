@@ -25,7 +25,8 @@ outage_monitor::outage_monitor(node_actor& self, const cluster_layout& layout,
 
 void outage_monitor::start() {
   update_nodes();
-  for (const auto& each : replicated_) self_.node().leaders->subscribe(each.first, self_.handle());
+  for (const auto& each : replicated_)
+    self_.node().observed->leaders.subscribe(each.first, self_.handle());
   if (!held_.empty()) poll_holders();
 }
 
@@ -51,8 +52,8 @@ void outage_monitor::update_nodes() {
   // The log has ignored the leaders of the partitions that the previous view did not assign here.
   if (is_new_view)
     for (const auto& [key, partition] : replicated_)
-      log_.update_leader(partition.service, partition.index, self_.node().leaders->find(key).leader,
-                         now_ms);
+      log_.update_leader(partition.service, partition.index,
+                         self_.node().observed->leaders.find(key).leader, now_ms);
 }
 
 void outage_monitor::on_leader_changed(const partition_leader& current) {

@@ -493,8 +493,9 @@ void admin_api::transfer_leaders(const routed_request& call) const {
   const bool selects_one = count == 1 || !call.text("partition").empty();
   std::vector<partition_id> led;
   for (std::uint32_t i = 0; i < count; ++i)
-    if (selects_one ? selected == i
-                    : node_->leaders->find(replica_key(service, {i, count})).leader == node_->id)
+    if (selects_one
+            ? selected == i
+            : node_->observed->leaders.find(replica_key(service, {i, count})).leader == node_->id)
       led.push_back({i, count});
   if (led.empty())
     return reply.send(conflict_response(node_->name + " leads no partition of " + service));

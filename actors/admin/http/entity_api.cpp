@@ -219,7 +219,7 @@ bool is_independent_of_node(const service_config& config) {
 void write_admin_addresses(message::ServiceList::Builder out, const node_context& node) {
   auto nodes = node.nodes();
   std::erase_if(nodes, [&](const peer& each) {
-    return each.admin.empty() || node.distrusted->contains(each.address);
+    return each.admin.empty() || node.observed->distrusted->contains(each.address);
   });
   for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
     const auto& each = nodes[i++];

@@ -131,7 +131,7 @@ bool counts_findings(const node_context& node) {
   const auto view = node.view();
   const auto own = std::ranges::find(view->nodes, node.id, &peer::id);
   return std::count_if(view->nodes.begin(), own, [&node](const peer& each) {
-           return node.links->is_running(each.id);
+           return node.observed->links.is_running(each.id);
          }) < counting_nodes_max;
 }
 

@@ -124,7 +124,7 @@ void send_view(const routed_request& call) {
   view.users = {};
   // A command for a copy of a cluster must not reach the original nodes.
   for (auto& each : view.nodes)
-    if (node.distrusted->contains(each.address)) each.admin.clear();
+    if (node.observed->distrusted->contains(each.address)) each.admin.clear();
   const auto encoded = encode_view(view);
   capnp::MallocMessageBuilder arena;
   auto out = arena.initRoot<message::ViewDescription>();
@@ -157,13 +157,13 @@ void undrain_node(const routed_request& call) {
 }
 
 void remove_node(const routed_request& call) {
-  const bool revokes_keys = call.node->certificates != nullptr;
+  const bool revokes_keys = call.node->access.uses_tls();
   respond_with_command(
       call, [&](auto command) { command.setRemove(call.names[0]); }, revokes_keys);
 }
 
 void revoke_node_keys(const routed_request& call) {
-  if (!call.node->certificates)
+  if (!call.node->access.uses_tls())
     return call.reply.send(
         conflict_response("without TLS, nodes have no keys; use `nodes remove`"));
   respond_with_command(

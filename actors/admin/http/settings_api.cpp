@@ -17,12 +17,12 @@ namespace {
 /// Returns the text that `call` addresses. Responds and returns nullopt if the node has none.
 std::optional<versioned_text> current_text(const routed_request& call) {
   const auto& node = *call.node;
-  if (node.settings && node.view()->generation() > 0) {
-    const auto shared = node.settings->current();
+  if (node.access.settings && node.view()->generation() > 0) {
+    const auto shared = node.access.settings->current();
     return call.request.path == users_path ? shared->users : shared->settings;
   }
   call.reply.send(
-      node.settings
+      node.access.settings
           ? http_failure(
                 503, "rejected", "stopping",
                 "the node has not received the cluster's settings yet; start the other nodes")

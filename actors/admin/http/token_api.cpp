@@ -64,7 +64,7 @@ result<token_request> parse_token_request(const routed_request& call) {
 status check_trusted_authority(const node_context& node, const std::string& authority) {
   const auto hash = root_hash(authority);
   if (!hash) return hash.error();
-  if (node.certificates->current()->trusts(*hash)) return done{};
+  if (node.access.certificates->current()->trusts(*hash)) return done{};
   return failure{errc::invalid_input,
                  "node " + node.name +
                      " does not trust this authority; pass the directory that has issued the "
@@ -92,7 +92,7 @@ http_response list_tokens(const node_context& node) {
 
 /// Returns true if the cluster uses join tokens, and otherwise responds.
 bool require_tokens(const routed_request& call) {
-  const bool uses_tokens = call.node->certificates && call.node->settings;
+  const bool uses_tokens = call.node->access.uses_tls() && call.node->access.settings;
   if (!uses_tokens) call.reply.send(http_error(409, token_needs_tls_text));
   return uses_tokens;
 }

@@ -86,10 +86,10 @@ class admin_actor final : public node_actor {
     if (const auto group = next.services.extract(std::string{metadata_group_name}))
       next.metadata = group.mapped().begin()->second;
     next.first_view_version = node().views->first_version();
-    if (node().links->has_cut_links())
+    if (node().observed->links.has_cut_links())
       for (const auto& each : next.cluster->nodes)
-        next.deaf_to[each.id] = node().links->deaf_to(each.id);
-    for (const auto& each : node().failures->current(now(), node().timing.request_timeout))
+        next.deaf_to[each.id] = node().observed->links.deaf_to(each.id);
+    for (const auto& each : node().observed->failures.current(now(), node().timing.request_timeout))
       if (each.is_unserved) next.unserved.push_back(each.group);
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
@@ -105,7 +105,7 @@ class admin_actor final : public node_actor {
   };
 
   partition_leader leader_of(const leader_transfer_command& command) const {
-    return node().leaders->find(replica_key(command.service, command.partition));
+    return node().observed->leaders.find(replica_key(command.service, command.partition));
   }
 
   /// Sends the TransferRequest to the leader. Without a known leader, the local replica receives
@@ -124,7 +124,7 @@ class admin_actor final : public node_actor {
             return command.callback({transfer_outcome::kind::rejected, (*reply).body.getReason()});
           const auto replica = leader_of(command).replica;
           transfers_[replica].push_back({command, (*reply).message.head().from.node, deadline});
-          node().leaders->subscribe(replica, handle());
+          node().observed->leaders.subscribe(replica, handle());
           after(std::max(deadline - now(), duration{0}),
                 [this, replica] { check_transfers(replica); });
         });

@@ -65,11 +65,11 @@ void add_recently_heard(message::NodeStatus::Builder out, const node_context& no
 
 void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
   const auto now = node.ports.clock->wall_ms() / 1000;
-  const auto expires_at = node.certificates->current()->validity().not_after;
+  const auto expires_at = node.access.certificates->current()->validity().not_after;
   out.setExpires(utc_text(expires_at));
   out.setSecondsLeft(expires_at - now);
-  auto warning = node.certificates->expiry_warning(now);
-  if (const auto error = node.certificates->reload_error(); !error.empty())
+  auto warning = node.access.certificates->expiry_warning(now);
+  if (const auto error = node.access.certificates->reload_error(); !error.empty())
     warning += (warning.empty() ? "" : "; ") + ("the previous files stay in use: " + error);
   out.setWarning(warning);
 }
@@ -128,7 +128,8 @@ void add_notices_of(message::NodeStatus::Builder out, const node_context& node) 
 
 void add_failing_groups(message::NodeStatus::Builder out, const node_context& node) {
   constexpr unsigned errors_max = 8;  // Thousands of partitions may fail for the same reason.
-  const auto groups = node.failures->current(node.ports.clock->now(), node.timing.request_timeout);
+  const auto groups =
+      node.observed->failures.current(node.ports.clock->now(), node.timing.request_timeout);
   if (groups.empty()) return;
   for (unsigned i = 0; auto each : out.initFailing(static_cast<unsigned>(groups.size()))) {
     each.setName(groups[i].group);
@@ -158,12 +159,12 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], view, peers[i], node);
     nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
-    add_times(nodes[i], node.speeds->of(peers[i].id));
+    add_times(nodes[i], node.observed->speeds.of(peers[i].id));
   }
   add_recently_heard(status, node, view);
   fill_services(status, view, services, node.name, per_partition);
-  if (node.certificates) fill_certificate(status.initCertificate(), node);
-  if (const auto settings = node.settings ? node.settings->current() : nullptr;
+  if (node.access.uses_tls()) fill_certificate(status.initCertificate(), node);
+  if (const auto settings = node.access.settings ? node.access.settings->current() : nullptr;
       settings && !settings->restart_keys.empty()) {
     const auto& keys = settings->restart_keys;
     write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));

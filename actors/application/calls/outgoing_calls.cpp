@@ -262,13 +262,13 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
                        {{"singleton", to.name}})
         .add();
   const bool is_silent = outcome.reason == Reason::TIMED_OUT || outcome.reason == Reason::NO_LEADER;
-  if (!is_silent) node().failures->record_response(to.name);
+  if (!is_silent) node().observed->failures.record_response(to.name);
   // The failures of an impatient client say nothing about the cluster.
   const auto usual = node().timing.request_timeout;
   if (ended.timeout < usual) return;
   if (is_silent || outcome.reason == Reason::OVERLOADED)
-    node().failures->record_failure(to.name, outcome.text, !is_silent, now);
-  if (is_silent) node().failures->record_silence(to.name, now, usual);
+    node().observed->failures.record_failure(to.name, outcome.text, !is_silent, now);
+  if (is_silent) node().observed->failures.record_silence(to.name, now, usual);
 }
 
 // -- Time
@@ -289,7 +289,7 @@ bool outgoing_calls::has_moved_away(call& pending, time_point now) {
   if (current != nullptr && current->node == sent.instance.node) sent.replaced_at.reset();
   if (current != nullptr && current->node != sent.instance.node && !sent.replaced_at)
     sent.replaced_at = now;
-  return sent.replaced_at && !node().links->is_running(sent.instance.node) &&
+  return sent.replaced_at && !node().observed->links.is_running(sent.instance.node) &&
          now - *sent.replaced_at >= pending.to.singleton->heartbeat * failover_grace_heartbeats;
 }
 

@@ -427,7 +427,7 @@ class relay final : public node_actor {
     register_as(relay_key(owner_.name()));
     for (std::uint32_t i = 0; i < owner_.partitions && !owner_.is_multi_writer; ++i) {
       partition_by_replica_[replica_of(i)] = i;
-      node().leaders->subscribe(replica_of(i), handle());
+      node().observed->leaders.subscribe(replica_of(i), handle());
     }
     if (owner_.is_multi_writer) post(node().registry->find(monitor_key()), watch_nodes{handle()});
     tick();

@@ -249,7 +249,7 @@ class controller final : public node_actor {
       pending.outcome =
           apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
                         {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
-                         pending.from.node, room_, node().certificates != nullptr});
+                         pending.from.node, room_, node().access.uses_tls()});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }

@@ -48,7 +48,7 @@ status publish_first_view(const node_context& node, const cluster_config& config
                           const shared_bytes& schemas) {
   auto stored = load_view(*node.ports.disk);
   // An earlier read of the file, for the node's links, may have failed.
-  if (stored && node.settings) node.settings->follow(*stored);
+  if (stored && node.access.settings) node.access.settings->follow(*stored);
   if (stored) node.views->publish(std::move(*stored));
   if (!stored && stored.error().code == errc::corrupted)
     return failure{errc::corrupted,

@@ -33,7 +33,7 @@ class node_announcer final : public node_actor {
   node_announcer(caf::actor_config& config, node_ptr context,
                  std::shared_ptr<const cluster_config> cluster)
       : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {
-    if (node().settings) local_ = *cluster_->find_node(node().name);
+    if (node().access.settings) local_ = *cluster_->find_node(node().name);
   }
 
   const char* name() const override { return "node announcer"; }
@@ -59,12 +59,12 @@ class node_announcer final : public node_actor {
     const auto* known = view->find(node().id);
     if (view->is_provisional || known == nullptr) return;
     // A node that a test has configured without a file has only its groups to announce.
-    if (!node().settings) return add_groups(*view);
+    if (!node().access.settings) return add_groups(*view);
     if (!std::exchange(has_compared_files_, true)) report_file_differences();
     announce_node(*view, *known);
     submit_repair(*view);
     add_groups(*view);
-    if (!known->key_hash.empty() && node().certificates) check_certificate(*view);
+    if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
 
   /// Sends a command, unless a command is pending or the controller has recently answered a command
@@ -91,7 +91,7 @@ class node_announcer final : public node_actor {
   }
 
   void report_file_differences() const {
-    const auto shared = node().settings->current();
+    const auto shared = node().access.settings->current();
     const auto& own = cluster_->file_settings;
     // A file for `run --join` needs only the cluster's name.
     if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(cluster_->shared_settings))
@@ -123,8 +123,8 @@ class node_announcer final : public node_actor {
     if (own.is_witness) own.host.clear();
     const bool has_moved =
         own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);
-    const auto key = node().certificates && known.key_hash.empty()
-                         ? node().certificates->current()->key_hash()
+    const auto key = node().access.uses_tls() && known.key_hash.empty()
+                         ? node().access.certificates->current()->key_hash()
                          : "";
     if (!key.empty() && std::ranges::count(own.file_keys, key) == 0) own.file_keys.push_back(key);
     if (!has_moved && own == known) return;
@@ -138,7 +138,7 @@ class node_announcer final : public node_actor {
   }
 
   void submit_repair(const cluster_view& view) {
-    const auto& stored = node().settings->repair();
+    const auto& stored = node().access.settings->repair();
     if (stored.is_empty() || has_finished_repair_) return;
     const auto pending = stored.pending_in(view);
     audit_repair(users_repair_action_, stored.users, view.users, describe_users_change);
@@ -187,7 +187,8 @@ class node_announcer final : public node_actor {
     run_job(
         lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
         [this](const status& removed) {
-          if (removed && node().settings->start_again) return node().settings->start_again();
+          if (removed && node().access.settings->start_again)
+            return node().access.settings->start_again();
           report(
               "still uses the refused repair; stop the node, delete any file `repair` in its data "
               "directory, and start it");
@@ -196,7 +197,7 @@ class node_announcer final : public node_actor {
 
   void finish_repair(const cluster_view& view) {
     has_finished_repair_ = true;
-    const auto& stored = node().settings->repair();
+    const auto& stored = node().access.settings->repair();
     const auto is_adopted = [](const versioned_text& own, const versioned_text& current) {
       return own.text.empty() || own.text == current.text;
     };
@@ -210,7 +211,7 @@ class node_announcer final : public node_actor {
   }
 
   void add_groups(const cluster_view& view) {
-    if (node().settings && node().settings->current()->needs_new_start) return;
+    if (node().access.settings && node().access.settings->current()->needs_new_start) return;
     if (groups_checked_in_ == view.version) return;
     if (wanted_.placements.empty()) wanted_ = configured_view({.nodes = view.nodes}, *cluster_);
     std::vector<std::string> services, groups;
@@ -242,14 +243,14 @@ class node_announcer final : public node_actor {
   }
 
   void check_certificate(const cluster_view& view) {
-    const auto current = node().certificates->current();
+    const auto current = node().access.certificates->current();
     const auto [not_before, not_after] = current->validity();
     const auto age = node().cluster_time_ms() / 1000 - not_before;
     const bool is_old = age < 0 || 3 * age >= not_after - not_before;
     const auto basis = view.authority_id + " " + std::to_string(view.settings.version);
     if (basis == certificate_basis_ && !(is_old && now() >= next_renewal_at_)) return;
     if (!signing_request_) return load_signing_request();
-    const auto hosts = node_certificate_names(node().settings->current()->parsed, local_);
+    const auto hosts = node_certificate_names(node().access.settings->current()->parsed, local_);
     const auto fill = [&](message::ClusterCommand::Builder command) {
       auto renewal = command.initRenewCertificate();
       renewal.setNode(node().name);

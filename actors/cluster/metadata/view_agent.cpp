@@ -91,7 +91,7 @@ class view_agent final : public node_actor {
     // Store the view again, because the data directory may have been deleted since the node
     // started.
     if (!node().view()->is_provisional) store(node().view());
-    node().leaders->subscribe(replica_key(metadata_group_name), handle());
+    node().observed->leaders.subscribe(replica_key(metadata_group_name), handle());
     tick();
     dispatch_table table{{
         on<message::ViewRequest>(std::bind_front(&view_agent::on_view_request, this)),
@@ -174,7 +174,7 @@ class view_agent final : public node_actor {
       return stop_as_former_member(node(), exclusion::directory);
     received_version_ = view.version;
     // A full disk must not delay the removal of a user, so the settings do not wait for the file.
-    if (node().settings) node().settings->follow(view);
+    if (node().access.settings) node().access.settings->follow(view);
     if (view.find(node().id) != nullptr && !is_replaced_in(view, *own, node().id))
       return store(std::make_shared<const cluster_view>(std::move(view)));
     // A node with a provisional view has never been a member, and must join with `run --join`.
@@ -190,7 +190,8 @@ class view_agent final : public node_actor {
     if (mutant(bug::view_used_before_stored)) change_view(node(), *view);
     is_storing_ = true;
     const auto job = [view, disk = node().ports.disk, identity = node().identity,
-                      distrusted = node().distrusted, is_first = node().view()->is_provisional] {
+                      distrusted = node().observed->distrusted,
+                      is_first = node().view()->is_provisional] {
       if (auto followed = distrusted->follow(*disk, *view); !followed) return followed;
       return is_first ? store_first_view(*disk, *identity, *view) : store_view(*disk, *view);
     };
@@ -199,7 +200,7 @@ class view_agent final : public node_actor {
 
   void on_stored(const cluster_view& view, const status& stored) {
     is_storing_ = false;
-    if (const auto& settings = node().settings;
+    if (const auto& settings = node().access.settings;
         stored && settings && settings->current()->needs_new_start) {
       if (settings->start_again) return settings->start_again();
     }
@@ -302,8 +303,8 @@ class view_agent final : public node_actor {
         add_versions(view.schemas.get(), *versions_, cluster_->accepted_schema_change);
     if (!next) {
       // The next start finds the stored view, and ends with the exit code of a wrong configuration.
-      if (node().settings && node().settings->start_again)
-        node().settings->start_again();
+      if (node().access.settings && node().access.settings->start_again)
+        node().access.settings->start_again();
       else
         quit(permanent_failure(next.error().text));
       return false;
@@ -358,7 +359,7 @@ class view_agent final : public node_actor {
       if (each.state != node_state::alive) absent[each.node] = 0;
     next.version = first_view_version(generation);
     command_context context{node().cluster, absent, node().cluster_time_ms(), node().id};
-    context.uses_tls = node().certificates != nullptr;
+    context.uses_tls = node().access.uses_tls();
     if (const auto applied = apply_recovery(next, order, context); !applied)
       return applied.error().text;
     recovered_version_ = order.view_version;
@@ -377,8 +378,9 @@ class view_agent final : public node_actor {
         [this, command](const auto& reply) {
           if (!reply) {
             // Heartbeats miss this fault if, for example, the network drops only large packets.
-            node().failures->record_failure(std::string{metadata_group_name},
-                                            "the cluster command has timed out", false, now());
+            node().observed->failures.record_failure(std::string{metadata_group_name},
+                                                     "the cluster command has timed out", false,
+                                                     now());
             return command->finish(failure{errc::unreachable, describe_missing_controller()});
           }
           if ((*reply).body.getRejection().size() > 0)

@@ -44,7 +44,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .existing = predates_directory(node, definition.name()),
       .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
       .on_commit = environment.on_commit};
-  if (node.settings) made.limits.snapshot_rate = node.settings->snapshot_rate();
+  if (node.access.settings) made.limits.snapshot_rate = node.access.settings->snapshot_rate();
   fit_to_memory(node, made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
   if (environment.adjust_limits && definition.name() != metadata_group_name)
@@ -176,7 +176,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
     made.existing = predates_directory(*node, definition.name()) || since > 1 ||
                     (assigned && assigned->is_bootstrapped);
-    if (node->settings) made.limits.snapshot_rate = node->settings->snapshot_rate();
+    if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
     fit_to_memory(*node, made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;

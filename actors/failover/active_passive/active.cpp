@@ -225,7 +225,7 @@ class active_actor final : public role_base {
     const auto& peer = view().peers[from.node];
     if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= priority() ||
         peer.is_reluctant ||
-        node().links->cut_links(from.node) > node().links->cut_links(node().id))
+        node().observed->links.cut_links(from.node) > node().observed->links.cut_links(node().id))
       return;
     hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
   }
@@ -314,7 +314,7 @@ class active_actor final : public role_base {
 
   /// Only a node that all others reach can serve all requests (link_table.hpp).
   void hand_over_if_cut_off() {
-    const auto& links = *node().links;
+    const auto& links = node().observed->links;
     if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;
     const auto next = best_successor(handover_kind::optional);
     if (!is_stepping_down() && !next.is_none() && view().peers[next].priority > 0 &&

@@ -62,7 +62,7 @@ node_id role_base::best_successor(handover_kind kind) {
   };
   if (!std::ranges::all_of(eligible, is_draining)) std::erase_if(eligible, is_draining);
   const auto cut_links = [this](const rules::contender& each) {
-    return node().links->cut_links(each.node);
+    return node().observed->links.cut_links(each.node);
   };
   if (!eligible.empty())
     std::erase_if(eligible, [&, fewest = cut_links(std::ranges::min(eligible, {}, cut_links))](

@@ -8,9 +8,9 @@
 /// `pooled_string` is a buffer for large input. The client counts each request in the node's
 /// metrics. A frontend reports the requests that it refuses by itself to the node's `telemetry`.
 ///
-/// A frontend is responsible for its own security. If the node has `certificates`, the frontend
-/// passes new connections through a `tls_acceptor`. If the node has `users`, the frontend checks
-/// each request against the `user_directory`.
+/// A frontend is responsible for its own security. If the node's `access` uses TLS, the frontend
+/// passes new connections through a `tls_acceptor`. If `access.users` has users, the frontend
+/// checks each request against that `user_directory`.
 ///
 /// A frontend holds at most `process_descriptor_budget().frontend_connections` connections, and
 /// counts its buffers with a `memory_claim` each. `user_shares` divides the connections

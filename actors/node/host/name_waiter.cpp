@@ -104,7 +104,7 @@ status name_waiter::serve_probes() {
   if (!node_.tls.empty()) {
     const auto opened = certificate_store::open(node_.tls, node_certificate_name(config_, node_));
     if (!opened) return opened.error();
-    context->certificates = *opened;
+    context->access.certificates = *opened;
   }
   auto bound = bind_admin_port(config_, node_);
   if (!bound) return bound.error();

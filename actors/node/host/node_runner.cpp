@@ -211,7 +211,7 @@ struct running_node {
 
   const node_context& node() const { return *live->node(); }
   bool needs_new_start() const {
-    return node().settings && node().settings->current()->needs_new_start;
+    return node().access.settings && node().access.settings->current()->needs_new_start;
   }
 };
 
@@ -219,7 +219,7 @@ struct running_node {
 /// created for other partitions or another pattern than the cluster has. Their replicas never found
 /// a group.
 void prepare_new_start(const node_context& node, const cluster_config& started) {
-  const auto cluster = node.settings->current();
+  const auto cluster = node.access.settings->current();
   node.ports.log->write(
       severity::event,
       fmt::format("{} starts again with the cluster's settings, from which {} differs in {}",
@@ -286,7 +286,8 @@ result<bool> node_runner::prepare(const node_config& node) {
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (const auto& settings = n.node().settings) settings->start_again = shutdown_.restart_trigger();
+  if (const auto& settings = n.node().access.settings)
+    settings->start_again = shutdown_.restart_trigger();
   if (!n.needs_new_start())
     if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
   nodes_.push_back(std::move(n));

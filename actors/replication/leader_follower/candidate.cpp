@@ -182,7 +182,7 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
     return;
   if (!are_votes_current(self) || !self->configuration().is_voter(from.node)) return;
   self->store().clock.advance_to(reply.getTimeMillis(), self->now());
-  self->node().clocks->record(from.node, reply.getWallMillis(), self->now());
+  self->node().observed->clocks.record(from.node, reply.getWallMillis(), self->now());
   const bool voter_certain = !reply.getUncertain() || mutant(bug::uncertain_votes_counted);
   if (!s.tally.grant(from.node, voter_certain)) return;
   if (in_pre_vote) return campaign(self);

@@ -268,7 +268,8 @@ void finish_recovery(leader_actor* self) {
 void start_group_clock(leader_actor* self) {
   const auto last = self->log().last_index();
   const auto newest_ms = last.is_none() ? 0 : self->entry_time_ms(last).value_or(0);
-  self->store().clock.become_leader(newest_ms, *self->node().ports.clock, *self->node().clocks);
+  self->store().clock.become_leader(newest_ms, *self->node().ports.clock,
+                                    self->node().observed->clocks);
 }
 
 void init_leader_state(leader_actor* self) {

@@ -241,7 +241,7 @@ void role_base::attach_loss_journal() {
 }
 
 std::int64_t role_base::group_time_ms() {
-  const auto now_ms = store_->clock.now_ms(*node().ports.clock, *node().clocks);
+  const auto now_ms = store_->clock.now_ms(*node().ports.clock, node().observed->clocks);
   if (const auto step_ms = store_->clock.take_step_ms(); step_ms > 0)
     node().ports.log->write(severity::event,
                             "the time of " + group_->name + " has jumped " +

@@ -96,7 +96,7 @@ class leader final : public node_actor {
   /// node would stop every write with the level "all" on every node.
   void release_replies() {
     auto progress = core_->replication().progress();
-    for (const auto deaf : node().links->reporters_deaf_to(node().id))
+    for (const auto deaf : node().observed->links.reporters_deaf_to(node().id))
       for (auto& each : progress.peers) each.reachable &= each.node != deaf;
     write_quorum_.release(progress, now());
   }

@@ -108,8 +108,8 @@ class coordinator final : public node_actor, public parent_actor {
   /// Returns the number of available replicas that can answer a read round. Over a one-way link, a
   /// peer seems available, but never receives the round.
   std::size_t count_readers() const {
-    if (!node().links->has_cut_links()) return availability_.available();
-    const auto deaf = node().links->deaf_to(node().id);
+    if (!node().observed->links.has_cut_links()) return availability_.available();
+    const auto deaf = node().observed->links.deaf_to(node().id);
     const auto peers = std::ranges::count_if(state_.progress.peers, [&](const auto& each) {
       return each.reachable && each.serving && !router_->is_suspected(each.node) &&
              std::ranges::count(deaf, each.node) == 0;
@@ -119,9 +119,9 @@ class coordinator final : public node_actor, public parent_actor {
 
   /// Returns true if this node counts as slow, and the disk of another replica is much faster.
   bool has_slow_disk() const {
-    const auto own = node().speeds->of(node().id);
+    const auto own = node().observed->speeds.of(node().id);
     return own.is_impaired && std::ranges::any_of(group_.replicas(), [&](node_id each) {
-             const auto sync = node().speeds->of(each).sync;
+             const auto sync = node().observed->speeds.of(each).sync;
              return sync > duration{} && is_much_slower(own.sync, sync);
            });
   }

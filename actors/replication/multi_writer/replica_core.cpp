@@ -322,7 +322,7 @@ void replica_core::track_disk_stall() {
     return;
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
-  const auto own = node.speeds->of(node.id);
+  const auto own = node.observed->speeds.of(node.id);
   const bool is_stalled = is_full || (wait > limit && is_much_slower(wait, own.sync)) ||
                           (own.is_impaired && own.sync > limit);
   if (mutant(bug::stalled_disk_executes) ||

@@ -58,9 +58,9 @@ node_id leader_tracker::nearest_replica() const {
   for (const auto& [replica, named] : leader_named_by_)
     if (const auto* host = view->find(replica);
         host != nullptr && !host->is_witness && named == leader_ &&
-        assigned->has_replica(replica) && node.links->is_running(replica))
+        assigned->has_replica(replica) && node.observed->links.is_running(replica))
       serving.push_back(replica);
-  return node.speeds->fastest_of(std::move(serving)).front();
+  return node.observed->speeds.fastest_of(std::move(serving)).front();
 }
 
 bool leader_tracker::send_to_next_replica(const frame& request) {

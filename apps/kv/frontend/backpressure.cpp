@@ -133,7 +133,7 @@ std::size_t backpressure::buffer_bytes_max() const {
 
 std::size_t backpressure::share_max() const {
   return understudy::user_connections_max(
-      idle_memory_.account(), idle_client_bytes(context_.local_node()->certificates != nullptr));
+      idle_memory_.account(), idle_client_bytes(context_.local_node()->access.uses_tls()));
 }
 
 void backpressure::throttle(redis_client& client) {

@@ -54,7 +54,7 @@ client_io::~client_io() {
 void client_io::start(std::vector<understudy::owned_socket> listeners) {
   refresh_users();
   schedule_tick();
-  if (!node_.certificates) {
+  if (!node_.access.uses_tls()) {
     for (auto& each : listeners) acceptors_.push_back(context_.add_doorman(each.release()));
     return;
   }

@@ -67,7 +67,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
         [&](redis_client& client) { visit(client.protocol.client_session()); });
   };
   server_.report_denial = [this](understudy::denial reason, const session& client) {
-    if (const auto& users = local_node()->users)
+    if (const auto& users = local_node()->access.users)
       users->report(reason, "redis", client.peer, client.login.user);
   };
   server_.report_refusal = [this](const command* spec, understudy::request_result result) {

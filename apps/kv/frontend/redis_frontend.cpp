@@ -29,9 +29,8 @@ void limit_to_memory(redis_options& options, const understudy::node_context& nod
   using enum understudy::memory_use;
   const auto account = understudy::memory_account_of(&node);
   options.buffer_bytes_max = std::min(options.buffer_bytes_max, account->bound(frontend_buffers));
-  options.clients_max =
-      std::min(options.clients_max,
-               account->bound(connections) / idle_client_bytes(node.certificates != nullptr));
+  options.clients_max = std::min(
+      options.clients_max, account->bound(connections) / idle_client_bytes(node.access.uses_tls()));
 }
 
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,
@@ -46,7 +45,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
   const auto requested = options.clients_max;
   limit_to_memory(options, *node);
   const auto fitting_memory = options.clients_max;
-  limit_to_open_files(options, node->certificates != nullptr);
+  limit_to_open_files(options, node->access.uses_tls());
   if (options.clients_max < requested)
     node->ports.log->write(
         understudy::severity::warning, "redis_clients_limited",

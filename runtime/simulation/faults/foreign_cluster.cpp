@@ -27,7 +27,7 @@ bool rejects_former_member(const node_context& acceptor, const node_context& dia
 /// Returns true if a real link would reject `other`, which is not in the view of `node`, and has no
 /// newer view. Applies only to nodes that have started from a file, because tests add client nodes.
 bool rejects_unknown_node(const node_context& node, const node_context& other) {
-  return node.settings && !node.has_node(other.id) &&
+  return node.access.settings && !node.has_node(other.id) &&
          (other.view()->generation() == 0 || other.view()->version <= node.view()->version);
 }
 

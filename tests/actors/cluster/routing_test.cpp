@@ -652,7 +652,7 @@ class leader_recorder final : public node_actor {
 
  private:
   caf::behavior make_behavior() override {
-    node().leaders->subscribe(replica_key("counter"), handle());
+    node().observed->leaders.subscribe(replica_key("counter"), handle());
     return serve({},
                  {[this](const partition_leader& current) { seen_.push_back(current.leader); }});
   }

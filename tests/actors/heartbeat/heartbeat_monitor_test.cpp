@@ -89,7 +89,7 @@ struct HeartbeatMonitor : testing::Test {
 
 TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
   auto watcher = watch();
-  a.node->clocks->record(node_id_of("b"), 5000, a.time->now());
+  a.node->observed->clocks.record(node_id_of("b"), 5000, a.time->now());
   heartbeats_for(seconds{1});
   ASSERT_THAT(a.node->metrics->text(), HasSubstr("clock_offset_seconds{node=\"b\"}"));
   auto next = *a.node->view();
@@ -109,7 +109,7 @@ TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
   EXPECT_EQ(changes[0].state, node_state::suspected);
   EXPECT_EQ(state_of("d").state, node_state::alive);
   EXPECT_EQ(table->snapshot().size(), 2u);
-  EXPECT_EQ(a.node->clocks->readings(*a.time).size(), 1u);
+  EXPECT_EQ(a.node->observed->clocks.readings(*a.time).size(), 1u);
   EXPECT_THAT(a.node->metrics->text(), testing::Not(HasSubstr("node=\"b\"")));
   kill_actor(watcher);
 }

@@ -42,13 +42,13 @@ class leader_watcher final : public node_actor {
         uses_lease_(group.safety == active_passive::safety::lease),
         interval_(group.timing.heartbeat),
         judge_(first_hold_timeouts * this->node().timing.election_timeout_min),
-        leader_(this->node().leaders->find(replica_key(service_))) {}
+        leader_(this->node().observed->leaders.find(replica_key(service_))) {}
 
   const char* name() const override { return "leader watch"; }
 
  protected:
   caf::behavior make_behavior() override {
-    node().leaders->subscribe(replica_key(service_), handle());
+    node().observed->leaders.subscribe(replica_key(service_), handle());
     tick();
     return serve({}, {[this](const partition_leader& current) {
                         leader_ = current;
@@ -79,7 +79,7 @@ class leader_watcher final : public node_actor {
 
   void update() {
     judge_.set_obstacle(find_obstacle(), now());
-    node().address_reports->set(node().id, service_, judge_.report(now()));
+    node().observed->address_reports.set(node().id, service_, judge_.report(now()));
     const auto holders = possible_holders();
     const auto chosen = choose_holder(holders);
     if (std::exchange(selection_, select(chosen)) != selection_) notify_supervisor();
@@ -111,7 +111,9 @@ class leader_watcher final : public node_actor {
     return nodes;
   }
 
-  address_report report_of(node_id id) const { return node().address_reports->of(id, service_); }
+  address_report report_of(node_id id) const {
+    return node().observed->address_reports.of(id, service_);
+  }
 
   /// A Raft leader that is unfit transfers its leadership. With several writers, any replica can
   /// serve the clients, so a fitter replica takes only the addresses from the first one.
@@ -119,7 +121,8 @@ class leader_watcher final : public node_actor {
     auto chosen = leader_.leader;
     if (chosen.is_none() || has_single_leader()) return chosen;
     for (const auto each : holders)
-      if (node().links->is_running(each) && report_of(each).fitness < report_of(chosen).fitness)
+      if (node().observed->links.is_running(each) &&
+          report_of(each).fitness < report_of(chosen).fitness)
         chosen = each;
     return chosen;
   }
@@ -139,7 +142,7 @@ class leader_watcher final : public node_actor {
   /// Returns why the node `id` could not take the address, or an empty string if it could.
   std::string problem_of(node_id id) const {
     const auto& name = node().name_of(id);
-    if (!node().links->is_running(id)) return name + " is unreachable";
+    if (!node().observed->links.is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
     if (fitness < address_fitness::doubtful) return {};
     return fitness == address_fitness::unfit
@@ -155,7 +158,7 @@ class leader_watcher final : public node_actor {
     if (row == nullptr || !(uses_lease_ || has_single_leader())) return std::nullopt;
     const auto count = row->replicas.size();
     const std::size_t left = std::ranges::count_if(row->replicas, [&](node_id each) {
-      return each != holder && node().links->is_running(each);
+      return each != holder && node().observed->links.is_running(each);
     });
     if (2 * left > count) return std::nullopt;
     return finding{count < 3 ? finding_code::two_replicas : finding_code::no_standby_majority,

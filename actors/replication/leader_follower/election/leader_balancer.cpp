@@ -86,7 +86,7 @@ duration election_timeout_min(const role_base& self) {
 /// Returns false if cut links keep `node` from winning an election. Its attempt would still depose
 /// the leader, and the next leader would know nothing of the failure.
 bool reaches_voter_majority(const role_base& self, node_id node) {
-  const auto& links = *self.node().links;
+  const auto& links = self.node().observed->links;
   if (!links.has_cut_links()) return true;
   const auto deaf = links.deaf_to(node);
   const auto voters = self.configuration().voters();
@@ -113,12 +113,12 @@ bool has_preferred_leader(const group& spec) {
 
 /// Returns true if the voter `node` runs, and may become the leader.
 bool is_possible_leader(const role_base& self, node_id node) {
-  return !self.configuration().is_witness(node) && self.node().links->is_running(node);
+  return !self.configuration().is_witness(node) && self.node().observed->links.is_running(node);
 }
 
 /// Marks the voters that reach fewer nodes than the best voter that may lead.
 void mark_cut_off_voters(const role_base& self, rules::assigned_order& order) {
-  const auto& links = *self.node().links;
+  const auto& links = self.node().observed->links;
   if (!links.has_cut_links()) return;
   auto fewest = UINT_MAX;
   for (const auto node : self.configuration().voters())
@@ -130,7 +130,7 @@ void mark_cut_off_voters(const role_base& self, rules::assigned_order& order) {
 /// Marks the voters that are less fit to hold the virtual addresses than the best voter that may
 /// lead. If no voter can hold them, none is marked, and the leader stays.
 void mark_voters_without_address(const role_base& self, rules::assigned_order& order) {
-  const auto& reports = *self.node().address_reports;
+  const auto& reports = self.node().observed->address_reports;
   if (reports.is_empty()) return;
   const auto fitness_of = [&](node_id node) {
     const auto fitness = reports.of(node, self.group().service.name()).fitness;
@@ -148,7 +148,7 @@ void mark_voters_without_address(const role_base& self, rules::assigned_order& o
 void mark_slow_voters(const role_base& self, rules::assigned_order& order) {
   const auto voters = self.configuration().voters();
   for (const auto node : voters) {
-    const auto speed = self.node().speeds->of(node);
+    const auto speed = self.node().observed->speeds.of(node);
     if (speed.is_impaired) order.departures[node] = rules::departure::impaired;
     if (speed.is_distant) order.distant.insert(node);
   }
@@ -164,7 +164,7 @@ bool is_worth_transfer(const role_base& self, const rules::assigned_order& order
   if (node == local_node || departure > rules::departure::impaired) return true;
   const bool is_slow =
       departure == rules::departure::impaired || order.distant.contains(local_node);
-  return !is_slow || self.node().speeds->of(node).is_much_faster ||
+  return !is_slow || self.node().observed->speeds.of(node).is_much_faster ||
          self.group().priority(node) > self.group().priority(local_node);
 }
 

@@ -117,7 +117,9 @@ class request_batch {
   bool use_backlog_reserve(std::uint32_t user, std::size_t bytes, std::size_t backlog_bytes_max,
                            log_index next_index);
   std::size_t outcome_count() const;
-  std::int64_t now_ms() { return uncommitted_.clock().now_ms(*node_.ports.clock, *node_.clocks); }
+  std::int64_t now_ms() {
+    return uncommitted_.clock().now_ms(*node_.ports.clock, node_.observed->clocks);
+  }
 
   const node_context& node_;
   const raft::group& group_;

@@ -272,7 +272,7 @@ std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
   const auto is_named = [&](node_id node, std::uint64_t directory) {
     const auto* entry = view->find(node);
     // Only the directories of nodes that start from a file have ids.
-    return !node_.settings || entry == nullptr ||
+    return !node_.access.settings || entry == nullptr ||
            (directory != 0 && directory == entry->directory_id);
   };
   if (!is_named(node_.id, node_.identity->directory_id())) return std::nullopt;

@@ -66,8 +66,9 @@ class proxy_actor final : public node_actor {
     const auto needed = std::max(reads, writes);
     const auto running = router_->running_count();
     // The executor may reach the replicas that a cut link hides from this node.
-    const bool lacks_quorum = running < needed && !(node().links->cut_links(node().id) > 0 &&
-                                                    router_->is_executor_ready());
+    const bool lacks_quorum =
+        running < needed &&
+        !(node().observed->links.cut_links(node().id) > 0 && router_->is_executor_ready());
     const auto cause = lacks_quorum                    ? condition_cause::NO_QUORUM
                        : router_->executor().is_none() ? condition_cause::NO_LEADER
                                                        : condition_cause::NONE;

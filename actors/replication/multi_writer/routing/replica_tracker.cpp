@@ -39,8 +39,8 @@ std::vector<replica_candidate> replica_tracker::candidates() const {
 std::vector<replica_candidate> replica_tracker::reachable_candidates() const {
   const auto& node = self_.node();
   auto reachable = candidates();
-  if (!node.links->has_cut_links()) return reachable;
-  for (const auto deaf : node.links->deaf_to(node.id))
+  if (!node.observed->links.has_cut_links()) return reachable;
+  for (const auto deaf : node.observed->links.deaf_to(node.id))
     std::erase_if(reachable, [deaf](const auto& each) { return each.node == deaf; });
   return select_replica(reachable, {}).is_none() ? candidates() : reachable;
 }
@@ -51,7 +51,7 @@ replica_id replica_tracker::executor() const {
   if (!is_ready(self_.node().id))
     for (const auto& each : all)
       if (each.readiness == readiness::READY) ready.push_back(each.node);
-  const auto fastest = self_.node().speeds->fastest_of(std::move(ready));
+  const auto fastest = self_.node().observed->speeds.fastest_of(std::move(ready));
   for (auto& each : all) each.slow = std::ranges::count(fastest, each.node) == 0;
   const auto* selected = find(select_replica(all, self_.node().id));
   return selected == nullptr ? replica_id{} : replica_id{selected->node, selected->incarnation};

@@ -101,10 +101,11 @@ void leader_watchers::add(const sender& client, const leader_notice& info) {
 }
 
 void leader_watchers::notify(const leader_notice& info) {
-  const auto& table = self_.node().leaders;
+  const auto& observed = self_.node().observed;
   if (!std::exchange(has_table_entry_, true))
-    self_.attach_functor([table, replica = self_.key()] { table->update({replica}); });
-  table->update({self_.key(), info.leader, info.epoch});
+    self_.attach_functor(
+        [observed, replica = self_.key()] { observed->leaders.update({replica}); });
+  observed->leaders.update({self_.key(), info.leader, info.epoch});
   for (const auto& each : watchers_) send_leader_changed(self_, each, info);
   for (const auto& [proxy, until] : proxies_)
     if (self_.now() <= until) send_leader_changed(self_, {proxy, self_.key()}, info);

@@ -29,7 +29,7 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
   if (auto bound = transport_.bind(local); !bound) return bound;
   node_ = std::move(node);
   sources_ = std::move(inputs);
-  if (node_->certificates) transport_.authenticate_with(keyring_.emplace(node_->id));
+  if (node_->access.uses_tls()) transport_.authenticate_with(keyring_.emplace(node_->id));
   transport_.start({.on_frame = [this](std::size_t, const resolved_address& from,
                                        const frame& f) { receive(from, f); },
                     .on_dropped =

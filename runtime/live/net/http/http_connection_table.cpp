@@ -26,7 +26,7 @@ void log_eviction(const node_context* node, log_limiter& logged, const std::stri
 
 http_connection_table::http_connection_table(const node_context* node)
     : node_(node),
-      idle_bytes_((32u << 10) + (node != nullptr && node->certificates
+      idle_bytes_((32u << 10) + (node != nullptr && node->access.uses_tls()
                                      ? (16u << 10) + tls_channel::open_memory_bytes
                                      : 0)),
       connections_max_(process_descriptor_budget().http_connections),

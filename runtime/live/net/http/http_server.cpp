@@ -38,16 +38,16 @@ struct http_shared_state {
   std::optional<unsent_output_account> outputs;
 
   const user_directory* users() const {
-    return node && node->current_users() ? node->users.get() : nullptr;
+    return node && node->current_users() ? node->access.users.get() : nullptr;
   }
   /// Returns the reason for rejecting the Host header of `request`, or "".
   std::string check_name(const http_request& request) const {
     if (uses_tls() || is_open_to_all(request)) return {};
     const auto reason = check_host(request.headers, names);
-    if (reason.empty() || !node || !node->settings) return reason;
-    return check_host(request.headers, node->settings->current()->parsed.http_hosts);
+    if (reason.empty() || !node || !node->access.settings) return reason;
+    return check_host(request.headers, node->access.settings->current()->parsed.http_hosts);
   }
-  bool uses_tls() const { return node && node->certificates; }
+  bool uses_tls() const { return node && node->access.uses_tls(); }
   /// Names the calling thread for the metrics, and for tools such as top.
   void name_this_thread(const std::string& name) const {
     (void)::pthread_setname_np(::pthread_self(), name.c_str());

@@ -69,8 +69,9 @@ origin_verdict check_origin(const http_request& request, const node_context* nod
     verdict.is_foreign =
         scheme == std::string::npos || (uses_tls && !origin.starts_with("https://")) ||
         !equals_ignoring_case(origin.substr(scheme + 3), host_header_of(request.headers));
-    if (node != nullptr && node->settings)
-      verdict.cors = cors_headers(request, origin, node->settings->current()->parsed.http_origins);
+    if (node != nullptr && node->access.settings)
+      verdict.cors =
+          cors_headers(request, origin, node->access.settings->current()->parsed.http_origins);
   }
   if (request.method == "OPTIONS")
     verdict.response = preflight_response(verdict.cors);

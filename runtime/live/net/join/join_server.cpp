@@ -60,7 +60,7 @@ result<granted_join> call_controller(
 
 /// Checks a request without TLS, which proves nothing but its origin.
 status check_cleartext_join(const node_context& self, const join_origin& origin, bool is_member) {
-  const auto settings = self.settings->current();
+  const auto settings = self.access.settings->current();
   if (settings->parsed.insecure) return done{};
   const auto users = self.current_users();
   // Every local process could otherwise join, and read the data without a login.
@@ -77,7 +77,7 @@ status authenticate_join(const node_context& self, const cluster_view& view,
                          message::JoinRequest::Reader request, const join_origin& origin) {
   const auto join = request.getJoin();
   const std::string name = join.getNode().getName();
-  if (!self.certificates)
+  if (!self.access.uses_tls())
     return check_cleartext_join(
         self, origin,
         request.getIsPreview() && request.getIsMember() && view.find(node_id_of(name)) != nullptr);
@@ -142,7 +142,7 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
     return refuse_join("this is cluster " + self.cluster + ", not " + expected +
                        "; correct the cluster's name or the address after --join");
   const auto local = self.view();
-  if (!self.settings || !self.registry->find(view_agent_key()))
+  if (!self.access.settings || !self.registry->find(view_agent_key()))
     return failure{errc::unreachable, "node " + self.name +
                                           " is starting, or runs a program with a fixed set of "
                                           "nodes; repeat the command, or edit the [[node]] tables"};

@@ -30,8 +30,8 @@ seed_answered ask_seed(const node_context& self, const endpoint& address, const 
   auto dialed = connect_to(seed, cancel, options);
   if (!dialed.socket) return answer;
   frame_stream stream{std::move(dialed.socket), std::chrono::seconds{2}, cancel};
-  if (self.certificates &&
-      (!stream.secure_as_client(self.certificates->current(), tls_purpose::link) ||
+  if (self.access.uses_tls() &&
+      (!stream.secure_as_client(self.access.certificates->current(), tls_purpose::link) ||
        !is_trusted_seed(self, *stream.tls())))
     return answer;
   if (!stream.send(make_hello(self, address, "", true))) return answer;
@@ -83,7 +83,7 @@ frame make_peer_addresses(const node_context& self, const endpoint& address,
           if (const auto* known = directory.find(each.id))
             if (const auto& learned = known->addresses[peer_directory::from_peer])
               nodes[i].setAddress(to_string(*learned));
-          if (!nodes[i].hasAddress() && !self.distrusted->contains(each.address))
+          if (!nodes[i].hasAddress() && !self.observed->distrusted->contains(each.address))
             nodes[i].setAddress(each.address);
         }
       });

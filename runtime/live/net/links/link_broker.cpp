@@ -30,7 +30,7 @@ connection_handle handle_of(const link_connection& connection) {
 /// Returns the memory of a connection before its Hello. The connection has a read buffer, and as
 /// much input may wait for the handshake budget.
 std::size_t unauthenticated_link_bytes(const node_context& node) {
-  return 2 * read_bytes_max + (node.certificates ? tls_channel::handshake_memory_bytes : 0);
+  return 2 * read_bytes_max + (node.access.uses_tls() ? tls_channel::handshake_memory_bytes : 0);
 }
 
 /// Returns the name of the dialed peer, or an empty name for an inbound connection.
@@ -44,7 +44,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
     : broker(config),
       node_(setup->node),
       setup_(std::move(setup)),
-      directory_(setup_->cluster, node_->id, node_->distrusted),
+      directory_(setup_->cluster, node_->id, node_->observed->distrusted),
       joins_(std::in_place, node_, *setup_->threads),
       seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
       admission_(std::in_place, node_, directory_),
@@ -123,8 +123,8 @@ void link_broker::notify_monitor(Message message) {
 void link_broker::on_accepted(connection_handle handle) {
   if (is_exiting_) return;
   const auto connection = make_connection(static_cast<int>(handle.id()), nullptr);
-  if (node_->certificates)
-    connection->tls.emplace(node_->certificates->current(),
+  if (node_->access.uses_tls())
+    connection->tls.emplace(node_->access.certificates->current(),
                             client_certificate::required_unless_joining);
   add_connection(connection);
   const auto fitting =
@@ -361,7 +361,7 @@ void link_broker::send_last_frame(const link_connection_ptr& connection, const f
 void link_broker::on_valid_hello(const link_connection_ptr& connection, const hello& received) {
   const auto id = node_id_of(received.node);
   const bool outbound = connection->dialed != nullptr;
-  node_->distrusted->confirm(received.address);
+  node_->observed->distrusted->confirm(received.address);
   if (directory_.find(id) == nullptr)
     directory_.add_guest(received.node, received.address, received.view_version);
   else if (!outbound && !received.id.is_none())
@@ -491,7 +491,7 @@ void link_broker::on_seed_answered(const seed_answered& answer) {
   if (answer.rejection) admission_->report_rejection(answer.seed, answer.seed, *answer.rejection);
   for (const auto& [node, address] : answer.addresses)
     if (const auto* other = find_peer(node); other != nullptr && !other->connection()) {
-      node_->distrusted->confirm(address);
+      node_->observed->distrusted->confirm(address);
       directory_.learn(node, address);
     }
   update_peers();
@@ -530,7 +530,7 @@ void link_broker::poll_peers() {
 void link_broker::dial(link_peer& other) {
   if (other.connection()) return;
   const auto address = directory_.dial_address(other.id());
-  if (address.port == 0 && !node_->distrusted->empty()) {
+  if (address.port == 0 && !node_->observed->distrusted->empty()) {
     const auto view = node_->view();
     const auto* stored = view->find(other.id());
     const auto error =
@@ -588,8 +588,8 @@ void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
   // and closed in one iteration of the event loop.
   const auto connection = make_connection(outcome.socket.get(), &other);
   std::string client_hello;
-  if (node_->certificates)
-    connection->tls.emplace(node_->certificates->current(),
+  if (node_->access.uses_tls())
+    connection->tls.emplace(node_->access.certificates->current(),
                             directory_.certificate_name_of(other.name()), client_hello,
                             tls_purpose::link);
   if (connection->tls

@@ -101,7 +101,7 @@ bool peer_admission::may_be_guest(const hello& received) const {
   const auto view = node_->view();
   return !received.id.is_none() && received.view_version > committed_version_of(*view) &&
          is_valid_node_name(received.node) && directory_.size() < 2 * cluster_nodes_max &&
-         (!node_->certificates || std::ranges::count(view->removed_nodes, received.node) == 0);
+         (!node_->access.uses_tls() || std::ranges::count(view->removed_nodes, received.node) == 0);
 }
 
 /// Returns true if `received` comes from a second process that runs on a copy of the linked peer's
@@ -135,8 +135,8 @@ void peer_admission::on_link_up(node_id peer, const hello& accepted,
   history.last_hello = accepted;
   history.linked_host = host_of(remote_address);
   // A node with an empty disk and an old file must not open the cluster's data to everybody.
-  if (accepted.restricts_clients && accepted.view_version != 0 && node_->settings)
-    node_->users->await_cluster(user_role::none);
+  if (accepted.restricts_clients && accepted.view_version != 0 && node_->access.settings)
+    node_->access.users->await_cluster(user_role::none);
   // Withdraw an earlier report, such as for a node that has returned with another IP address. A
   // foreign node that is still running renews the report within a second.
   node_->identity->record_foreign_node(peer, {}, node_->ports.clock->now());

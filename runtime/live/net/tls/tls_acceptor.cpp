@@ -248,7 +248,7 @@ class tls_acceptor::worker {
       return false;
     }
     if (!channel)
-      channel = std::make_unique<tls_channel>(node_->certificates->current(),
+      channel = std::make_unique<tls_channel>(node_->access.certificates->current(),
                                               client_certificate::optional);
     std::string outgoing;
     const auto state =

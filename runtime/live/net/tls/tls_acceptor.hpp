@@ -53,7 +53,7 @@ class tls_acceptor {
     std::function<bool()> is_server_behind = {};
   };
 
-  /// Starts to accept connections on `listeners`. `node->certificates` must not be null.
+  /// Starts to accept connections on `listeners`. `node` must use TLS.
   tls_acceptor(std::shared_ptr<const node_context> node, std::vector<owned_socket> listeners,
                options settings);
   /// Closes the listeners and all unfinished connections, and waits for the thread to end.

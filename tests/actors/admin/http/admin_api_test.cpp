@@ -84,7 +84,7 @@ TEST_F(AdminApi, ServesMetricsAndTheStatusPage) {
 
 TEST_F(AdminApi, TransfersLeadership) {
   const auto lead = [&](const std::string& service, const std::string& body) {
-    node->leaders->update({replica_key("things"), node_id_of("b"), {3}});
+    node->observed->leaders.update({replica_key("things"), node_id_of("b"), {3}});
     return AdminApi::send_request({"POST", leaders + service, body});
   };
   script->transfer_rejection = "b is unreachable";

@@ -98,7 +98,7 @@ class fake_replica final : public understudy::node_actor {
                     answer.setReason(script_->transfer_rejection);
                   }));
               if (script_->successor_leads)
-                node().leaders->update({key(), {request.getNode()}, {4}});
+                node().observed->leaders.update({key(), {request.getNode()}, {4}});
             }),
     }};
     return serve(std::move(table));

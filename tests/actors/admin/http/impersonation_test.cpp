@@ -10,14 +10,14 @@ namespace {
 
 struct Impersonation : AdminApi {
   Impersonation() : AdminApi{long_timeout} {
-    std::const_pointer_cast<node_context>(node)->users =
+    std::const_pointer_cast<node_context>(node)->access.users =
         std::make_shared<user_directory>(node->ports.clock, node->ports.log, node->metrics);
   }
 
   void set_users(const std::vector<user>& entries, user_role anonymous = user_role::none) {
     user_table table{anonymous};
     for (const auto& each : entries) ASSERT_TRUE(table.add(each));
-    node->users->replace(std::move(table));
+    node->access.users->replace(std::move(table));
   }
 
   /// Returns the status of the refusal, or 0 after storing the result in `access`.
@@ -39,7 +39,7 @@ TEST_F(Impersonation, IsRefusedWithoutThePermission) {
   EXPECT_EQ(identify("ann", as_bob), 403);
   EXPECT_EQ(identify("ann", {{groups_header, "admins"}}), 403);
   EXPECT_EQ(identify("", as_bob), 401);
-  node->users->await_cluster(user_role::write);
+  node->access.users->await_cluster(user_role::write);
   EXPECT_EQ(identify("", as_bob), 401) << "the users are not known yet";
 }
 

@@ -18,14 +18,14 @@ namespace {
 
 struct Routes : AdminApi {
   void SetUp() override {
-    std::const_pointer_cast<node_context>(node)->users =
+    std::const_pointer_cast<node_context>(node)->access.users =
         std::make_shared<user_directory>(node->ports.clock, node->ports.log, node->metrics);
     add_users();
     api.add_page(std::string{openapi_path}, {200, "{}"});
     rows = api.routes();
     for (std::size_t i = 0; i < rows.size(); ++i)
       rows[i].handler = [this, i](const routed_request& call) {
-        if (removes_users) node->users->replace(user_table{});
+        if (removes_users) node->access.users->replace(user_table{});
         call.reply.send({200, std::to_string(i)});
       };
     server = std::move(*http_server::bind({"127.0.0.1", 0}));
@@ -39,7 +39,7 @@ struct Routes : AdminApi {
   void add_users() {
     user_table table;
     for (const auto& each : users) ASSERT_TRUE(each.name.empty() || table.add(each));
-    node->users->replace(std::move(table));
+    node->access.users->replace(std::move(table));
   }
 
   /// Sends a valid request of an operator for `row`, after `edit` has changed it.

@@ -378,7 +378,7 @@ TEST_P(Truth, BusyPeersLeaveNoPartitionUnserved) {
   for (const auto* name : {"b", "c"}) run.node(name).stall();
   for (int i = 0; i < 3; ++i, run.world.run_for(1s)) run.add_to_all("a", 1);
   const auto context = run.node("a").context();
-  const auto failing = context->failures->current(context->ports.clock->now(), 5s);
+  const auto failing = context->observed->failures.current(context->ports.clock->now(), 5s);
   ASSERT_EQ(failing.size(), 1u);
   EXPECT_FALSE(failing[0].is_unserved);
 }

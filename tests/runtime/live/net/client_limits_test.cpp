@@ -68,9 +68,9 @@ struct HttpClientLimits : testing::TestWithParam<unsigned> {
     }
     const auto node = std::make_shared<node_context>();
     node->ports.log = log;
-    node->users = std::make_shared<user_directory>(std::make_shared<unused_clock>(), log,
-                                                   std::make_shared<metrics>());
-    node->users->replace(table);
+    node->access.users = std::make_shared<user_directory>(std::make_shared<unused_clock>(), log,
+                                                          std::make_shared<metrics>());
+    node->access.users->replace(table);
     node->memory = memory;
     set_process_descriptor_budget({.http_connections = 96, .http_streams = 10'000});
     constexpr std::chrono::hours never{1};

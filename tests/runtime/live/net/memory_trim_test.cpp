@@ -56,7 +56,7 @@ struct MemoryTrim : testing::Test {
 
 TEST_F(MemoryTrim, ReachesTheSocketThreadsTheWorkerAndTheTlsThread) {
   const test::test_authority authority;
-  node->certificates =
+  node->access.certificates =
       test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
   const auto server = test::value_or_throw(http_server::bind({"127.0.0.1", 0}));
   constexpr unsigned socket_threads = 3;

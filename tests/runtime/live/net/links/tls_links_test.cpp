@@ -186,7 +186,7 @@ TEST_F(TlsLinks, ANodeReportsExpiryBadFilesAndRenewal) {
   authority.issue_node("b");
   EXPECT_TRUE(b.log->wait_for("b has loaded new certificate files"));
   EXPECT_TRUE(has_metric("files_rejected 0"));
-  EXPECT_EQ(b.node()->certificates->expiry_warning(now), "");
+  EXPECT_EQ(b.node()->access.certificates->expiry_warning(now), "");
 }
 
 }  // namespace

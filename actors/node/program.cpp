@@ -189,7 +189,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "node announcer",
        .start = start_with(metadata::spawn_node_announcer, node, plan->complete_config)});
   // A simulated node has no HTTP server that could serve the dashboard.
-  if (node->loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
+  if (node->ports.loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
   // Starts last, because a registered admin actor signals that the node is up.
   spec.children.push_back(
       {.name = "admin", .start = start_with(spawn_admin, node, plan->reported, plan->node_table)});
@@ -472,7 +472,7 @@ node_program make_program(const app& application, const cluster_config& config,
     if (!versions) throw std::runtime_error{versions.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));
-    node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
+    node->redo = make_redo_log(node->ports, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->complete_config = std::make_shared<const cluster_config>(complete);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));

@@ -12,7 +12,7 @@
 #include "runtime/live/posix/live_clock.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/live/posix/live_random.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
+#include "runtime/live/posix/live_thread_clocks.hpp"
 #include "runtime/live/users_file.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
@@ -207,9 +207,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   // A node with a full disk must still start. The view agent repeats a failed write.
   (void)context->observed->distrusted->follow(**disk, *context->view());
   context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
-  context->loop = system.loop();
-  context->threads = std::make_shared<thread_clocks>();
-  call_on_loop(*context->loop, [all = context->threads] { all->add_this_thread("event_loop"); });
+  context->ports.loop = system.loop();
+  context->ports.threads = std::make_shared<live_thread_clocks>();
+  call_on_loop(*context->ports.loop,
+               [all = context->ports.threads] { all->add_this_thread("event_loop"); });
   context->memory = options.memory;
   context->on_stall = options.on_stall;
   context->records_crashes = options.records_crashes;

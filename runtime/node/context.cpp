@@ -48,10 +48,10 @@ std::int64_t node_context::clock_offset_ms(node_id node) const {
 
 backlog_registration node_context::inspect_backlog(std::string_view what,
                                                    std::function<std::size_t()> size) const {
-  if (!inspector) return nullptr;
+  if (!ports.inspector) return nullptr;
   auto gauge =
       std::make_shared<const backlog_gauge>(backlog_gauge{std::string{what}, std::move(size)});
-  inspector->add(gauge);
+  ports.inspector->add(gauge);
   return gauge;
 }
 

@@ -32,7 +32,6 @@
 
 namespace understudy {
 
-class application_observer;
 class certificate_store;
 class disk_limit;
 class memory_limit;
@@ -40,7 +39,6 @@ class node_settings;
 class request_scheduler;
 class redo_log;
 class telemetry;
-class thread_clocks;
 class tracer;
 class transfer_budget;
 class user_directory;
@@ -99,18 +97,8 @@ struct node_context {
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// What this node has learned about the cluster.
   std::shared_ptr<node_observations> observed = std::make_shared<node_observations>();
-  /// Lets the simulator check the invariants of running replicas. Null in a live node.
-  std::shared_ptr<understudy::replica_inspector> inspector;
-  /// Shows the application's actors, exceptions and calls to the simulator. Null in a live node.
-  std::shared_ptr<application_observer> observer;
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
-  /// The event loop that runs this node's actors. In a live node, the same thread serves the
-  /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
-  /// the actors.
-  actor_loop* loop = nullptr;
-  /// The CPU clocks of the event loop and of the HTTP threads. Null in a simulation.
-  std::shared_ptr<thread_clocks> threads;
   /// The certificates, users and shared settings.
   node_access access;
   /// The program's entities, effects and plain actors on this node. The program sets this member

@@ -8,7 +8,7 @@
 namespace understudy {
 
 node_actor::node_actor(caf::actor_config& config, node_ptr node)
-    : loop_actor(config, node->loop), node_(std::move(node)) {
+    : loop_actor(config, node->ports.loop), node_(std::move(node)) {
   set_exception_handler([this](std::exception_ptr& thrown) { return on_exception(thrown); });
   inspect_backlog("pending asks", [this] { return requests_.size(); });
 }
@@ -32,8 +32,8 @@ caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
 
 void node_actor::after_poll(std::function<void()> f) {
   // A simulation has no sockets to poll, so use the shortest possible timer.
-  if (node_->loop == nullptr) return after(duration{1}, std::move(f));
-  post_after_poll(*node_->loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
+  if (node_->ports.loop == nullptr) return after(duration{1}, std::move(f));
+  post_after_poll(*node_->ports.loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
 void node_actor::fail(std::string reason) {
@@ -113,16 +113,16 @@ void node_actor::register_as(actor_key key) {
 }
 
 void node_actor::start_inspection(const inspectable& replica) {
-  if (!node_->inspector) return;
-  node_->inspector->add(replica);
-  set_interceptor([inspector = node_->inspector, inspected = &replica](auto handle_message) {
+  if (!node_->ports.inspector) return;
+  node_->ports.inspector->add(replica);
+  set_interceptor([inspector = node_->ports.inspector, inspected = &replica](auto handle_message) {
     inspector->mark_dirty(inspected);
     handle_message();
   });
 }
 
 void node_actor::stop_inspection(const inspectable& replica) {
-  if (node_->inspector) node_->inspector->remove(replica);
+  if (node_->ports.inspector) node_->ports.inspector->remove(replica);
 }
 
 caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,

@@ -1,6 +1,8 @@
 #pragma once
 /// The set of ports that a node runs on.
 
+#include "runtime/caf/version.hpp"
+#include "runtime/ports/application_observer.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
@@ -8,12 +10,14 @@
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/ports/network.hpp"
 #include "runtime/ports/random.hpp"
+#include "runtime/ports/thread_clocks.hpp"
 
 #include <memory>
 
 namespace understudy {
 
 class http_transport;
+class replica_inspector;
 
 /// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
 /// operating system. The simulator substitutes deterministic implementations that inject faults.
@@ -36,6 +40,15 @@ struct ports {
       std::make_shared<understudy::busy_heartbeat>();
   /// Carries the HTTP requests of effects. If null, each such request fails.
   std::shared_ptr<http_transport> http = {};
+  /// Measures the CPU time of the event loop and of the HTTP threads.
+  std::shared_ptr<thread_clocks> threads = std::make_shared<thread_clocks>();
+  /// Shows the application's actors, exceptions and calls to the simulator.
+  std::shared_ptr<application_observer> observer = std::make_shared<application_observer>();
+  /// Lets the simulator check the invariants of running replicas. Null in a live node.
+  std::shared_ptr<replica_inspector> inspector = {};
+  /// The event loop that runs the actors and serves the sockets, so that a request needs no thread
+  /// switch. Null in a simulation, where CAF's scheduler runs the actors.
+  actor_loop* loop = nullptr;
 };
 
 }  // namespace understudy

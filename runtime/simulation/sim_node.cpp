@@ -57,7 +57,7 @@ caf::actor node::root() const {
 
 std::vector<const inspectable*> node::replicas() const {
   if (!incarnation_) return {};
-  auto found = incarnation_->context->inspector->replicas();
+  auto found = incarnation_->context->ports.inspector->replicas();
   std::erase_if(found,
                 [](const auto* each) { return each->view().service == metadata_group_name; });
   return found;
@@ -88,10 +88,11 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   context->registry = std::make_shared<understudy::actor_registry>();
-  context->inspector = std::make_shared<understudy::replica_inspector>();
-  context->observer = process->observer = std::make_shared<observer_port>(process);
+  context->ports.inspector = std::make_shared<understudy::replica_inspector>();
+  context->ports.observer = process->observer = std::make_shared<observer_port>(process);
   context->memory = std::make_shared<memory_limit>(
-      context->name, std::make_shared<sim_memory_probe>(memory_capacity_, context->inspector));
+      context->name,
+      std::make_shared<sim_memory_probe>(memory_capacity_, context->ports.inspector));
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   process->context = std::move(context);
   return process;

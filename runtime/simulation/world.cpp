@@ -238,7 +238,7 @@ void world::run_checks() {
 
 void world::check_replicas(node& target) {
   try {
-    for (const auto* replica : target.context()->inspector->take_dirty()) {
+    for (const auto* replica : target.context()->ports.inspector->take_dirty()) {
       replica->check_invariants();
       if (target.foreign()) continue;
       for (const auto& check : hooks_.replica_checks)

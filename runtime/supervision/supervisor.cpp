@@ -1,6 +1,5 @@
 #include "runtime/supervision/supervisor.hpp"
 
-#include "runtime/node/application_observer.hpp"
 #include "runtime/supervision/restart_report.hpp"
 
 #include <caf/actor_system.hpp>
@@ -88,12 +87,12 @@ bool supervisor::start(std::size_t index) {
   } catch (...) {
     reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }
-  if (node().observer && entry.spec.restart == restart::isolated) {
+  if (entry.spec.restart == restart::isolated) {
     if (reason)
-      node().observer->on_exception("the actor " + entry.spec.name,
-                                    exit_reason_text(system(), reason));
+      node().ports.observer->on_exception("the actor " + entry.spec.name,
+                                          exit_reason_text(system(), reason));
     else
-      node().observer->on_actor_started(entry.spec.name, entry.actor);
+      node().ports.observer->on_actor_started(entry.spec.name, entry.actor);
   }
   if (reason) {
     on_child_ended(index, reason);

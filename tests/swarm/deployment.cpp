@@ -390,7 +390,7 @@ bool deployment::survives_loss_of(const std::string& name) {
     const auto* known = view()->find(id);
     if (known == nullptr || !world_.node(known->name).running()) return false;
     return std::ranges::any_of(
-        world_.node(known->name).context()->inspector->replicas(), [](const auto* each) {
+        world_.node(known->name).context()->ports.inspector->replicas(), [](const auto* each) {
           return each->view().service == "counter" && !each->view().commit_index.is_none();
         });
   };

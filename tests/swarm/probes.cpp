@@ -112,7 +112,7 @@ bool serves_counter(deployment& cluster) {
 
 const inspectable* replica_on(sim::node& node, const std::string& group) {
   if (!node.running()) return nullptr;
-  for (const auto* each : node.context()->inspector->replicas())
+  for (const auto* each : node.context()->ports.inspector->replicas())
     if (each->view().service == group) return each;
   return nullptr;
 }
@@ -418,7 +418,7 @@ std::string find_overdraft(deployment& cluster, duration limit) {
 std::string find_leftover(deployment& cluster, duration limit) {
   std::vector<std::pair<std::string, std::weak_ptr<const backlog_gauge>>> occupied;
   for (const auto& name : cluster.reachable())
-    for (const auto& each : cluster.world().node(name).context()->inspector->backlogs())
+    for (const auto& each : cluster.world().node(name).context()->ports.inspector->backlogs())
       occupied.emplace_back(name, each);
   std::vector<backlog_registration> uses;
   for (const auto& name : cluster.reachable())

@@ -12,7 +12,6 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/live/process_metrics.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -197,7 +196,7 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   update_resource_metrics(node);
   metrics process;
   add_process_metrics(process);
-  if (node.threads) add_thread_metrics(process, *node.threads);
+  add_thread_metrics(process, *node.ports.threads);
   const auto respond = [text = node.metrics->text() + process.text(), name = node.name,
                         services](const node_snapshot& view) {
     return metrics_response(text, name, services, view);

@@ -70,7 +70,7 @@ void add_resource_status(const node_context& node, message::NodeStatus::Builder 
   bool is_disk_full = is_at_disk_reserve(node);
   for (const auto service : status.asReader().getServices()) is_disk_full |= service.getDiskFull();
   fill_usage(status.initDisk(), *disk, is_disk_full);
-  if (node.loop == nullptr) return;  // A simulated node has no descriptors.
+  if (node.ports.loop == nullptr) return;  // A simulated node has no descriptors.
   const resource_usage descriptors{open_descriptor_count(), descriptor_limit()};
   fill_usage(status.initDescriptors(), descriptors, descriptors.used >= descriptors.limit);
 }

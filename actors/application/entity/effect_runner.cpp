@@ -6,7 +6,6 @@
 #include "runtime/core/mutants.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
-#include "runtime/node/application_observer.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
 #include <algorithm>
@@ -101,8 +100,8 @@ struct effect_runner::attempt {
   }
 
   void conclude_after_exception(const node_context& node, const std::string& text) {
-    if (node.observer && !stop.stop_requested())
-      node.observer->on_exception(std::string{"the handler "} + handler->label, text);
+    if (!stop.stop_requested())
+      node.ports.observer->on_exception(std::string{"the handler "} + handler->label, text);
     conclude(result_kind::retry, text);
   }
 

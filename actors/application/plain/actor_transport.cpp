@@ -7,7 +7,6 @@
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/node/application_observer.hpp"
 
 #include <stdexcept>
 
@@ -170,8 +169,7 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   outcome_handler callback = [guarded = std::move(guarded)](call_outcome&& result) {
     guarded->complete(std::move(result));
   };
-  if (const auto& observer = host_.node().observer)
-    callback = observer->trace_call(host_.name(), request, std::move(callback));
+  callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
   submit(std::move(request), std::move(callback));
   return state;
 }

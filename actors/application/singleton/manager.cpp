@@ -8,7 +8,6 @@
 #include "actors/failover/active_passive/roles.hpp"
 #include "runtime/core/mutants.hpp"
 #include "runtime/core/printable.hpp"
-#include "runtime/node/application_observer.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/supervision/restart_report.hpp"
@@ -119,14 +118,14 @@ void manager::start_instance(start_reason reason, node_id from) {
 }
 
 void manager::on_construction_failed(const std::string& reason) {
-  if (node().observer) node().observer->on_exception("the actor " + singleton_.name, reason);
+  node().ports.observer->on_exception("the actor " + singleton_.name, reason);
   on_instance_crashed(reason);
 }
 
 void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
   registry_->show_only(singleton_.name);
-  if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
+  node().ports.observer->on_actor_started(singleton_.name, instance_);
   // The cause of earlier failures may be gone, and a move would cost a working instance its data.
   report_to_group(workload_state::working);
   node().notices->replace(warning_source(singleton_.name), {});

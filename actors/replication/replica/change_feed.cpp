@@ -1,7 +1,6 @@
 #include "actors/replication/replica/change_feed.hpp"
 
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
-#include "runtime/node/application_observer.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <stdexcept>
@@ -66,7 +65,7 @@ void change_feed::call_hook(bool is_reset, std::span<const record_change> change
   if (hook_) hook_({*node_, service_, partition_, is_reset, changes, *records_});
 } catch (...) {
   const auto cause = rejection_from_exception().text;
-  if (node_->observer) node_->observer->on_exception("the hook on_commit", cause);
+  node_->ports.observer->on_exception("the hook on_commit", cause);
   throw std::runtime_error{"the commit hook failed: " + cause};
 }
 

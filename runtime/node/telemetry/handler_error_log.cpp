@@ -1,6 +1,5 @@
 #include "runtime/node/telemetry/handler_error_log.hpp"
 
-#include "runtime/node/application_observer.hpp"
 #include "runtime/node/context.hpp"
 
 namespace understudy {
@@ -11,7 +10,7 @@ void handler_error_log::report(const node_context& node, const std::string& hand
                                            "Exceptions of handlers, other than rejections",
                                            {{"handler", handler}});
   errors.add();
-  if (node.observer) node.observer->on_exception("the handler " + handler, cause);
+  node.ports.observer->on_exception("the handler " + handler, cause);
   const auto now = node.ports.clock->now();
   {
     const std::lock_guard lock{mutex_};

@@ -1,7 +1,6 @@
 #include "runtime/node/telemetry/tracer.hpp"
 
 #include "runtime/core/mutants.hpp"
-#include "runtime/node/application_observer.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <algorithm>
@@ -62,8 +61,7 @@ void tracer::report(const span& finished) try {
   hook_(finished);
 } catch (...) {
   count_dropped(span_loss::hook_failed);
-  if (node_.observer)
-    node_.observer->on_exception("the hook on_span", rejection_from_exception().text);
+  node_.ports.observer->on_exception("the hook on_span", rejection_from_exception().text);
 }
 
 void tracer::count_dropped(span_loss reason, std::size_t count) {

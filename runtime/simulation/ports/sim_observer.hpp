@@ -2,7 +2,7 @@
 /// The simulator's application_observer for one process. Passes the application's exceptions to
 /// simulation_options::on_failure, writes its calls to the timeline, and knows its running actors.
 
-#include "runtime/node/application_observer.hpp"
+#include "runtime/ports/application_observer.hpp"
 
 #include <caf/actor.hpp>
 

@@ -258,13 +258,12 @@ status redo_log::replay() {
   return done{};
 }
 
-std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, actor_loop* loop,
-                                        std::uint64_t segment_bytes) {
+std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, std::uint64_t segment_bytes) {
   redo_options options{.bytes = std::min(segment_bytes, redo_bytes_max)};
   // Small files cost few syncs to create.
   options.saved_syncs_min =
       std::clamp<std::uint64_t>(options.bytes >> 14, 4, options.saved_syncs_min);
-  return std::make_shared<redo_log>(node_ports, loop, options);
+  return std::make_shared<redo_log>(node_ports, node_ports.loop, options);
 }
 
 status flush_redo_log(disk& storage, redo_log* redo, const std::string& directory) {

@@ -122,8 +122,7 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
 };
 
 /// Returns the redo log of a node. Its files take `segment_bytes` together, but at most 64 MiB.
-std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, actor_loop* loop,
-                                        std::uint64_t segment_bytes);
+std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, std::uint64_t segment_bytes);
 
 /// Makes the segments of the log in `directory` complete. Call this function before reading,
 /// renaming or repairing the segments. If `redo` is null, the caller must be the only user of

@@ -8,7 +8,6 @@
 #include "runtime/live/net/http/request_parser.hpp"
 #include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/tls_acceptor.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 
@@ -51,7 +50,7 @@ struct http_shared_state {
   /// Names the calling thread for the metrics, and for tools such as top.
   void name_this_thread(const std::string& name) const {
     (void)::pthread_setname_np(::pthread_self(), name.c_str());
-    if (node && node->threads) node->threads->add_this_thread(name);
+    if (node) node->ports.threads->add_this_thread(name);
   }
 };
 

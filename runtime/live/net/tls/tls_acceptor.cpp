@@ -5,7 +5,6 @@
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -71,7 +70,7 @@ class tls_acceptor::worker {
   }
 
   void run() {
-    if (node_->threads) node_->threads->add_this_thread(options_.protocol + "_tls");
+    node_->ports.threads->add_this_thread(options_.protocol + "_tls");
     for (std::array<epoll_event, 256> events;;) {
       const int ready =
           ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), wait_ms());

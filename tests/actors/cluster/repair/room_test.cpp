@@ -9,7 +9,7 @@ namespace {
 constexpr move_config slow_moves{.bytes_per_second = 64u << 10};
 
 std::uint64_t records_on(operated_cluster& run, const std::string& name) {
-  return sim::record_bytes_of(*run.node(name).context()->inspector);
+  return sim::record_bytes_of(*run.node(name).context()->ports.inspector);
 }
 
 class Room : public testing::TestWithParam<replication_pattern> {};

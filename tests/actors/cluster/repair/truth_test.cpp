@@ -78,7 +78,7 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDiskUntilItsRemovalIsCommitted)
   run.world.run_for(300ms);
   run.node("a").disk().hang();  // Prevents the catch-up.
   const auto has_appended_removal = [&](const std::string& name) {
-    return std::ranges::any_of(run.node(name).context()->inspector->replicas(),
+    return std::ranges::any_of(run.node(name).context()->ports.inspector->replicas(),
                                [](const auto* each) {
                                  const auto state = each->view();
                                  return state.service == "courier" && state.role == "leader" &&

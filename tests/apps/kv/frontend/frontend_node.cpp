@@ -57,7 +57,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->ports.log = log_;
   node->metrics = std::make_shared<understudy::metrics>();
   node->registry = std::make_shared<understudy::actor_registry>();
-  node->loop = system_.loop();
+  node->ports.loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};
   replica_ =

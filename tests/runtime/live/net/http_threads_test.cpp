@@ -4,7 +4,7 @@
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/tls_acceptor.hpp"
-#include "runtime/live/posix/thread_clocks.hpp"
+#include "runtime/live/posix/live_thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 #include "tests/support/test_authority.hpp"
@@ -25,7 +25,7 @@ struct HttpThreads : testing::Test {
   static constexpr std::size_t connections_max = 64;
 
   HttpThreads() {
-    node->threads = std::make_shared<thread_clocks>();
+    node->ports.threads = std::make_shared<live_thread_clocks>();
     set_process_descriptor_budget({.http_connections = connections_max, .http_streams = 10});
     constexpr std::chrono::hours never{1};
     server->serve(std::bind_front(&HttpThreads::handle, this), {never, never, never}, node,
@@ -88,7 +88,7 @@ TEST_F(HttpThreads, TakeTheConnectionsInTurnAndShareOneWorker) {
     EXPECT_EQ(get(client, "/back"), own);
   }
   using testing::Key;
-  EXPECT_THAT(node->threads->read(),
+  EXPECT_THAT(node->ports.threads->read(),
               testing::ElementsAre(Key("http_0"), Key("http_1"), Key("http_2"), Key("http_3"),
                                    Key("http_worker")));
 }

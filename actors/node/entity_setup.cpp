@@ -180,8 +180,8 @@ void validate_entities(const app& application, const cluster_config& config) {
   }
 }
 
-app attach_entities(const app& application, const cluster_config& config,
-                    const node_context& node) {
+app attach_entities(const app& application, const cluster_config& config, const node_context& node,
+                    bool records_crashes) {
   entities::entity_host::settings settings{
       .services = {},
       .actors = plain_actors_of(application),
@@ -190,7 +190,7 @@ app attach_entities(const app& application, const cluster_config& config,
       .frame_bytes = config.link.max_frame,
       .request_bytes = request_bytes_max(node, config.link.max_frame),
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk,
-                                                node.records_crashes),
+                                                records_crashes),
       .heartbeat = node.ports.busy_heartbeat,
       .node = &node};
   for (const auto& each : application.services) {

@@ -225,9 +225,12 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
 }
 
 /// Returns the environment of the replicas of the application's services and of the metadata group.
-replica_environment replicas_of_plan(const node_plan& plan) {
+replica_environment replicas_of_plan(const node_context& node, const node_plan& plan) {
+  const auto move_rate = move_rate_of(node.access.settings.get(), *plan.config);
   replica_environment environment{.services = plan.application.services,
                                   .config = plan.config,
+                                  .redo = make_redo_log(node.ports, plan.config->log.segment_bytes),
+                                  .move_budget = std::make_shared<transfer_budget>(move_rate),
                                   .rocks = plan.rocks,
                                   .on_commit = plan.application.on_commit,
                                   .adjust_limits = plan.adjust_limits};
@@ -269,7 +272,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
        .drain_timeout = seconds{1}},
       {.name = "partitions",
-       .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
+       .start = start_with(spawn_partition_manager, node, replicas_of_plan(*node, *plan)),
        .drain_timeout = seconds{8}},
       {.name = "view agent",
        .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table,
@@ -437,7 +440,7 @@ std::vector<service> reported_services(const app& application, const cluster_con
 
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager,
-                          const limits_adjuster& adjust_limits) {
+                          const limits_adjuster& adjust_limits, bool records_crashes) {
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_unique_names(callable_services(application));
@@ -464,7 +467,7 @@ node_program make_program(const app& application, const cluster_config& config,
                          adjust_limits,
                          std::make_shared<const program_schemas>(
                              describe_stored_types(application.services, application.version))};
-  return [shared](caf::actor_system& system, const node_ptr& node) {
+  return [shared, records_crashes](caf::actor_system& system, const node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
     auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
     if (!versions && versions.error().code == errc::invalid_config)
@@ -472,17 +475,13 @@ node_program make_program(const app& application, const cluster_config& config,
     if (!versions) throw std::runtime_error{versions.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));
-    node->redo = make_redo_log(node->ports, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->complete_config = std::make_shared<const cluster_config>(complete);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
     node->tracer = make_tracer(*node, shared.config->tracing, shared.application.on_span);
-    plan->application = attach_entities(shared.application, *shared.config, *node);
+    plan->application = attach_entities(shared.application, *shared.config, *node, records_crashes);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
-    node->move_budget = std::make_shared<transfer_budget>(
-        node->access.settings ? node->access.settings->move_rate()
-                              : live_rate{shared.config->moves.bytes_per_second});
     plan->rocks = rocks_engine_if_used(*shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     plan->root_children = std::make_shared<child_registry>();

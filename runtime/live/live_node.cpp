@@ -143,7 +143,8 @@ status live_node::connect(node_context& context, const cluster_config& cluster,
     context.ports.network = options.network;
     return done{};
   }
-  context.ports.busy_heartbeat = heartbeat_ = std::make_shared<live_busy_heartbeat>();
+  context.ports.busy_heartbeat = heartbeat_ =
+      std::make_shared<live_busy_heartbeat>(options.on_stall);
   if (!options.local) {
     context.ports.network = std::make_shared<link_network>(context, cluster.link);
     return start_links(cluster, self_config);
@@ -212,8 +213,6 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   call_on_loop(*context->ports.loop,
                [all = context->ports.threads] { all->add_this_thread("event_loop"); });
   context->memory = options.memory;
-  context->on_stall = options.on_stall;
-  context->records_crashes = options.records_crashes;
   context->access.certificates = certificates;
   if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)

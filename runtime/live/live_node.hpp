@@ -37,8 +37,7 @@ struct live_node_options {
   log_style style;
   /// The node's memory limit. If null, the node has no limit.
   std::shared_ptr<memory_limit> memory;
-  std::function<void(const std::string&)> on_stall;  ///< See node_context::on_stall.
-  bool records_crashes = true;                       ///< See node_context::records_crashes.
+  std::function<void(const std::string&)> on_stall;  ///< See stall_detector.hpp.
 };
 
 class live_node {

@@ -37,10 +37,8 @@ class disk_limit;
 class memory_limit;
 class node_settings;
 class request_scheduler;
-class redo_log;
 class telemetry;
 class tracer;
-class transfer_budget;
 class user_directory;
 class user_table;
 namespace entities {
@@ -114,17 +112,6 @@ struct node_context {
   /// Samples traces, and passes their spans on. The program sets this member once, before any
   /// actor starts. Null if tracing is off.
   mutable std::shared_ptr<understudy::tracer> tracer;
-  /// Makes the appends of all change logs durable with one sync. The program sets this member once,
-  /// before any actor starts. May be null.
-  mutable std::shared_ptr<redo_log> redo;
-  /// Limits the rate of the data that this node sends for moves. The program sets this member once,
-  /// before any actor starts. May be null.
-  mutable std::shared_ptr<transfer_budget> move_budget;
-  /// Set if another program embeds the node. Is called, on any thread, instead of ending the
-  /// process when a handler never returns.
-  std::function<void(const std::string& reason)> on_stall;
-  /// False if the node must not install the signal handlers of the crash ledger.
-  bool records_crashes = true;
   /// Counts and logs the bugs in the application's handlers.
   std::shared_ptr<handler_error_log> handler_errors = std::make_shared<handler_error_log>();
   /// Shares the event loop among the client requests of all replicas. Null until the first request.

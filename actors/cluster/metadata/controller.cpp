@@ -7,7 +7,6 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/move_watchdog.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
-#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -93,7 +92,8 @@ void add_zone_with_majority(const cluster_view& view, std::vector<finding>& noti
 
 class controller final : public node_actor {
  public:
-  using node_actor::node_actor;
+  controller(caf::actor_config& config, node_ptr context, live_rate move_rate)
+      : node_actor(config, std::move(context)), move_rate_(std::move(move_rate)) {}
 
   const char* name() const override { return "controller"; }
 
@@ -229,8 +229,7 @@ class controller final : public node_actor {
     for (auto& each : applied_) apply(each, next);
     std::vector<move_report> reports;
     for (const auto& each : reports_) reports.push_back(each.second);
-    const auto stuck =
-        watchdog_.update(next.view, reports, room_, node().move_budget->bytes_per_second(), now());
+    const auto stuck = watchdog_.update(next.view, reports, room_, move_rate_.get(), now());
     room_.stuck_moves.clear();
     for (const auto& each : stuck) room_.stuck_moves.insert(each.replica);
     const auto absent = absent_nodes(next.view);
@@ -417,6 +416,7 @@ class controller final : public node_actor {
   std::size_t awaited_rooms_ = 0;
   std::string loss_warning_;
   move_watchdog watchdog_;
+  live_rate move_rate_;
 
   std::vector<command> waiting_;
   std::vector<command> applied_;  ///< The commands whose changes are being committed.
@@ -429,8 +429,8 @@ class controller final : public node_actor {
 
 }  // namespace
 
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node) {
-  return system.spawn<controller>(node);
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node, live_rate move_rate) {
+  return system.spawn<controller>(node, std::move(move_rate));
 }
 
 frame make_view_update(const node_context& from, std::string_view view, cluster_id id) {

@@ -16,13 +16,14 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/config/live_rate.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <string_view>
 
 namespace understudy::metadata {
 
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node);
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node, live_rate move_rate);
 
 /// Returns a ViewUpdate frame from the node `from` for a view agent. `view` is an encoded view.
 /// Without an `id`, the frame has the node's cluster id.

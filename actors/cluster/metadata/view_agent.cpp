@@ -425,7 +425,8 @@ class view_agent final : public node_actor {
     if (current.leader != node().id || current.epoch != controller_epoch_) stop_controller();
     if (current.leader != node().id || controller_) return;
     controller_epoch_ = current.epoch;
-    controller_ = spawn_controller(system(), shared_node());
+    controller_ = spawn_controller(system(), shared_node(),
+                                   move_rate_of(node().access.settings.get(), *cluster_));
     monitor(controller_);
   }
 

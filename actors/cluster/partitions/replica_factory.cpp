@@ -43,12 +43,14 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
       .existing = predates_directory(node, definition.name()),
       .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
-      .on_commit = environment.on_commit};
+      .on_commit = environment.on_commit,
+      .move_budget = environment.move_budget};
   if (node.access.settings) made.limits.snapshot_rate = node.access.settings->snapshot_rate();
   fit_to_memory(node, made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
   if (environment.adjust_limits && definition.name() != metadata_group_name)
     environment.adjust_limits(made.limits);
+  made.limits.log.redo = environment.redo;
   return made;
 }
 
@@ -70,7 +72,7 @@ class quiet_sink final : public log_sink {
 };
 
 /// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
-/// the limits on memory, disk and moves, so that a full cluster can grow. Its metrics are not
+/// the limits on memory and disk, so that a full cluster can grow. Its metrics are not
 /// exported, and its events have the level `debug`, because they would duplicate the events of the
 /// application's services.
 node_ptr metadata_context(const node_context& node) {
@@ -79,17 +81,18 @@ node_ptr metadata_context(const node_context& node) {
   context->metrics = std::make_shared<metrics>();
   context->memory = nullptr;
   context->disk_space = nullptr;
-  context->move_budget = nullptr;
   context->telemetry = nullptr;
   return context;
 }
 
-/// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
+/// Spawns the replica of the metadata group, whose log stays small. It has no commit hook, and
+/// moves without a budget.
 caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node,
                                   raft::group made) {
   made.limits.log.segment_bytes = 256u << 10;
   made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
   made.on_commit = {};
+  made.move_budget = nullptr;
   // An idle follower is heard once per heartbeat. The group has no table that would raise the
   // default.
   made.acknowledge.in_sync_lag =
@@ -119,7 +122,8 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
           .acknowledge = settings.acknowledge,
           .plans = merge_plans_of(definition, settings.conflicts),
           .directory = log_directory_of(traits.directory(definition.name()), partition),
-          .on_commit = environment.on_commit};
+          .on_commit = environment.on_commit,
+          .move_budget = environment.move_budget};
 }
 
 caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
@@ -177,6 +181,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     made.existing = predates_directory(*node, definition.name()) || since > 1 ||
                     (assigned && assigned->is_bootstrapped);
     if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
+    made.limits.log.redo = environment.redo;
     fit_to_memory(*node, made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;
@@ -203,8 +208,10 @@ std::function<status()> make_loss_journal_job(const node_context& node,
                                               const partition_id& partition, bool is_last_attempt) {
   const auto settings = settings_of(*environment.config, definition.name());
   if (settings.replication != replication_pattern::leader_follower) return {};
-  return raft::make_deletion_journal_job(node, definition.name(), partition,
-                                         limits_of(*environment.config, settings), is_last_attempt);
+  auto limits = limits_of(*environment.config, settings);
+  limits.log.redo = environment.redo;
+  return raft::make_deletion_journal_job(node, definition.name(), partition, limits,
+                                         is_last_attempt);
 }
 
 }  // namespace understudy

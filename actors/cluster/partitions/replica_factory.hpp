@@ -17,6 +17,8 @@
 
 namespace understudy {
 
+class redo_log;
+class transfer_budget;
 namespace raft {
 struct group_limits;
 }
@@ -29,6 +31,8 @@ using limits_adjuster = std::function<void(raft::group_limits&)>;
 struct replica_environment {
   std::vector<service> services;
   std::shared_ptr<const cluster_config> config;
+  std::shared_ptr<redo_log> redo;  ///< Makes the appends of all logs durable with one sync.
+  std::shared_ptr<transfer_budget> move_budget;  ///< Limits the data that the node sends for moves.
   engine_ptr rocks = {};  ///< The RocksDB engine. Null if no service uses RocksDB.
   commit_hook on_commit = {};
   limits_adjuster adjust_limits = {};

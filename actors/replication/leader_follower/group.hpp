@@ -7,6 +7,7 @@
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/reporting.hpp"
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/node/context.hpp"
@@ -103,6 +104,7 @@ struct group {
   bool existing = false;
   bool is_only_service = true;  ///< True if the program runs no other service.
   commit_hook on_commit = {};
+  std::shared_ptr<transfer_budget> move_budget = {};  ///< Null if moves have no limit.
   /// The metrics that the roles of the replica update, on the event loop.
   mutable handler_timer handler_times = {};
   mutable metrics::histogram commit_times = {};

@@ -33,7 +33,6 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   spec.views = node->views;
   if (const auto assigned = spec.current_assignment()) spec.added_at = assigned->since(node->id);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
-  spec.limits.log.redo = node->redo;
   spec.handler_times = {*node, spec.service.name()};
   spec.commit_times = commit_histogram(node->metrics.get(), spec.service.name());
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));

@@ -6,6 +6,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/replica/reporting.hpp"
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/ids.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
@@ -69,6 +70,7 @@ struct group {
   bool existing = false;         ///< If true, the partition never starts without data.
   std::string directory;         ///< The directory of the log, on the node's disk.
   commit_hook on_commit = {};
+  std::shared_ptr<transfer_budget> move_budget = {};  ///< Null if moves have no limit.
   /// True if a replica that has lost entries catches up before it counts again. Otherwise its peers
   /// must not distrust it, because nothing would end their distrust.
   bool recovers_from_rollbacks = false;

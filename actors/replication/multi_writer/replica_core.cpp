@@ -105,12 +105,10 @@ void replica_core::enter(replica_phase next) {
 // -- Opening
 
 void replica_core::open(bool quarantine) {
-  auto journaled_group = group_;
-  journaled_group.limits.log.redo = self_.node().redo;
   self_.run_job(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
-       replica_group = std::move(journaled_group)]() -> result<std::unique_ptr<store>> {
+       replica_group = group_]() -> result<std::unique_ptr<store>> {
         const auto directory = parent_of(replica_group.directory);
         if (auto finished = finish_quarantine(*ports.disk, directory); !finished)
           return finished.error();

@@ -121,10 +121,10 @@ void stall_detector::check_endless_handler(const node_context& node) {
   const auto cause = std::string{"the handler "} + sample_.label +
                      " has not returned within stall_timeout_ms (" +
                      std::to_string(node.timing.stall_timeout.count()) + ")";
-  if (node.on_stall) {
+  if (on_stall_) {
     if (checks > 0) return;
     if (node.entity_host) node.entity_host->crashes().record_stall(*loop_work_.load());
-    return node.on_stall(cause);
+    return on_stall_(cause);
   }
   if (checks == 0) node.ports.log->write(severity::event, node.name + " aborts, because " + cause);
   if (end_process_) return checks == checks_until_signal ? end_process_() : void();

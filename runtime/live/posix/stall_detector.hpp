@@ -15,7 +15,7 @@
 /// detector therefore ends the process, by sending SIGABRT to the event loop's thread. The crash
 /// ledger then records the handler's work, and a core file shows where the handler was stuck. Time
 /// in which the handler waits for the records on disk (disk_wait.hpp) does not count toward this.
-/// For an embedded node, the detector records the work itself, and calls node_context::on_stall.
+/// For an embedded node, the detector records the work itself, and calls `on_stall` instead.
 
 #include "runtime/node/context.hpp"
 #include "runtime/node/crash_ledger.hpp"
@@ -38,9 +38,10 @@ class stall_detector {
   /// The maximum time between two calls of check().
   static constexpr std::chrono::milliseconds check_interval{50};
 
-  /// `end_process` replaces the signal, for tests.
-  explicit stall_detector(std::function<void()> end_process = {})
-      : end_process_(std::move(end_process)) {}
+  /// `end_process` replaces the signal, for tests. `on_stall` is set for an embedded node.
+  explicit stall_detector(std::function<void()> end_process = {},
+                          std::function<void(const std::string&)> on_stall = {})
+      : end_process_(std::move(end_process)), on_stall_(std::move(on_stall)) {}
 
   // Records that the event loop is making progress. Called on the event loop thread.
   void on_loop_iteration(time_point now) {
@@ -103,6 +104,7 @@ class stall_detector {
 
   // The remaining fields are used only by the watchdog thread.
   std::function<void()> end_process_;
+  std::function<void(const std::string&)> on_stall_;
   time_point checked_at_;  ///< The time of the previous check().
   /// When the process last resumed after a pause of the whole process or machine.
   time_point resumed_at_;

@@ -69,6 +69,11 @@ class node_settings {
   std::shared_ptr<const snapshot> current_;
 };
 
+/// Returns the rate of moves in `settings`, or the rate in `config` for a node without them.
+inline live_rate move_rate_of(const node_settings* settings, const cluster_config& config) {
+  return settings != nullptr ? settings->move_rate() : live_rate{config.moves.bytes_per_second};
+}
+
 /// Returns true if the files that a replica has created under `started` are useless under `next`.
 bool needs_new_files(const service_config& started, const cluster_config& next);
 

@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/log/in_sync.hpp"
 #include "actors/replication/leader_follower/recovery/rollback_detector.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_sender.hpp"
-#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
@@ -119,7 +118,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
 /// Returns the node's budget for moves if the next entries for `peer` count against the budget.
 transfer_budget* budget_for(leader_actor* self, const tracked_follower& peer) {
   const bool is_copying = peer.copy && peer.progress.next() <= peer.copy->last;
-  return is_copying ? self->node().move_budget.get() : nullptr;
+  return is_copying ? self->group().move_budget.get() : nullptr;
 }
 
 /// Returns true if `peer` must wait for the budget beyond the next heartbeat, which tries again.

@@ -113,7 +113,6 @@ std::function<status()> make_deletion_journal_job(const node_context& node,
                            log_directory_of(service, partition),
                            partition_limits(limits, partition.count),
                            is_last_attempt};
-  job.limits.log.redo = node.redo;
   job.common.service = service;
   job.common.partition = partition;
   job.common.origin_node = job.common.node = node.name;

@@ -24,7 +24,7 @@ outgoing_snapshot* find_transfer(leader_actor* self, node_id to) {
 }
 
 bool is_paused(leader_actor* self, const tracked_follower& peer) {
-  return peer.copy && self->node().move_budget && self->node().view()->are_moves_paused;
+  return peer.copy && self->group().move_budget && self->node().view()->are_moves_paused;
 }
 
 void finish(leader_actor* self, outgoing_snapshot& transfer) {
@@ -93,13 +93,14 @@ void start(leader_actor* self, const tracked_follower& peer) {
                                 self->name_of(follower) + " is sent a snapshot of " +
                                     std::to_string(info.bytes) +
                                     " bytes: it lacks entries that the log no longer has");
-  const snapshot_upload::settings options{.receiver = follower,
-                                          .header = self->replica_envelope(/*overtakes=*/false),
-                                          .id = info.id,
-                                          .total_bytes = info.bytes,
-                                          .rate = self->group().limits.snapshot_rate,
-                                          .witness = is_witness,
-                                          .is_for_move = peer.copy.has_value()};
+  const snapshot_upload::settings options{
+      .receiver = follower,
+      .header = self->replica_envelope(/*overtakes=*/false),
+      .id = info.id,
+      .total_bytes = info.bytes,
+      .rate = self->group().limits.snapshot_rate,
+      .witness = is_witness,
+      .budget = peer.copy ? self->group().move_budget : nullptr};
   self->state.snapshot_transfers.push_back(
       {follower, std::make_shared<snapshot_upload>(*self, options, std::move(source)), is_witness});
 }

@@ -1,6 +1,5 @@
 #include "actors/replication/multi_writer/log_exchange/entry_sender.hpp"
 
-#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/mutants.hpp"
 
@@ -77,7 +76,7 @@ log_index entry_sender::send_limit(const stream& flow) const {
 /// Returns the budget that limits the next entries of `flow`, or null. New entries are not limited,
 /// because a joining peer could otherwise never catch up with a busy partition.
 transfer_budget* entry_sender::budget_for(const stream& flow) const {
-  return flow.next <= backlog_end_ ? self_.node().move_budget.get() : nullptr;
+  return flow.next <= backlog_end_ ? group_.move_budget.get() : nullptr;
 }
 
 bool entry_sender::waits_for_budget(stream& flow) const {

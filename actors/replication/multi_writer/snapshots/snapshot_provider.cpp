@@ -43,13 +43,14 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
   record_progress(current);
   current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
   pin_log();
+  const bool is_for_move =
+      !group_.assignment.has_replica(from) || !group_.assignment.has_replica(self_.node().id);
   const snapshot_upload::settings options{
       .receiver = from,
       .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
       .id = id,
       .rate = group_.limits.snapshot_rate,
-      .is_for_move =
-          !group_.assignment.has_replica(from) || !group_.assignment.has_replica(self_.node().id)};
+      .budget = is_for_move ? group_.move_budget : nullptr};
   current.upload = std::make_shared<snapshot_upload>(
       self_, options, std::bind_front(&snapshot_stream::read, current.stream));
 }

@@ -1,6 +1,5 @@
 #include "actors/replication/replica/snapshots/snapshot_upload.hpp"
 
-#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
 
 #include <algorithm>
@@ -74,10 +73,6 @@ void snapshot_upload::continue_at(std::uint64_t offset) {
   inflight_chunks_ = inflight_bytes_ = 0;
 }
 
-transfer_budget* snapshot_upload::budget() const {
-  return settings_.is_for_move ? owner_.node().move_budget.get() : nullptr;
-}
-
 bool snapshot_upload::can_send() const {
   if (!is_active() || !window_.is_open(inflight_bytes_)) return false;
   if (inflight_chunks_ < held_.size()) return true;
@@ -90,7 +85,8 @@ void snapshot_upload::schedule_chunk() {
   if (awaited_ != awaited::window || !can_send()) return;
   awaited_ = awaited::rate_limit;
   const auto now = owner_.now();
-  const auto due = std::max({now, next_send_at_, budget() ? budget()->available_at() : now});
+  const auto due =
+      std::max({now, next_send_at_, settings_.budget ? settings_.budget->available_at() : now});
   owner_.after(due - now, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->on_chunk_due();
   });
@@ -129,7 +125,7 @@ void snapshot_upload::send_held_chunk() {
   inflight_bytes_ += bytes.size();
   next_send_at_ = std::max(next_send_at_, owner_.now() - transfer_budget::burst) +
                   settings_.rate.time_for(bytes.size());
-  if (budget() != nullptr) budget()->consume(bytes.size(), owner_.now());
+  if (settings_.budget) settings_.budget->consume(bytes.size(), owner_.now());
   schedule_chunk();
 }
 

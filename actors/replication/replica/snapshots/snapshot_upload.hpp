@@ -13,6 +13,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
@@ -44,9 +45,8 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
     std::uint64_t total_bytes = 0;  ///< The size of the snapshot, or 0 if not yet known.
     live_rate rate = 0;             ///< The limit in bytes per second.
     bool witness = false;           ///< See message::SnapshotChunk::witness.
-    /// True if the receiver is a joining replica. The upload then also stays within the node's
-    /// budget for moves (transfer_budget.hpp).
-    bool is_for_move = false;
+    /// Limits the upload to a joining replica besides `rate`. Null for other uploads.
+    std::shared_ptr<transfer_budget> budget = {};
   };
 
   enum class state : unsigned char {
@@ -80,8 +80,6 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   /// The event that the next chunk waits for.
   enum class awaited : unsigned char { window, rate_limit, source };
 
-  /// Returns the budget that limits this upload besides its own rate, or null.
-  transfer_budget* budget() const;
   void acknowledge(std::uint64_t offset);
   void continue_at(std::uint64_t offset);
   bool can_send() const;

@@ -1,7 +1,6 @@
 #pragma once
 /// The token bucket that limits the data that one node sends for moves (`[moves]
-/// bytes_per_second`). All partitions of the node share the bucket (node_context::move_budget), on
-/// the event loop.
+/// bytes_per_second`). All partitions of the node share the bucket, on the event loop.
 ///
 /// A sender reads available_at() once, waits until that time, sends one chunk and calls consume().
 /// The sender does not check again after the wait, so no sender starves. The bucket may go into
@@ -25,7 +24,6 @@ class transfer_budget {
 
   explicit transfer_budget(live_rate rate) : rate_(std::move(rate)) {}
 
-  std::uint64_t bytes_per_second() const { return rate_.get(); }
   /// Returns the time at which the bytes sent so far are paid for. May be in the past.
   time_point available_at() const { return available_at_; }
 

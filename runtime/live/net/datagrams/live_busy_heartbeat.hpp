@@ -47,6 +47,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
     /// Returns the bytes that are queued for a peer but not yet written to the link's socket.
     std::function<std::size_t(node_id)> queued_bytes;
   };
+  explicit live_busy_heartbeat(std::function<void(const std::string&)> on_stall)
+      : stall_detector_({}, std::move(on_stall)) {}
   /// Binds the UDP socket to `local` and starts the heartbeat thread, which calls `inputs`.
   status start(node_ptr node, const endpoint& local, sources inputs);
   /// Runs the stall detector of a node that has no heartbeat thread. See stall_detector::check().

@@ -40,7 +40,7 @@ span make_call_span(const node_context& node, const std::string& service,
 
 std::optional<observed_call> observe_call(const node_context& node, const std::string& service,
                                           const execute_request& request) {
-  if (!request.counted_as || !node.telemetry) return std::nullopt;
+  if (!request.counted_as) return std::nullopt;
   const auto parent =
       node.tracer ? node.tracer->sample_call(request.options.traceparent) : trace_context{};
   if (!parent && !request.has_late_reply) return std::nullopt;

@@ -182,7 +182,7 @@ class gateway final : public node_actor {
     --call->in_flight;
     if (!call->request.callback) return;  // An earlier page has already failed.
     call->reply_bytes += o.reply.size();
-    if (const auto bytes_max = node().memory ? node().memory->request_bytes(SIZE_MAX) : SIZE_MAX;
+    if (const auto bytes_max = node().memory->request_bytes(SIZE_MAX);
         call->reply_bytes > bytes_max)
       o = {outcome_kind::rejected, message::Reason::FAILED,
            too_large_message(call->reply_bytes, bytes_max, "replies")};
@@ -217,7 +217,7 @@ class gateway final : public node_actor {
 void count_request(const node_context& node, std::string_view service,
                    std::optional<std::uint64_t> counted_as, request_result result,
                    duration latency) {
-  if (!counted_as || !node.telemetry) return;
+  if (!counted_as) return;
   const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result,
                               latency};
   node.telemetry->record({&sample, 1});

@@ -46,8 +46,7 @@ request_meter::timed_batch* request_meter::find_pending(request_sequence request
 request_series request_meter::series_of_type(std::uint64_t type_id) {
   for (const auto& [id, series] : known_types_)
     if (id == type_id) return series;
-  const auto& recorder = node_->telemetry;
-  const auto series = recorder ? recorder->series_of_type(service_, type_id) : request_series{};
+  const auto series = node_->telemetry->series_of_type(service_, type_id);
   // A frontend may copy type ids from its clients.
   if (known_types_.size() < telemetry::series_max) known_types_.emplace_back(type_id, series);
   return series;

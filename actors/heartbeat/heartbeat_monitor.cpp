@@ -165,7 +165,7 @@ bool heartbeat_monitor::was_removed(const peer& other) const {
 void heartbeat_monitor::forget(const monitored_node& target) {
   const auto& other = target.identity;
   if (table_) table_->erase(other.id);
-  if (node().memory) node().memory->on_peer_removed(other.id);
+  node().memory->on_peer_removed(other.id);
   forget_reports(other.id);
   node().observed->clocks.forget(other.id);
   node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
@@ -284,7 +284,7 @@ void heartbeat_monitor::send_heartbeats() {
   ++sequence_;
   const auto unheard = unheard_nodes();
   const auto deaf = node().observed->links.reporters_deaf_to(node().id);
-  const auto report = node().memory ? node().memory->report() : memory_report{};
+  const auto report = node().memory->report();
   const auto addresses = node().observed->address_reports.all_of(node().id);
   const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
     builder.setSequence(sequence_);
@@ -293,7 +293,7 @@ void heartbeat_monitor::send_heartbeats() {
     builder.setWallMillis(node().ports.clock->wall_ms());
     if (const auto view = node().view(); view->generation() > 0)
       builder.setViewVersion(view->version);
-    if (node().disk_space) builder.setDiskRoom(node().disk_space->usage().room());
+    builder.setDiskRoom(node().disk_space->usage().room());
     if (!unheard.empty()) {
       auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
@@ -303,7 +303,7 @@ void heartbeat_monitor::send_heartbeats() {
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, deaf[i].value);
     }
     write_address_reports(addresses, builder);
-    if (!node().memory) return;
+    if (!node().memory->is_limited()) return;
     auto memory = builder.initMemory();
     memory.setLimitBytes(report.limit);
     memory.setRoomBytes(report.room);
@@ -332,7 +332,7 @@ void heartbeat_monitor::check_links(time_point time) {
 }
 
 void heartbeat_monitor::poll_resources() {
-  if (const auto& disk = node().disk_space; disk && disk->poll())
+  if (const auto& disk = node().disk_space; disk->poll())
     node().ports.log->write(
         severity::event,
         "the disk of " + node().name +
@@ -341,11 +341,10 @@ void heartbeat_monitor::poll_resources() {
                        mebibytes_text(static_cast<std::uint64_t>(disk->usage().reserve())) +
                        ": delete records, free some space, or add nodes"
                  : " has space again"));
-  if (node().disk_space && node().disk_space->is_exhausted() && now() >= compaction_due_) {
+  if (node().disk_space->is_exhausted() && now() >= compaction_due_) {
     compaction_due_ = now() + std::chrono::seconds{1};
     post(node().registry->find(partition_manager_key()), conditions_changed{});
   }
-  if (!node().memory) return;
   if (const auto change = node().memory->poll(); !change.empty())
     node().ports.log->write(severity::event, change);
 }
@@ -353,7 +352,7 @@ void heartbeat_monitor::poll_resources() {
 void heartbeat_monitor::forget_reports(node_id of) {
   node().observed->links.forget(of);
   node().observed->address_reports.replace(of, {});
-  if (node().disk_space) node().disk_space->forget_peer(of);
+  node().disk_space->forget_peer(of);
 }
 
 void heartbeat_monitor::record_reports(const monitored_node& target,
@@ -378,9 +377,8 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
                                 members_of(heartbeat.getUnheardBy()));
   node().observed->address_reports.replace(target.identity.id,
                                            read_address_reports(heartbeat, *view_));
-  if (node().disk_space)
-    node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
-  if (!node().memory || !heartbeat.hasMemory()) return;
+  node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
+  if (!heartbeat.hasMemory()) return;
   const auto memory = heartbeat.getMemory();
   node().memory->on_peer_report(
       target.identity.id, target.identity.name,
@@ -485,7 +483,7 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, stat
   target.cause = cause;
   target.reason = std::move(reason);
   target.version = ++last_version_;
-  if (node().memory && state != node_state::alive) node().memory->on_peer_down(target.identity.id);
+  if (state != node_state::alive) node().memory->on_peer_down(target.identity.id);
   if (state != node_state::alive) forget_reports(target.identity.id);
   target.alive_gauge.set(state == node_state::alive ? 1 : 0);
   publish(target);

@@ -334,11 +334,9 @@ engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context
   const auto partitions = rocks_partition_count(config);
   if (partitions == 0) return nullptr;
   rocks_limits limits{.open_files = process_descriptor_budget().rocks_files};
-  if (node.memory) {
-    limits.cache_bytes = node.memory->buffer_bytes(limits.cache_bytes);
-    const auto memtables = node.memory->buffer_bytes(partitions * limits.memtable_bytes);
-    limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
-  }
+  limits.cache_bytes = node.memory->buffer_bytes(limits.cache_bytes);
+  const auto memtables = node.memory->buffer_bytes(partitions * limits.memtable_bytes);
+  limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
 #ifdef UNDERSTUDY_WITHOUT_ROCKSDB
   throw std::invalid_argument{validate_build(config).error().text};
 #else

@@ -30,7 +30,7 @@ struct report_publisher {
   void operator()(const span& finished) const { node.tracer->report(finished); }
 
   void operator()(const opened_request& request) const {
-    if (node.telemetry) node.telemetry->record_opening(series_of(request.entity, request.type));
+    node.telemetry->record_opening(series_of(request.entity, request.type));
   }
 
   void operator()(const ended_work& work) const {
@@ -51,7 +51,7 @@ struct report_publisher {
     else
       observe("understudy_step_duration_seconds",
               "Time from the start of a step or undo to its end");
-    if (work.what == kind::request_of_client && node.telemetry)
+    if (work.what == kind::request_of_client)
       node.telemetry->record_late_reply(series_of(work.entity, work.name), length);
   }
 
@@ -79,7 +79,7 @@ std::uint64_t first_token_at(time_point time) {
 /// limit, also drops the oldest reports that could still be committed.
 void drop_old_reports(const entity_host& host) {
   const auto& node = host.node();
-  const auto bytes_max = node.memory ? node.memory->account()->bound(memory_use::spans) : 16u << 20;
+  const auto bytes_max = node.memory->account()->bound(memory_use::spans);
   const auto oldest_token = first_token_at(node.ports.clock->now() - node.timing.stall_timeout);
   auto& reports = host.reports();
   while (!reports.waiting.empty() &&

@@ -183,7 +183,6 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports.random = std::make_shared<live_random>();
   context->ports.http = std::make_shared<curl_transport>();
   context->ports.executor = live->executor_ = std::make_shared<live_executor>();
-  context->metrics = std::make_shared<understudy::metrics>();
   context->ports.log = options.log ? options.log
                                    : std::make_shared<live_log_sink>(
                                          options.style, self_config.audit_file, context->metrics);
@@ -201,7 +200,6 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   check_secret_files(*context->ports.log, cluster, self_config);
   live->disk_->measure_syncs(*context->metrics);
-  context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->observed->distrusted =
       std::make_shared<distrusted_addresses>(**disk, cluster, self_config.name);
@@ -212,7 +210,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports.threads = std::make_shared<live_thread_clocks>();
   call_on_loop(*context->ports.loop,
                [all = context->ports.threads] { all->add_this_thread("event_loop"); });
-  context->memory = options.memory;
+  if (options.memory) context->memory = options.memory;
   context->access.certificates = certificates;
   if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)

@@ -1,18 +1,28 @@
 #include "runtime/node/context.hpp"
 
+#include "runtime/node/limits/disk_limit.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 
 #include <algorithm>
 #include <cstdio>
 
 namespace understudy {
 
+node_context::node_context()
+    : memory(std::make_shared<memory_limit>()),
+      disk_space(std::make_shared<disk_limit>()),
+      telemetry(std::make_shared<understudy::telemetry>()) {
+  access.users = std::make_shared<user_directory>();
+}
+
 std::shared_ptr<const user_table> node_context::current_users() const {
-  return access.users ? access.users->current() : nullptr;
+  return access.users->current();
 }
 
 std::uint64_t node_context::withdrawal_count() const {
-  return access.users ? access.users->withdrawal_count() : 0;
+  return access.users->withdrawal_count();
 }
 
 std::string node_context::name_of(node_id node) const {
@@ -44,6 +54,11 @@ std::optional<std::int64_t> node_context::majority_time_ms() const {
 
 std::int64_t node_context::clock_offset_ms(node_id node) const {
   return observed->clocks.offset_ms(node == id ? node_id{} : node, *ports.clock);
+}
+
+void node_context::report_handler_error(const std::string& handler,
+                                        const std::string& cause) const {
+  telemetry->handler_errors.report(*this, handler, cause);
 }
 
 backlog_registration node_context::inspect_backlog(std::string_view what,

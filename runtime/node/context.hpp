@@ -19,7 +19,6 @@
 #include "runtime/node/findings/request_failures.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/leader_table.hpp"
-#include "runtime/node/telemetry/handler_error_log.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
@@ -61,7 +60,7 @@ struct node_observations {
 struct node_access {
   /// The node's current TLS certificates. Present only if uses_tls().
   std::shared_ptr<const certificate_store> certificates;
-  /// The users that may log in, and the rights of anonymous clients. May be null in a test.
+  /// The users that may log in, and the rights of anonymous clients.
   std::shared_ptr<user_directory> users;
   /// The shared settings that are in effect. Null if the node has no cluster file, as in `guard`.
   std::shared_ptr<node_settings> settings;
@@ -72,6 +71,9 @@ struct node_access {
 
 /// The identity, configuration and shared services of one running node.
 struct node_context {
+  /// Creates a context without limits, logins and exported telemetry.
+  node_context();
+
   /// The name of the cluster.
   std::string cluster;
   /// The name of this node.
@@ -88,9 +90,9 @@ struct node_context {
   /// The node's interfaces to time, randomness and I/O.
   understudy::ports ports;
   /// The node's Prometheus metrics.
-  std::shared_ptr<understudy::metrics> metrics;
+  std::shared_ptr<understudy::metrics> metrics = std::make_shared<understudy::metrics>();
   /// Maps the destination keys of incoming frames (serialized messages) to this node's actors.
-  std::shared_ptr<understudy::actor_registry> registry;
+  std::shared_ptr<actor_registry> registry = std::make_shared<actor_registry>();
   /// The conditions that the node's actors add to its status.
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// What this node has learned about the cluster.
@@ -102,25 +104,23 @@ struct node_context {
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
   mutable std::shared_ptr<entities::entity_host> entity_host;
-  /// The node's memory use and limit. Null if the node has no memory limit.
+  /// The node's memory use and limit.
   std::shared_ptr<memory_limit> memory;
   /// The node's disk space and reserve. The program sets this member once, before any actor
-  /// starts. May be null.
+  /// starts.
   mutable std::shared_ptr<disk_limit> disk_space;
-  /// Records the node's requests and events for the metrics and the dashboard. May be null.
+  /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// Samples traces, and passes their spans on. The program sets this member once, before any
   /// actor starts. Null if tracing is off.
   mutable std::shared_ptr<understudy::tracer> tracer;
-  /// Counts and logs the bugs in the application's handlers.
-  std::shared_ptr<handler_error_log> handler_errors = std::make_shared<handler_error_log>();
   /// Shares the event loop among the client requests of all replicas. Null until the first request.
   /// Only the event loop accesses this member.
   mutable std::shared_ptr<request_scheduler> scheduler;
 
   /// Returns the current users, or null if every client has all rights.
   std::shared_ptr<const user_table> current_users() const;
-  /// Returns user_directory::withdrawal_count(), or 0 if `users` is null.
+  /// Returns user_directory::withdrawal_count().
   std::uint64_t withdrawal_count() const;
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
@@ -143,6 +143,9 @@ struct node_context {
   /// the median of the other clocks. A negative result means that the clock is behind. Returns 0 if
   /// the clock of `node` is unknown or no other clock is known.
   std::int64_t clock_offset_ms(node_id node) const;
+
+  /// See handler_error_log::report().
+  void report_handler_error(const std::string& handler, const std::string& cause) const;
 
   /// @internal Lets the simulator check that `size()` returns to 0 once the node is at rest, for as
   ///   long as the caller keeps the result. Returns null in a live node.

@@ -198,7 +198,7 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
                             ? is_well_formed(schema, request)
                             : cause.reason == message::Reason::INTERNAL_ERROR;
     if (!is_bug) return cause;
-    node.handler_errors->report(node, handler, cause.text);
+    node.report_handler_error(handler, cause.text);
     return {message::Reason::INTERNAL_ERROR,
             "internal error in " + handler + "; the log of node " + node.name + " has the cause"};
   }

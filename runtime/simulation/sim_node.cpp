@@ -84,10 +84,8 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       process,
       std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))));
   context->ports.http = world_.options().http;
-  context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
-  context->registry = std::make_shared<understudy::actor_registry>();
   context->ports.inspector = std::make_shared<understudy::replica_inspector>();
   context->ports.observer = process->observer = std::make_shared<observer_port>(process);
   context->memory = std::make_shared<memory_limit>(

@@ -66,9 +66,7 @@ manual_node::manual_node(const std::string& name) {
   context->ports.log = log_;
   context->ports.network = network_;
   context->ports.executor = executor_;
-  context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(clock_, context->metrics);
-  context->registry = std::make_shared<understudy::actor_registry>();
   node_ = std::move(context);
 }
 

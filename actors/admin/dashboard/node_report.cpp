@@ -136,11 +136,9 @@ void write_report_details(message::NodeReport::Builder out, const node_context& 
                           const child_registry& root) {
   if (cursor.incarnation != node.incarnation) cursor = {node.incarnation};
   cursor.write(out.initFrom());
-  if (node.telemetry) {
-    write_totals(out, *node.telemetry);
-    cursor.second = write_requests(out, *node.telemetry, cursor.second);
-    cursor.event = write_events(out, *node.telemetry, cursor.event);
-  }
+  write_totals(out, *node.telemetry);
+  cursor.second = write_requests(out, *node.telemetry, cursor.second);
+  cursor.event = write_events(out, *node.telemetry, cursor.event);
   cursor.write(out.initTo());
   write_actors(out, root);
   auto list = out.initOutages(static_cast<unsigned>(outages.size()));

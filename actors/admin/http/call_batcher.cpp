@@ -47,7 +47,7 @@ http_response unconverted_response(bool is_read_only, const std::string& cause) 
 /// Returns the size of the largest JSON reply. Replies are converted one at a time, and the server
 /// holds two copies of a response.
 std::size_t json_reply_bytes_max(const node_context& node) {
-  if (!node.memory) return SIZE_MAX;
+  if (!node.memory->is_limited()) return SIZE_MAX;
   return std::min(std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20),
                   node.memory->account()->left_for(memory_use::http_responses) / 2);
 }

@@ -75,9 +75,8 @@ bool http_access::restrict_to_role(submit_options& options, bool is_replicated) 
 
 http_response http_access::refuse(std::string_view needed) const {
   const bool is_anonymous = client_.user.empty();
-  if (node_->access.users)
-    node_->access.users->report(is_anonymous ? denial::login_required : denial::not_permitted,
-                                "http", peer_, client_.user);
+  node_->access.users->report(is_anonymous ? denial::login_required : denial::not_permitted, "http",
+                              peer_, client_.user);
   auto response = http_failure(
       is_anonymous ? 401 : 403, "rejected", "notPermitted",
       "the request needs " + std::string{needed} +

@@ -178,7 +178,6 @@ http_response metrics_response(std::string text, const std::string& local_node,
 void describe_program(const node_context& node, const std::string& name,
                       const std::string& application_version,
                       const std::vector<service>& services) {
-  if (!node.telemetry) return;
   node.metrics
       ->make_gauge("understudy_build_info", "Always 1. The labels describe the node's program",
                    {{"node", node.name},

@@ -26,10 +26,6 @@ std::optional<resource_usage> file_system_usage(const node_context& node) {
   return resource_usage{space.total - space.available, space.total};
 }
 
-bool is_at_disk_reserve(const node_context& node) {
-  return node.disk_space && node.disk_space->is_exhausted();
-}
-
 void fill_usage(message::NodeStatus::Usage::Builder out, resource_usage usage, bool exhausted) {
   out.setUsed(usage.used);
   out.setLimit(usage.limit);
@@ -60,14 +56,14 @@ void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit
 }  // namespace
 
 void add_resource_status(const node_context& node, message::NodeStatus::Builder status) {
-  if (node.memory) {
+  if (node.memory->is_limited()) {
     const auto memory = node.memory->status();
     fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);
     fill_memory_holders(status, *node.memory);
   }
   const auto disk = file_system_usage(node);
   if (!disk) return;
-  bool is_disk_full = is_at_disk_reserve(node);
+  bool is_disk_full = node.disk_space->is_exhausted();
   for (const auto service : status.asReader().getServices()) is_disk_full |= service.getDiskFull();
   fill_usage(status.initDisk(), *disk, is_disk_full);
   if (node.ports.loop == nullptr) return;  // A simulated node has no descriptors.
@@ -79,7 +75,7 @@ void update_resource_metrics(const node_context& node) {
   const auto set = [&](const char* metric, const char* help, std::uint64_t value) {
     node.metrics->make_gauge(metric, help).set(static_cast<double>(value));
   };
-  if (node.memory) {
+  if (node.memory->is_limited()) {
     const auto memory = node.memory->status();
     set("understudy_memory_used_bytes", "Resident memory, without the memory of deleted records",
         memory.sample.used);
@@ -108,9 +104,9 @@ std::string readiness_warning(const node_context& node, const std::string& full_
   std::vector<std::string> warnings;
   if (!full_services.empty())
     warnings.push_back("disk full: " + full_services);
-  else if (is_at_disk_reserve(node))
+  else if (node.disk_space->is_exhausted())
     warnings.emplace_back("disk full: only the reserve is left");
-  const auto memory = node.memory ? node.memory->status() : memory_status{};
+  const auto memory = node.memory->status();
   if (memory.exhausted)
     warnings.push_back("memory limit reached: " + mebibytes_text(memory.sample.used) + " of " +
                        mebibytes_text(memory.sample.limit) + " used");

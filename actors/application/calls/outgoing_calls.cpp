@@ -247,7 +247,7 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   using message::Reason;
   auto& to = ended.to;
   const auto now = proxy_.now();
-  if (const auto type = ended.request.counted_as; type && node().telemetry) {
+  if (const auto type = ended.request.counted_as) {
     const auto [series, is_new] = to.series.try_emplace(*type);
     if (is_new) series->second = node().telemetry->series_of_type(to.name, *type);
     const request_sample sample{series->second, result_of(outcome.kind, outcome.reason),

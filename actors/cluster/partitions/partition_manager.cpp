@@ -261,7 +261,7 @@ class partition_manager final : public supervisor {
             : wanted.type != kind::replica && (!partition.stored || partition.stored->has_files);
     partition.started = wanted;
     update_directory(index);
-    if (ends_replica && node().disk_space)
+    if (ends_replica)
       node().disk_space->erase_replica(replica_key(definition.name(), partition.id));
     if (ends_replica && definition.name() != metadata_group_name)
       report_deletion(node(), definition.name(), partition.id, environment_->on_commit);

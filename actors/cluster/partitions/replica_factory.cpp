@@ -9,6 +9,7 @@
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 
@@ -17,11 +18,6 @@
 namespace understudy {
 
 namespace {
-
-/// Shrinks the bound of a buffer to fit the node's memory limit.
-void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
-  if (node.memory) buffer_bytes = node.memory->buffer_bytes(buffer_bytes);
-}
 
 /// Returns true if the group `name` is older than the node's directory. The metadata group may
 /// start empty nevertheless, because its controller then commits the view that the node has found.
@@ -46,7 +42,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .on_commit = environment.on_commit,
       .move_budget = environment.move_budget};
   if (node.access.settings) made.limits.snapshot_rate = node.access.settings->snapshot_rate();
-  fit_to_memory(node, made.limits.uncommitted_bytes);
+  made.limits.uncommitted_bytes = node.memory->buffer_bytes(made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
   if (environment.adjust_limits && definition.name() != metadata_group_name)
     environment.adjust_limits(made.limits);
@@ -72,16 +68,14 @@ class quiet_sink final : public log_sink {
 };
 
 /// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
-/// the limits on memory and disk, so that a full cluster can grow. Its metrics are not
-/// exported, and its events have the level `debug`, because they would duplicate the events of the
-/// application's services.
+/// the limits on memory and disk, so that a full cluster can grow. Its metrics are not exported,
+/// and its events have the level `debug`, because they would duplicate those of the services.
 node_ptr metadata_context(const node_context& node) {
   auto context = std::make_shared<node_context>(node);
   context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
   context->metrics = std::make_shared<metrics>();
-  context->memory = nullptr;
-  context->disk_space = nullptr;
-  context->telemetry = nullptr;
+  context->memory = std::make_shared<memory_limit>();
+  context->disk_space = std::make_shared<disk_limit>();
   return context;
 }
 
@@ -182,7 +176,8 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                     (assigned && assigned->is_bootstrapped);
     if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
     made.limits.log.redo = environment.redo;
-    fit_to_memory(*node, made.limits.pending_request_bytes);
+    made.limits.pending_request_bytes =
+        node->memory->buffer_bytes(made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;
   };

@@ -100,7 +100,6 @@ status name_waiter::serve_probes() {
   context->name = node_.name;
   context->ports.clock = std::make_shared<live_clock>(system_.actors());
   context->ports.log = log_;
-  context->metrics = std::make_shared<metrics>();
   if (!node_.tls.empty()) {
     const auto opened = certificate_store::open(node_.tls, node_certificate_name(config_, node_));
     if (!opened) return opened.error();

@@ -192,7 +192,7 @@ void role_base::finish_when_idle() {
 }
 
 void role_base::publish_size() {
-  if (!node().disk_space || !store_->snapshots) return;
+  if (!store_->snapshots) return;
   const auto& records = *store_->state;
   const bool is_in_memory = store_->state->persistence() == nullptr;
   const auto* snapshot = store_->snapshots->newest();

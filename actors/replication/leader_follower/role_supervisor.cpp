@@ -34,24 +34,23 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   if (const auto assigned = spec.current_assignment()) spec.added_at = assigned->since(node->id);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
   spec.handler_times = {*node, spec.service.name()};
-  spec.commit_times = commit_histogram(node->metrics.get(), spec.service.name());
+  spec.commit_times = commit_histogram(*node->metrics, spec.service.name());
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
 }
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : basic_role_supervisor(config, std::move(node), {"service", group->name}, role::follower),
       group_(std::move(group)) {
-  if (const auto& registry = this->node().metrics) {
-    const metrics::labels labels{{"service", group_->service.name()}};
-    elections_started_ =
-        registry->make_counter("understudy_elections_started_total",
-                               "Times that a replica of this node became a candidate", labels);
-    elections_won_ =
-        registry->make_counter("understudy_elections_won_total",
-                               "Times that a replica of this node became the leader", labels);
-    leader_partitions_ = registry->make_gauge(
-        "understudy_leader_partitions", "Partitions of the service that this node leads", labels);
-  }
+  const auto& registry = this->node().metrics;
+  const metrics::labels labels{{"service", group_->service.name()}};
+  elections_started_ =
+      registry->make_counter("understudy_elections_started_total",
+                             "Times that a replica of this node became a candidate", labels);
+  elections_won_ =
+      registry->make_counter("understudy_elections_won_total",
+                             "Times that a replica of this node became the leader", labels);
+  leader_partitions_ = registry->make_gauge(
+      "understudy_leader_partitions", "Partitions of the service that this node leads", labels);
   // No role runs while the store is being opened. In that case on_store_opened() quits.
   set_stop_handler([this] { post(current_actor(), stop_request{}); });
 }

@@ -232,7 +232,7 @@ class leader final : public node_actor {
   request_queue requests_;
   multi_writer::write_quorum write_quorum_{
       [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
-      commit_histogram(node().metrics.get(), group_.service.name())};
+      commit_histogram(*node().metrics, group_.service.name())};
   std::optional<multi_writer::request_router> router_;
   std::string foreign_cluster_reason_;  ///< Why this node seems to belong to another cluster.
 };

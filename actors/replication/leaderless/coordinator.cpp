@@ -405,7 +405,7 @@ class coordinator final : public node_actor, public parent_actor {
 
   multi_writer::write_quorum write_quorum_{
       [this](node_id client, const frame& reply) { (void)node().send(client, reply); },
-      commit_histogram(node().metrics.get(), group_.service.name())};
+      commit_histogram(*node().metrics, group_.service.name())};
   client_acks client_acks_{*this};
 };
 

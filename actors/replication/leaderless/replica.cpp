@@ -102,8 +102,7 @@ class replica final : public node_actor {
   /// Returns true if check_disks() rejects the writes that need a quorum.
   bool is_majority_at_disk_reserve() const {
     const auto& replicas = group_.replicas();
-    return node().disk_space &&
-           2 * node().disk_space->find_shortage(replicas, 0, false).size() >= replicas.size();
+    return 2 * node().disk_space->find_shortage(replicas, 0, false).size() >= replicas.size();
   }
 
   void send_status(const report_status& command) {

@@ -370,18 +370,16 @@ std::string replica_core::catch_up_reason() const {
 }
 
 bool replica_core::is_disk_degraded() const {
-  const auto& space = self_.node().disk_space;
-  return missed_vector_ || (space && space->is_exhausted()) ||
+  return missed_vector_ || self_.node().disk_space->is_exhausted() ||
          (open_ && open_->data->log().is_full());
 }
 
 void replica_core::report_disk_and_metrics() {
   const auto& node = self_.node();
   const auto& records = open_->data->records();
-  if (node.disk_space)
-    node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
-                                      records.usage().bytes, records.size(),
-                                      open_->data->log().changes().disk_bytes());
+  node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
+                                    records.usage().bytes, records.size(),
+                                    open_->data->log().changes().disk_bytes());
   if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
       was_full != disk_full_)
     log_event("the disk of " + node.name +

@@ -152,7 +152,7 @@ void count_conflict(const node_context& node, const group& replica_group,
                      "Conflicts between concurrent writes to the same record",
                      replica_group.labels({{"kind", kind}}))
       .add();
-  if (node.telemetry) node.telemetry->record_conflict(replica_group.service.name());
+  node.telemetry->record_conflict(replica_group.service.name());
   node.ports.log->write(severity::debug, "conflict",
                         {{"service", replica_group.name()},
                          {"kind", kind},

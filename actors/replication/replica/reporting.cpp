@@ -74,11 +74,10 @@ metrics::labels group_labels(const std::string& service, const partition_id& par
   return extra;
 }
 
-metrics::histogram commit_histogram(metrics* registry, const std::string& service) {
-  if (registry == nullptr) return {};
-  return registry->make_histogram("understudy_commit_duration_seconds",
-                                  "Time until a batch of writes is durable on its quorum",
-                                  {{"service", service}});
+metrics::histogram commit_histogram(metrics& registry, const std::string& service) {
+  return registry.make_histogram("understudy_commit_duration_seconds",
+                                 "Time until a batch of writes is durable on its quorum",
+                                 {{"service", service}});
 }
 
 void update_loss_metrics(metrics& registry, const metrics::labels& base_labels,

@@ -49,9 +49,8 @@ void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log
 /// Returns the metric labels of one partition of a service, merged with `extra`.
 metrics::labels group_labels(const std::string& service, const partition_id& partition,
                              metrics::labels extra = {});
-/// Returns the histogram of commit times that all partitions of `service` share. `registry` may be
-/// null.
-metrics::histogram commit_histogram(metrics* registry, const std::string& service);
+/// Returns the histogram of commit times that all partitions of `service` share.
+metrics::histogram commit_histogram(metrics& registry, const std::string& service);
 /// Sets the lost-write gauges, one per kind of loss, from the loss journal. `base_labels` are the
 /// partition's labels.
 void update_loss_metrics(metrics& registry, const metrics::labels& base_labels,

@@ -12,14 +12,13 @@ namespace kv {
 
 class command_meter {
  public:
-  /// `recorder` may be null, in which case nothing is counted.
   explicit command_meter(std::shared_ptr<understudy::telemetry> recorder)
       : recorder_(std::move(recorder)), series_(commands().size()) {}
 
   /// Returns the series of `spec`, which must be an element of commands().
   understudy::request_series series_of(const command& spec) {
     auto& found = series_[static_cast<std::size_t>(&spec - commands().data())];
-    if (found.is_none() && recorder_) found = recorder_->series("kv", spec.name);
+    if (found.is_none()) found = recorder_->series("kv", spec.name);
     return found;
   }
 
@@ -27,7 +26,6 @@ class command_meter {
   /// command.
   void record(const command* spec, understudy::request_result result,
               understudy::duration latency = {}) {
-    if (!recorder_) return;
     const understudy::request_sample sample{
         spec != nullptr ? series_of(*spec) : recorder_->series("kv"), result, latency};
     recorder_->record({&sample, 1});

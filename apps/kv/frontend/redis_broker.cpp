@@ -61,14 +61,14 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.replication = options_.replication;
   server_.started_at = node->ports.clock->now();
   server_.now = [this] { return local_node()->ports.clock->now(); };
-  if (node->memory) server_.memory = [memory = node->memory] { return memory->status().sample; };
+  if (node->memory->is_limited())
+    server_.memory = [memory = node->memory] { return memory->status().sample; };
   server_.for_each_session = [this](const std::function<void(const session&)>& visit) {
     clients_.for_each_attached(
         [&](redis_client& client) { visit(client.protocol.client_session()); });
   };
   server_.report_denial = [this](understudy::denial reason, const session& client) {
-    if (const auto& users = local_node()->access.users)
-      users->report(reason, "redis", client.peer, client.login.user);
+    local_node()->access.users->report(reason, "redis", client.peer, client.login.user);
   };
   server_.report_refusal = [this](const command* spec, understudy::request_result result) {
     meter_.record(spec, result);

@@ -53,7 +53,7 @@ void disk_limit::erase_replica(actor_key replica) {
 
 void disk_limit::measure() {
   unmeasured_bytes_ = 0;
-  usage_.space = storage_->space();
+  if (storage_) usage_.space = storage_->space();
 }
 
 /// A fast client fills a reserve between two heartbeats, so the peer is assumed to have used as

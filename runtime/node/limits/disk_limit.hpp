@@ -26,6 +26,8 @@ class disk_limit {
   /// Returns disk_usage::log_reserve for a node of `config`.
   static std::int64_t log_reserve_of(const cluster_config& config);
 
+  /// Creates the form without a limit, which measures no disk and always has room.
+  disk_limit() = default;
   disk_limit(node_id self, std::shared_ptr<disk> storage, std::int64_t log_reserve);
 
   /// Records the size of the local replica `replica`. `memory_records` is the number of its records
@@ -64,8 +66,8 @@ class disk_limit {
   void measure();
   std::int64_t room_of(node_id node) const;
 
-  const node_id self_;
-  const std::shared_ptr<disk> storage_;
+  const node_id self_{};
+  const std::shared_ptr<disk> storage_{};
   disk_usage usage_;
   replica_sizes replicas_;
   bool has_largest_shrunk_ = false;

@@ -119,8 +119,8 @@ std::int64_t memory_account::borrowed_part(memory_use use, std::int64_t bytes) c
 }
 
 std::shared_ptr<memory_account> memory_account_of(const node_context* node) {
-  if (node != nullptr && node->memory) return node->memory->account();
-  return std::make_shared<memory_account>(std::uint64_t{8} << 30);
+  if (node != nullptr && node->memory->is_limited()) return node->memory->account();
+  return std::make_shared<memory_account>(unlimited_account_bytes);
 }
 
 memory_claim::memory_claim(std::shared_ptr<memory_account> account, memory_use use)

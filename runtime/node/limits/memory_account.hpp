@@ -92,8 +92,10 @@ class memory_account {
   std::array<std::atomic<std::int64_t>, memory_use_count> held_{};
 };
 
-/// Returns the account of `node`. A null node, or a node without a memory limit, gets a new account
-/// for a limit of 8 GiB.
+/// The limit from which the buffers of a node without a memory limit derive their bounds.
+inline constexpr std::uint64_t unlimited_account_bytes = std::uint64_t{8} << 30;
+
+/// Returns the account of `node`. A null node, or a node without a limit, gets a new account.
 std::shared_ptr<memory_account> memory_account_of(const node_context* node);
 
 /// The bytes of one buffer in an account, until the claim is destroyed. One thread at a time may

@@ -68,6 +68,9 @@ std::string mebibytes_text(std::uint64_t bytes) {
   return std::to_string(bytes >> 20) + " MiB";
 }
 
+memory_limit::memory_limit()
+    : sample_{.limit = unlimited_account_bytes}, status_{{.limit = UINT64_MAX}} {}
+
 memory_limit::memory_limit(std::string node, std::shared_ptr<memory_probe> probe)
     : node_(std::move(node)),
       probe_(std::move(probe)),
@@ -102,6 +105,7 @@ std::int64_t memory_limit::room_of(const peer_memory& other) const {
 }
 
 std::optional<std::string> memory_limit::find_shortage(const memory_request& write) {
+  if (!is_limited()) return std::nullopt;
   unmeasured_bytes_ += write.bytes + write_overhead_bytes;
   // Measure before each rejection, so that the write after a delete succeeds.
   if (unmeasured_bytes_ >= measure_interval_bytes || room() <= 0) measure();
@@ -116,6 +120,7 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 /// down.
 std::optional<std::string> memory_limit::find_full_key_share(
     std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const {
+  if (!is_limited()) return std::nullopt;
   const auto has_room = [&](std::uint64_t held, const memory_report& node) {
     return rules::has_room_for_key(held, rules::usable_key_bytes(node, is_delete), owned);
   };
@@ -130,6 +135,7 @@ std::optional<std::string> memory_limit::find_full_key_share(
 }
 
 std::string memory_limit::poll() {
+  if (!is_limited()) return {};
   release_delivered_replies();
   measure();
   memory_status next{sample_, room() <= 0};
@@ -177,12 +183,13 @@ void memory_limit::on_peer_removed(node_id id) {
 /// Small records take up to three times their size in a snapshot. All partitions of the node may
 /// load snapshots at the same time, so the room must also hold all records of the node.
 bool memory_limit::fits_second_copy(std::uint64_t snapshot_bytes) {
+  if (!is_limited()) return true;
   measure();
   return rules::memory_room(sample_) > signed_bytes(std::max(3 * snapshot_bytes, sample_.records));
 }
 
 void memory_limit::release_free_memory() {
-  probe_->release_free_memory();
+  if (is_limited()) probe_->release_free_memory();
 }
 
 memory_status memory_limit::status() const {
@@ -200,6 +207,7 @@ std::size_t memory_limit::request_bytes(std::size_t usual) const {
 }
 
 void memory_limit::track_replies(const std::vector<frame>& replies) {
+  if (!is_limited()) return;
   const auto is_large = [](const frame& each) { return each.size() >= small_reply_bytes; };
   if (std::ranges::any_of(replies, is_large)) release_delivered_replies();
   for (const auto& each : replies) {
@@ -210,6 +218,7 @@ void memory_limit::track_replies(const std::vector<frame>& replies) {
 }
 
 std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes) {
+  if (!is_limited()) return SIZE_MAX;
   const auto bytes_max = reply_memory_.limit();
   const auto bound = reply_memory_.bound();
   const bool is_ample = bytes_max == bound;

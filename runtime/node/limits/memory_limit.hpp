@@ -91,8 +91,12 @@ std::string mebibytes_text(std::uint64_t bytes);
 /// The memory limit of one node, and the latest reports of the node's peers.
 class memory_limit {
  public:
+  /// Creates the form without a limit, which measures nothing and admits everything.
+  memory_limit();
   /// `node` is the name of the local node, for messages.
   memory_limit(std::string node, std::shared_ptr<memory_probe> probe);
+  /// Returns false for the form without a limit.
+  bool is_limited() const { return probe_ != nullptr; }
 
   /// Returns the reason why a replica has no memory for `write`, or nullopt if all replicas have.
   std::optional<std::string> find_shortage(const memory_request& write);

@@ -69,6 +69,7 @@ bool user_directory::may_log_denial() const {
 
 void user_directory::report(denial reason, const char* protocol, const std::string& peer,
                             const std::string& user) const {
+  if (!registry_) return;
   constexpr const char* names[] = {"login_required", "login_failed", "not_permitted"};
   const char* name = names[static_cast<std::size_t>(reason)];
   registry_

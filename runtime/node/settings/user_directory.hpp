@@ -35,6 +35,8 @@ inline constexpr char rights_withdrawn_text[] =
 /// The users of one node. Thread-safe.
 class user_directory {
  public:
+  /// Creates a directory that gives every client all rights, and reports nothing.
+  user_directory() = default;
   /// Creates a directory that gives every client all rights.
   user_directory(std::shared_ptr<const clock> time, std::shared_ptr<log_sink> log,
                  std::shared_ptr<metrics> registry)

@@ -15,9 +15,7 @@ class handler_timer {
   /// Creates a timer that measures nothing.
   handler_timer() = default;
   /// Creates a timer that records into the histogram that all partitions of `service` share.
-  handler_timer(const node_context& node, const std::string& service) {
-    if (!node.metrics) return;
-    clock_ = node.ports.clock;
+  handler_timer(const node_context& node, const std::string& service) : clock_(node.ports.clock) {
     histogram_ = node.metrics->make_histogram("understudy_handler_duration_seconds",
                                               "Run time of the service's request handlers, sampled",
                                               {{"service", service}});

@@ -75,6 +75,8 @@ struct telemetry::impl {
     std::map<std::uint64_t, request_series> by_type_id;
   };
 
+  std::int64_t wall_ms() const { return time ? time->wall_ms() : 0; }
+
   service_index& index_of(std::string_view service) {
     const auto found = services.find(service);
     return found != services.end() ? found->second : services[std::string{service}];
@@ -130,10 +132,12 @@ struct telemetry::impl {
 
 telemetry::telemetry(std::shared_ptr<const clock> time, std::shared_ptr<metrics> registry)
     : impl_(std::make_unique<impl>()) {
-  impl_->started_ms = time->wall_ms();
   impl_->time = std::move(time);
+  impl_->started_ms = impl_->wall_ms();
   impl_->registry = std::move(registry);
 }
+
+telemetry::telemetry() : telemetry(nullptr, std::make_shared<metrics>()) {}
 
 telemetry::~telemetry() = default;
 
@@ -159,7 +163,7 @@ std::map<std::int64_t, request_table> telemetry::history(std::int64_t first_seco
     seconds.push_back(impl_->copy_open_second());
     for (const auto& each : impl_->all) labels.push_back(each.label);
   }
-  const auto now = impl_->time->wall_ms() / 1000;
+  const auto now = impl_->wall_ms() / 1000;
   first_second = std::max(first_second, now - history_seconds + 1);
   std::map<std::int64_t, request_table> result;
   for (const auto& each : seconds)
@@ -207,7 +211,7 @@ std::string telemetry::type_name(std::string_view service, std::uint64_t type_id
 
 void telemetry::record(std::span<const request_sample> samples) {
   const std::lock_guard lock{impl_->mutex};
-  impl_->advance_to(impl_->time->wall_ms() / 1000);
+  impl_->advance_to(impl_->wall_ms() / 1000);
   for (const auto& each : samples) {
     if (each.series.is_none()) continue;
     auto& target = impl_->all.at(each.series.value - 1u);
@@ -222,14 +226,14 @@ void telemetry::record(std::span<const request_sample> samples) {
 
 void telemetry::record_opening(request_series series) {
   const std::lock_guard lock{impl_->mutex};
-  impl_->advance_to(impl_->time->wall_ms() / 1000);
+  impl_->advance_to(impl_->wall_ms() / 1000);
   ++impl_->all.at(series.value - 1u).open.opened;
 }
 
 /// A flow that waits for nothing ends its request within the call, which already has a latency.
 void telemetry::record_late_reply(request_series series, duration latency) {
   const std::lock_guard lock{impl_->mutex};
-  impl_->advance_to(impl_->time->wall_ms() / 1000);
+  impl_->advance_to(impl_->wall_ms() / 1000);
   auto& stats = impl_->all.at(series.value - 1u).open;
   ++stats.closed;
   if (latency > duration{}) stats.latency.add(latency);
@@ -251,7 +255,7 @@ void telemetry::record_event(std::string_view kind, std::string_view text) {
   while (length > 0 && length < text.size() && (text[length] & 0xc0) == 0x80) --length;
   const std::lock_guard lock{impl_->mutex};
   auto& retained = impl_->events_by_kind[std::string{kind}];
-  retained.push_back({++impl_->event_count, impl_->time->wall_ms(), std::string{kind},
+  retained.push_back({++impl_->event_count, impl_->wall_ms(), std::string{kind},
                       std::string{text.substr(0, length)}});
   if (retained.size() > events_per_kind_max) retained.pop_front();
 }

@@ -13,6 +13,7 @@
 /// Each call of record() takes a lock, so frontends record a batch at a time through
 /// `request_meter`. A reader holds the lock only while copying pointers and the current second.
 
+#include "runtime/node/telemetry/handler_error_log.hpp"
 #include "runtime/node/telemetry/latency_histogram.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/node/telemetry/request_result.hpp"
@@ -101,6 +102,8 @@ class telemetry {
   /// The length at which the text of an event is cut.
   static constexpr std::size_t event_bytes_max = 512;
 
+  /// Creates a silent recorder, which has no clock and exports nothing.
+  telemetry();
   /// Creates a recorder that also exports the requests to `registry`.
   telemetry(std::shared_ptr<const clock> time, std::shared_ptr<metrics> registry);
   ~telemetry();
@@ -142,6 +145,9 @@ class telemetry {
   void record_conflict(const std::string& service);
   /// Appends an event. Truncates `text` to `event_bytes_max`.
   void record_event(std::string_view kind, std::string_view text);
+
+  /// Counts and logs the bugs in the application's handlers.
+  handler_error_log handler_errors;
 
  private:
   struct impl;

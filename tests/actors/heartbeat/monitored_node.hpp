@@ -72,8 +72,6 @@ struct monitored_node {
     context->ports.clock = time;
     context->ports.network = net;
     context->ports.log = log;
-    context->metrics = std::make_shared<understudy::metrics>();
-    context->registry = std::make_shared<understudy::actor_registry>();
     node = context;
   }
 

@@ -29,7 +29,6 @@ struct StallDetector : testing::Test {
     context->name = "a";
     context->ports.clock = time;
     context->ports.log = log;
-    context->metrics = std::make_shared<understudy::metrics>();
     node = context;
     detector.on_loop_iteration(time->now());
     advance_and_check();

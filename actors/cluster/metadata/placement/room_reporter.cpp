@@ -10,7 +10,7 @@ namespace understudy::metadata {
 
 node_room measure_room(const node_context& node) {
   node_room room{.disk = node.disk_space->usage(), .replicas = node.disk_space->replicas()};
-  if (!node.memory) return room;
+  if (!node.memory->is_limited()) return room;
   const auto sample = node.memory->status().sample;
   room.memory = rules::memory_room(sample);
   // The replicas do not know how much their allocator rounds up, but the node knows the total.
@@ -27,7 +27,7 @@ node_room measure_room(const node_context& node) {
 
 void set_memory_aside(const node_context& node) {
   const auto view = node.view();
-  if (!node.memory || view->find(node.id) == nullptr || view->find(node.id)->is_witness) return;
+  if (view->find(node.id) == nullptr || view->find(node.id)->is_witness) return;
   const auto& sizes = node.disk_space->replicas();
   std::int64_t missing = 0;
   for (const auto& [name, group] : view->placements) {

@@ -41,7 +41,6 @@ void report_change(leader_actor* self, const tracked_follower& follower, sync_ch
 }  // namespace
 
 void update_gauge(leader_actor* self) {
-  if (!self->node().metrics) return;
   const auto& followers = self->state.followers;
   const auto in_sync_count = std::count_if(followers.begin(), followers.end(),
                                            [](auto& f) { return f.sync.is_in_sync(); });

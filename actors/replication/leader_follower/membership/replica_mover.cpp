@@ -31,8 +31,7 @@ std::uint8_t percent_copied(leader_actor* self, const tracked_follower& learner)
 }
 
 bool lacks_room(leader_actor* self, node_id node) {
-  const auto& space = self->node().disk_space;
-  return space && !space->find_shortage({&node, 1}, 0, false).empty();
+  return !self->node().disk_space->find_shortage({&node, 1}, 0, false).empty();
 }
 
 /// Returns why `learner` is not ready for the promotion, or an empty string.

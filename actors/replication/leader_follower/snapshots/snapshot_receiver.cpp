@@ -104,9 +104,8 @@ void reopen_from(follower_actor* self, const loaded_snapshot& snapshot) {
 /// Returns true if the follower can build the new state next to the state in use.
 bool fits_second_state(follower_actor* self, std::uint64_t snapshot_bytes) {
   auto& records = *self->store().state;
-  const auto& memory = self->node().memory;
-  return !memory || records.persistence() != nullptr || records.empty() ||
-         memory->fits_second_copy(snapshot_bytes);
+  return records.persistence() != nullptr || records.empty() ||
+         self->node().memory->fits_second_copy(snapshot_bytes);
 }
 
 /// Loads the complete file in the background, and then installs the snapshot.

@@ -104,8 +104,7 @@ move_report move_participant::copy_records() {
   const auto percent = percent_of(log.durable_vector(), wanted);
   if (sources < intersecting_count(group_.replicas().size()))
     return waiting(waiting_for(group_.replicas()), percent);
-  const auto& space = self_.node().disk_space;
-  if (log.is_full() || (space && space->is_exhausted()))
+  if (log.is_full() || self_.node().disk_space->is_exhausted())
     return waiting("the disk of " + self_.node().name + " is full", percent);
   step_.copy.update(wanted, self_.now(), [&](const crdt::version_vector& target) {
     return log.durable_vector().covers(target);

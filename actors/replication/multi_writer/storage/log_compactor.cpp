@@ -15,7 +15,7 @@ constexpr duration pin_duration = std::chrono::seconds{10};
 }  // namespace
 
 bool log_compactor::is_disk_tight() const {
-  return store_.log().is_full() || (space_ && space_->is_exhausted());
+  return store_.log().is_full() || space_->is_exhausted();
 }
 
 /// The segment in which a snapshot begins is not freed.
@@ -35,10 +35,10 @@ bool log_compactor::has_work() {
                        growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
                        would_free_space());
   // The log grows by whole segments, and allocates the next segment in advance.
-  if (is_due && space_)
+  if (is_due)
     reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes +
                                                    2 * limits_.log.segment_bytes);
-  return is_due && (!space_ || reserved_space_);
+  return is_due && reserved_space_;
 }
 
 /// Encodes the chunk that starts at `slot`, and sets `slot` to the start of the next chunk.

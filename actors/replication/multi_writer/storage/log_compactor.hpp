@@ -13,9 +13,8 @@ namespace understudy::multi_writer {
 
 class log_compactor {
  public:
-  /// `space` may be null.
   log_compactor(store& local_store, const limits& sizes, std::shared_ptr<clock> time,
-                std::shared_ptr<disk_limit> space = {})
+                std::shared_ptr<disk_limit> space)
       : store_(local_store), limits_(sizes), clock_(std::move(time)), space_(std::move(space)) {}
 
   /// Returns true if a snapshot has unwritten chunks, or is due and fits on the disk.

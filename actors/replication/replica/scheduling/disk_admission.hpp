@@ -23,7 +23,7 @@ template <class View>
 std::optional<rejection> check_disks(const node_context& node, const View& view,
                                      std::uint64_t request_type,
                                      std::span<const node_id> replicas) {
-  if (!node.disk_space || !view.has_changes() || view.counts_as_delete()) return std::nullopt;
+  if (!view.has_changes() || view.counts_as_delete()) return std::nullopt;
   const auto is_majority_left = [&](const std::vector<node_id>& lacking) {
     return lacking.empty() || 2 * lacking.size() < replicas.size();
   };

@@ -9,7 +9,6 @@ std::optional<rejection> check_key_room(const node_context& node, const std::str
                                         const partition_id& partition, std::size_t owned,
                                         bool is_delete,
                                         const std::function<bool(node_id)>& is_replica) {
-  if (!node.memory) return std::nullopt;
   const auto full =
       node.memory->find_full_key_share(owned * partition.count, is_delete, is_replica);
   if (!full) return std::nullopt;

@@ -22,8 +22,7 @@ namespace understudy {
 /// Returns request_limits::bytes_max on `node`. A nearly full log entry that grows by this many
 /// bytes still fits into a frame of `frame_bytes`.
 inline std::size_t request_bytes_max(const node_context& node, std::size_t frame_bytes) {
-  const auto fitting = frame_bytes / 8 * 5;
-  return node.memory ? node.memory->request_bytes(fitting) : fitting;
+  return node.memory->request_bytes(frame_bytes / 8 * 5);
 }
 
 /// Calls execute(), with the room for the reply that `node` has at the moment. The other replies to
@@ -32,7 +31,7 @@ inline execution_result execute_within_memory(const service& target,
                                               message::Request::Reader request,
                                               record_view& records, const node_context& node,
                                               request_limits limits, std::size_t batch_bytes) {
-  if (node.memory) limits.reply_room = node.memory->reply_room(request.getUser(), batch_bytes);
+  limits.reply_room = node.memory->reply_room(request.getUser(), batch_bytes);
   auto result = execute(target, request, records, node, limits);
   if (limits.reply_room != SIZE_MAX)
     node.memory->use_reply_reserve(request.getUser(), result.reply.size());
@@ -41,7 +40,7 @@ inline execution_result execute_within_memory(const service& target,
 
 /// Returns `replies`, which reduce the room for further replies at `node` until they are delivered.
 inline std::vector<frame> track_replies(const node_context& node, std::vector<frame> replies) {
-  if (node.memory) node.memory->track_replies(replies);
+  node.memory->track_replies(replies);
   return replies;
 }
 

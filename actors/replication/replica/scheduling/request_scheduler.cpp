@@ -4,6 +4,7 @@
 
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "runtime/core/mutants.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -230,7 +231,7 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
   const auto bytes = batch->encoded.size();
   const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
   // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
-  const auto bytes_max = node.memory ? memory_.limit() : 2 * memory_.bound();
+  const auto bytes_max = node.memory->is_limited() ? memory_.limit() : 2 * memory_.bound();
   const bool is_full = memory_.bytes() >= bytes_max + reserve;
   const duration standing_wait_max = node.timing.request_timeout / 10;
   memory_.add(bytes);

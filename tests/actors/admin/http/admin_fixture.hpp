@@ -226,8 +226,6 @@ struct AdminApi : testing::Test {
     created->ports.clock = std::make_shared<understudy::live_clock>(system);
     created->ports.random = std::make_shared<understudy::live_random>();
     created->ports.log = std::make_shared<silent_log>();
-    created->metrics = std::make_shared<understudy::metrics>();
-    created->registry = std::make_shared<understudy::actor_registry>();
     created->ports.network = std::make_shared<reflecting_network>(created->registry);
     return created;
   }

@@ -50,7 +50,7 @@ class node {
     auto opened = store::open(ports_, name_, group_);
     if (!opened) throw std::runtime_error{opened.error().text};
     data = std::move(*opened);
-    compactor.emplace(*data, group_.limits, clock);
+    compactor.emplace(*data, group_.limits, clock, std::make_shared<disk_limit>());
     data->attach(test::new_owner(),
                  {[this] { compactor->compact(); },
                   [this](const failure& reason) { failures.push_back(reason.text); }});

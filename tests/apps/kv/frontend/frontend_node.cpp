@@ -55,8 +55,6 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->ports.clock = std::make_shared<understudy::live_clock>(system_.actors());
   node->ports.random = std::make_shared<understudy::live_random>();
   node->ports.log = log_;
-  node->metrics = std::make_shared<understudy::metrics>();
-  node->registry = std::make_shared<understudy::actor_registry>();
   node->ports.loop = system_.loop();
   node_ = node;
   caf::actor_config config{system_.loop()};

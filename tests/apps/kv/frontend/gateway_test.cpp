@@ -66,8 +66,6 @@ class Gateway : public testing::Test {
     context->ports.clock = std::make_shared<understudy::live_clock>(system_);
     context->ports.random = std::make_shared<understudy::live_random>();
     context->ports.log = std::make_shared<null_log>();
-    context->metrics = std::make_shared<understudy::metrics>();
-    context->registry = std::make_shared<understudy::actor_registry>();
     return context;
   }
 

@@ -149,7 +149,6 @@ TEST(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
   const test::test_authority authority;
   const auto node = std::make_shared<node_context>();
   node->ports.clock = std::make_shared<steady_time>();
-  node->metrics = std::make_shared<metrics>();
   node->access.certificates =
       test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
   auto listeners = test::value_or_throw(listen_on_all({"127.0.0.1", 0}, "admin"));

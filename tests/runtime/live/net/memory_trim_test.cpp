@@ -44,7 +44,6 @@ class full_memory final : public memory_probe {
 struct MemoryTrim : testing::Test {
   MemoryTrim() {
     node->ports.clock = std::make_shared<steady_time>();
-    node->metrics = std::make_shared<metrics>();
     node->memory = std::make_shared<memory_limit>("a", probe);
     (void)node->memory->poll();
   }

@@ -41,11 +41,11 @@ span make_call_span(const node_context& node, const std::string& service,
 std::optional<observed_call> observe_call(const node_context& node, const std::string& service,
                                           const execute_request& request) {
   if (!request.counted_as) return std::nullopt;
-  const auto parent =
-      node.tracer ? node.tracer->sample_call(request.options.traceparent) : trace_context{};
+  auto* const spans = node.entity_host->tracer();
+  const auto parent = spans ? spans->sample_call(request.options.traceparent) : trace_context{};
   if (!parent && !request.has_late_reply) return std::nullopt;
-  const auto own = parent ? node.tracer->start_span(parent) : trace_context{};
-  const auto start_ns = own ? node.tracer->read_clock().now_ns() : 0;
+  const auto own = parent ? spans->start_span(parent) : trace_context{};
+  const auto start_ns = own ? spans->read_clock().now_ns() : 0;
   auto on_outcome = [&node, &service, request, own, parent, start_ns,
                      started_at = node.ports.clock->now()](call_outcome result) {
     const auto outcome = outcome_for_client(request, result);
@@ -58,7 +58,7 @@ std::optional<observed_call> observe_call(const node_context& node, const std::s
       made.start_ns = start_ns;
       // The simulator can kill a process in the middle of the handler that has made the call.
       made.end_ns = start_ns + std::max(sample.latency, duration{}).count();
-      node.tracer->report(made);
+      node.entity_host->tracer()->report(made);
     }
     request.callback(std::move(result));
   };

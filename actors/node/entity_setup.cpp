@@ -180,8 +180,8 @@ void validate_entities(const app& application, const cluster_config& config) {
   }
 }
 
-app attach_entities(const app& application, const cluster_config& config, const node_context& node,
-                    bool records_crashes) {
+app attach_entities(const app& application, const cluster_config& config, node_context& node,
+                    std::shared_ptr<tracer> spans, bool records_crashes) {
   entities::entity_host::settings settings{
       .services = {},
       .actors = plain_actors_of(application),
@@ -192,6 +192,7 @@ app attach_entities(const app& application, const cluster_config& config, const 
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk,
                                                 records_crashes),
       .heartbeat = node.ports.busy_heartbeat,
+      .tracer = std::move(spans),
       .node = &node};
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());

@@ -5,6 +5,8 @@
 
 namespace understudy {
 
+class tracer;
+
 /// Returns true if the entities of `target` can run under leader-leader and leaderless replication.
 bool allows_several_writers(const service& target);
 
@@ -15,7 +17,7 @@ void validate_entities(const app& application, const cluster_config& config);
 
 /// Creates `node.entity_host`, and returns the node's copy of `application`. The copy's services
 /// have the built-in requests, and its commit hook also feeds the work indexes and the watch hub.
-app attach_entities(const app& application, const cluster_config& config, const node_context& node,
-                    bool records_crashes);
+app attach_entities(const app& application, const cluster_config& config, node_context& node,
+                    std::shared_ptr<tracer> spans, bool records_crashes);
 
 }  // namespace understudy

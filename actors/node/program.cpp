@@ -465,7 +465,7 @@ node_program make_program(const app& application, const cluster_config& config,
                          adjust_limits,
                          std::make_shared<const program_schemas>(
                              describe_stored_types(application.services, application.version))};
-  return [shared, records_crashes](caf::actor_system& system, const node_ptr& node) {
+  return [shared, records_crashes](caf::actor_system& system, const starting_node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
     auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
     if (!versions && versions.error().code == errc::invalid_config)
@@ -476,8 +476,9 @@ node_program make_program(const app& application, const cluster_config& config,
     auto plan = std::make_shared<node_plan>(shared);
     plan->complete_config = std::make_shared<const cluster_config>(complete);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
-    node->tracer = make_tracer(*node, shared.config->tracing, shared.application.on_span);
-    plan->application = attach_entities(shared.application, *shared.config, *node, records_crashes);
+    const auto spans = make_tracer(*node, shared.config->tracing, shared.application.on_span);
+    plan->application =
+        attach_entities(shared.application, *shared.config, *node, spans, records_crashes);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
     plan->rocks = rocks_engine_if_used(*shared.config, *node);

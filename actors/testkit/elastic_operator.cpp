@@ -29,7 +29,7 @@ status elastic_operator::init(std::string_view name) {
 }
 
 void elastic_operator::join(const std::string& name, const std::string& zone, bool as_witness) {
-  const auto start_with_view = [this](caf::actor_system& system, const node_ptr& node) {
+  const auto start_with_view = [this](caf::actor_system& system, const starting_node_ptr& node) {
     if (newest_->find(node->id) == nullptr)
       throw std::runtime_error{node->name + " is not a member of the cluster"};
     if (auto stored = load_view(*node->ports.disk); !stored) {

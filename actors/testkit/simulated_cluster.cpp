@@ -68,7 +68,7 @@ app_factory shared_app_factory(const app& application) {
 node_program per_start_program(const app_factory& factory, const app& first,
                                const cluster_config& config) {
   (void)make_program(first, config);  // Report errors now, not when a node starts.
-  return [factory, config](caf::actor_system& system, const node_ptr& node) {
+  return [factory, config](caf::actor_system& system, const starting_node_ptr& node) {
     return make_program(factory(), config)(system, node);
   };
 }
@@ -322,8 +322,7 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
     // The memory of a frozen node shows what would have followed if the handler had returned.
-    if (!context || !context->entity_host || !sim_.node(name).current_incarnation()->alive)
-      continue;
+    if (!context || !sim_.node(name).current_incarnation()->alive) continue;
     for (const auto& each : context->entity_host->services())
       for (std::uint32_t i = 0; i < each.partitions; ++i)
         each.index.with(i, [&](const entities::partition_work& work) {
@@ -345,7 +344,7 @@ std::string simulated_cluster::describe_pending_messages() const {
     for (auto& name : members(i)) names.insert(std::move(name));
   for (const auto& name : names) {
     const auto& context = sim_.node(name).context();
-    if (!context || !context->entity_host) continue;
+    if (!context) continue;
     for (const auto& each : context->entity_host->services()) {
       const auto total = each.index.status();
       if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
@@ -492,7 +491,7 @@ std::string simulated_cluster::singleton_node(std::string_view singleton) const 
   // An upgrade may have added the singleton.
   const auto is_known_to = [&](const std::string& name) {
     const auto& context = sim_.node(name).context();
-    return context && context->entity_host && context->entity_host->find_actor(singleton);
+    return context && context->entity_host->find_actor(singleton);
   };
   if (instruments_ && std::ranges::none_of(sim_.nodes(), is_known_to))
     require_actor(actors_, std::string{singleton});

@@ -101,7 +101,7 @@ class guard_node final : public understudy::node_assembly {
     return understudy::done{};
   }
 
-  caf::actor start(caf::actor_system& system, const node_ptr& node) override {
+  caf::actor start(caf::actor_system& system, const understudy::starting_node_ptr& node) override {
     // Anybody can forge "port unreachable". Only a lease keeps such a forgery from making two nodes
     // active, so with TLS and without a lease, a takeover waits for the heartbeat timeout.
     const bool trusts_icmp = !keys_ || settings_.safety == ap::safety::lease;

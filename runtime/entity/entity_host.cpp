@@ -35,6 +35,7 @@ entity_host::entity_host(settings from)
       request_bytes_(from.request_bytes),
       crashes_(std::move(from.crashes)),
       heartbeat_(std::move(from.heartbeat)),
+      tracer_(std::move(from.tracer)),
       node_(from.node) {
   for (auto& each : from.services) {
     const auto& added = services_.emplace_back(std::move(each.definition), each.partitions,
@@ -126,3 +127,7 @@ std::vector<std::string> entity_host::parked_tasks() const {
 }
 
 }  // namespace understudy::entities
+
+std::shared_ptr<understudy::entities::entity_host> understudy::make_empty_entity_host() {
+  return std::make_shared<entities::entity_host>(entities::entity_host::settings{});
+}

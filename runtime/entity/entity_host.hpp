@@ -20,8 +20,9 @@
 #include <vector>
 
 namespace understudy {
+class tracer;
 struct node_context;
-}
+}  // namespace understudy
 
 namespace understudy::entities {
 
@@ -95,6 +96,7 @@ class entity_host {
     std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
     std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<busy_heartbeat> heartbeat = {};
+    std::shared_ptr<understudy::tracer> tracer = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
   };
 
@@ -138,6 +140,9 @@ class entity_host {
   crash_verdict verdict(const hosted_service& owner, work_id work) const;
   crash_ledger& crashes() const { return *crashes_; }
   busy_heartbeat& heartbeat() const { return *heartbeat_; }
+  /// Returns the tracer, or null if tracing is off.
+  understudy::tracer* tracer() const { return tracer_.get(); }
+  bool has_app() const { return node_ != nullptr; }  ///< False for make_empty_entity_host().
   /// Returns the node. Only the node's actors may call this function, because the thread of an
   /// effect can outlive the node.
   const node_context& node() const { return *node_; }
@@ -158,6 +163,7 @@ class entity_host {
   std::size_t request_bytes_;
   std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<busy_heartbeat> heartbeat_;
+  std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
   mutable handler_reports reports_;
   mutable std::atomic<time_point> effects_deadline_{};

@@ -27,7 +27,7 @@ struct report_publisher {
                           {entity, key, text, {"trace_id", line.trace.trace_id()}});
   }
 
-  void operator()(const span& finished) const { node.tracer->report(finished); }
+  void operator()(const span& finished) const { node.entity_host->tracer()->report(finished); }
 
   void operator()(const opened_request& request) const {
     node.telemetry->record_opening(series_of(request.entity, request.type));
@@ -87,7 +87,7 @@ void drop_old_reports(const entity_host& host) {
     const auto oldest = reports.waiting.extract(reports.waiting.begin());
     reports.waiting_bytes -= bytes_of_report(oldest.mapped());
     if (std::holds_alternative<span>(oldest.mapped()))
-      node.tracer->count_dropped(span_loss::no_commit);
+      host.tracer()->count_dropped(span_loss::no_commit);
   }
 }
 
@@ -154,7 +154,7 @@ void node_environment::count(work_kind kind, message::StoredMessage::Reader work
 }
 
 tracer* node_environment::tracer() const {
-  return host_.node().tracer.get();
+  return host_.tracer();
 }
 
 void node_environment::report_after_commit(log_token& token, work_report report) {

@@ -177,8 +177,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   seed_keyed_hash(secrets);
 
   std::unique_ptr<live_node> live{new live_node{system}};
-  auto context = std::make_shared<node_context>();
-  live->node_ = context;
+  const auto context = live->starting_node_;
   context->ports.clock = std::make_shared<live_clock>(system.actors());
   context->ports.random = std::make_shared<live_random>();
   context->ports.http = std::make_shared<curl_transport>();

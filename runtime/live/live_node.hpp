@@ -47,6 +47,8 @@ class live_node {
   live_node& operator=(const live_node&) = delete;
 
   const node_ptr& node() const { return node_; }
+  /// Returns the same context, for the program that starts on the node.
+  const starting_node_ptr& starting_node() const { return starting_node_; }
 
   /// Closes the connections, finishes the executor's jobs, and releases the listen address and the
   /// data directory. Call stop() or the destructor from outside the event loop. The node's root
@@ -65,7 +67,8 @@ class live_node {
   status start_links(const cluster_config& cluster, const node_config& self_config);
 
   live_system& system_;
-  node_ptr node_;
+  const starting_node_ptr starting_node_ = std::make_shared<node_context>();
+  const node_ptr node_ = starting_node_;
   std::shared_ptr<local_network> local_;
   std::shared_ptr<live_executor> executor_;
   std::shared_ptr<live_disk> disk_;

@@ -2,8 +2,8 @@
 /// The context that all actors of a node share: the node's identity, the cluster view, and the
 /// ports (the interfaces to clock, disk, network and other I/O).
 ///
-/// Each start of a node creates a new context. The context is immutable, except for members that
-/// synchronize internally.
+/// Each start of a node creates a new context, which the node's program completes before it spawns
+/// an actor. The context is then immutable, except for members that synchronize internally.
 
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
@@ -37,12 +37,17 @@ class memory_limit;
 class node_settings;
 class request_scheduler;
 class telemetry;
-class tracer;
 class user_directory;
 class user_table;
 namespace entities {
 class entity_host;
 }
+
+/// Returns the entity_host of a node that runs no `app`.
+std::shared_ptr<entities::entity_host> make_empty_entity_host();
+
+/// Holds a node's request_scheduler, which the first request_queue creates.
+using scheduler_slot = std::shared_ptr<request_scheduler>;
 
 /// The tables in which a node's actors record what they learn about the cluster.
 struct node_observations {
@@ -101,22 +106,16 @@ struct node_context {
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   /// The certificates, users and shared settings.
   node_access access;
-  /// The program's entities, effects and plain actors on this node. The program sets this member
-  /// once, before any actor starts. Null if the node runs no `app`.
-  mutable std::shared_ptr<entities::entity_host> entity_host;
   /// The node's memory use and limit.
   std::shared_ptr<memory_limit> memory;
-  /// The node's disk space and reserve. The program sets this member once, before any actor
-  /// starts.
-  mutable std::shared_ptr<disk_limit> disk_space;
+  /// The node's disk space and reserve.
+  std::shared_ptr<disk_limit> disk_space;
   /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
-  /// Samples traces, and passes their spans on. The program sets this member once, before any
-  /// actor starts. Null if tracing is off.
-  mutable std::shared_ptr<understudy::tracer> tracer;
-  /// Shares the event loop among the client requests of all replicas. Null until the first request.
-  /// Only the event loop accesses this member.
-  mutable std::shared_ptr<request_scheduler> scheduler;
+  /// The program's entities, effects, plain actors and tracer on this node.
+  std::shared_ptr<entities::entity_host> entity_host = make_empty_entity_host();
+  /// Shares the event loop among the client requests of all replicas. Only for the event loop.
+  std::shared_ptr<scheduler_slot> scheduler = std::make_shared<scheduler_slot>();
 
   /// Returns the current users, or null if every client has all rights.
   std::shared_ptr<const user_table> current_users() const;
@@ -161,5 +160,7 @@ struct node_context {
 
 /// A shared, read-only reference to a node's context.
 using node_ptr = std::shared_ptr<const node_context>;
+/// The reference through which a node_program adds its `entity_host` and `disk_space`.
+using starting_node_ptr = std::shared_ptr<node_context>;
 
 }  // namespace understudy

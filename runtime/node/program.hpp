@@ -15,6 +15,6 @@ namespace understudy {
 /// Starts the actors of a node and returns the root actor. All other actors of the node terminate
 /// with the root. On exit_reason::user_shutdown, the root shuts down gracefully by transferring
 /// leadership and draining requests. On exit_reason::kill, the root terminates immediately.
-using node_program = std::function<caf::actor(caf::actor_system&, const node_ptr&)>;
+using node_program = std::function<caf::actor(caf::actor_system&, const starting_node_ptr&)>;
 
 }  // namespace understudy

@@ -63,7 +63,7 @@ std::vector<const inspectable*> node::replicas() const {
   return found;
 }
 
-std::shared_ptr<incarnation> node::make_incarnation() {
+std::shared_ptr<incarnation> node::make_incarnation(const starting_node_ptr& context) {
   auto process = std::make_shared<incarnation>();
   process->sim = &world_;
   process->node_index = static_cast<std::uint32_t>(index_);
@@ -73,7 +73,6 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   process->disk = std::make_shared<disk_access>(*disk_);
   process->disk_errors_at_start = disk_->stats().errors;
   process->executor = std::make_shared<executor_port>(process, executor_random_, *disk_);
-  auto context = std::make_shared<node_context>();
   context->cluster = world_.options().cluster;
   context->name = foreign_ ? foreign_->claimed_name : name_;
   context->id = id_;
@@ -92,7 +91,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
       context->name,
       std::make_shared<sim_memory_probe>(memory_capacity_, context->ports.inspector));
   context->identity->set_id(load_cluster_id(*context->ports.disk));
-  process->context = std::move(context);
+  process->context = context;
   return process;
 }
 
@@ -107,12 +106,13 @@ void node::start() {
   exit_message_.clear();
   paused_ = stopping_ = restart_pending_ = powered_off_ = false;
   stall_started_at_ = last_busy_heartbeat_ = std::nullopt;
-  incarnation_ = make_incarnation();
+  auto starting = std::make_shared<node_context>();
+  incarnation_ = make_incarnation(starting);
   world_.log_event("start " + name_);
   auto process = incarnation_;
   run_iteration([&] {
     try {
-      process->root = program_(world_.system(), process->context);
+      process->root = program_(world_.system(), std::exchange(starting, nullptr));
       if (!process->root) process->exit_reason = "the program returned no root actor";
     } catch (const std::exception& e) {
       process->exit_reason = e.what();
@@ -372,8 +372,9 @@ std::vector<std::string> running_actors(const node& target) {
 
 bool crash_actor(node& target, std::string_view name) {
   const bool is_running = std::ranges::count(running_actors(target), name) > 0;
-  if (const auto& context = target.context();
-      !is_running && context && context->entity_host && !context->entity_host->find_actor(name))
+  if (const auto& context = target.context(); !is_running && context &&
+                                              context->entity_host->has_app() &&
+                                              !context->entity_host->find_actor(name))
     throw std::invalid_argument{target.name() + " has no plain actor named " + std::string{name}};
   if (!is_running || target.paused()) return false;
   const auto address = target.incarnation_->observer->actors().find(name)->second;

@@ -154,7 +154,7 @@ class node {
 
   enum class exit_kind { power_loss, process_crash, graceful };
 
-  std::shared_ptr<incarnation> make_incarnation();
+  std::shared_ptr<incarnation> make_incarnation(const starting_node_ptr& context);
   void end_stall();
   void terminate(exit_kind kind);
   void handle_root_exit();

@@ -618,7 +618,7 @@ std::string cluster_operator::fail_blocked_flows() {
   const std::string prefix{"journey\0", 8};
   for (const auto& name : cluster_.reachable()) {
     const auto host = cluster_.world().node(name).context()->entity_host;
-    const auto* shop = host ? host->find_service("shop") : nullptr;
+    const auto* shop = host->find_service("shop");
     if (shop == nullptr || shop->index.status().flows.by_missing_step.empty()) continue;
     std::vector<call_result<message::OperatorReply>> calls;
     for (std::uint32_t partition = 0; partition < shop->partitions; ++partition)

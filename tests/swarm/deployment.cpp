@@ -176,7 +176,7 @@ sim::node& deployment::add_machine(const std::string& name, machine added) {
   return node;
 }
 
-caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
+caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& node) {
   auto& host = world_.node(node->name);
   const bool is_foreign = host.context() != node;
   if (machines.at(node->name).is_lost) throw std::runtime_error{"the machine is lost"};
@@ -197,7 +197,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
     versions_.push_back(*started);
   started->accepted_schema_change = options.accepted_schema_change;
   started->file_users = listed.file_users;
-  apply_config(*std::const_pointer_cast<node_context>(node), *started);
+  apply_config(*node, *started);
   if (is_foreign) {
     for (auto& each : started->services) each.addresses.reset();
     return make_program(application, *started)(system, node);

@@ -146,7 +146,7 @@ class deployment {
     duration replaced_at = duration::max();
   };
 
-  caf::actor boot(caf::actor_system& system, const node_ptr& node);
+  caf::actor boot(caf::actor_system& system, const starting_node_ptr& node);
   result<cluster_config> configure(const node_context& node, const cluster_config& listed,
                                    const config_schema& schema);
   view_ptr view_of_a_peer(const node_context& node);

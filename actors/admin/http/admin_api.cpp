@@ -456,7 +456,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= request.method == "GET" || entity->handler->is_read_only;
-  const auto* actor = node_->entity_host ? node_->entity_host->find_actor(name) : nullptr;
+  const auto* actor = node_->entity_host->find_actor(name);
   if (request.query.contains("node") && (actor == nullptr || actor->is_singleton))
     return reject_call(call, 400, "node: " + name + " is not an actor on each node; omit it");
   const auto wait = parse_wait_preference(request);

@@ -310,7 +310,7 @@ template <class F>
 void with_entity_service(const routed_request& call, F f) {
   const auto& node = *call.node;
   const auto& name = call.names[0];
-  const auto* owner = node.entity_host ? node.entity_host->find_service(name) : nullptr;
+  const auto* owner = node.entity_host->find_service(name);
   if (owner == nullptr || !owner->has_entities())
     return call.reply.send(http_error(404, "there is no service " + name + " with entities"));
   const auto gateway = node.registry->find(gateway_key(name));
@@ -458,8 +458,7 @@ std::string describe_services(const node_context& node, const std::vector<servic
     for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
       const auto& each = services[i++];
       listed.setName(each.name());
-      if (const auto* actor =
-              node.entity_host ? node.entity_host->find_actor(each.name()) : nullptr) {
+      if (const auto* actor = node.entity_host->find_actor(each.name())) {
         listed.setClassId(actor->class_id);
         listed.setOnEachNode(!actor->is_singleton);
       }

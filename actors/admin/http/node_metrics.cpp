@@ -186,8 +186,7 @@ void describe_program(const node_context& node, const std::string& name,
                     {"application_version", application_version}})
       .set(1);
   for (const auto& each : services)
-    name_request_types(*node.telemetry, each,
-                       node.entity_host && node.entity_host->find_actor(each.name()) != nullptr);
+    name_request_types(*node.telemetry, each, node.entity_host->find_actor(each.name()) != nullptr);
 }
 
 void send_metrics(const node_context& node, const std::vector<reported_service>& services,

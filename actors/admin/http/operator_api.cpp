@@ -251,7 +251,7 @@ class operator_call {
   /// Runs one of the functions below, and responds if it throws.
   static void run(const routed_request& call, void (operator_call::*handle)() const) try {
     const auto& host = call.node->entity_host;
-    if (!host || std::ranges::none_of(host->services(), &hosted_service::has_entities))
+    if (std::ranges::none_of(host->services(), &hosted_service::has_entities))
       throw unknown_name{"this program has no entities"};
     (operator_call{call}.*handle)();
   } catch (const unknown_name& e) {

@@ -4,6 +4,7 @@
 
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 #include "runtime/ports/http_transport.hpp"
@@ -132,7 +133,7 @@ class span_exporter final : public node_actor {
   void add(const span& finished) {
     const auto bytes = footprint_of(finished);
     if (claim_.bytes() + bytes > claim_.limit())
-      return node().tracer->count_dropped(span_loss::queue_full);
+      return node().entity_host->tracer()->count_dropped(span_loss::queue_full);
     claim_.add(bytes);
     waiting_.push_back(finished);
     schedule_batch();
@@ -167,7 +168,7 @@ class span_exporter final : public node_actor {
     is_sending_ = false;
     claim_.remove(batch.bytes);
     const auto lost = batch.lost.value_or(batch.spans.size());
-    node().tracer->count_dropped(span_loss::export_failed, lost);
+    node().entity_host->tracer()->count_dropped(span_loss::export_failed, lost);
     if (lost > 0 && now() >= next_log_at_) {
       next_log_at_ = now() + std::chrono::minutes{1};
       node().ports.log->write(severity::event,
@@ -193,7 +194,7 @@ span_hook make_export_hook(const node_context& node) {
   return [&node](const span& finished) {
     if (const auto exporter = node.registry->find(span_exporter_key()))
       return post(exporter, span{finished});
-    node.tracer->count_dropped(span_loss::export_failed);
+    node.entity_host->tracer()->count_dropped(span_loss::export_failed);
   };
 }
 

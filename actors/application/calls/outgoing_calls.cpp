@@ -3,6 +3,7 @@
 #include "actors/client/call_observer.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "runtime/core/mutants.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
@@ -34,7 +35,7 @@ outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_acto
 void outgoing_calls::start(const std::string& actor, execute_request&& request) {
   using message::Reason;
   auto& to = receivers_.at(actor);
-  if (node().tracer)
+  if (node().entity_host->tracer())
     if (auto observed = observe_call(node(), to.name, request))
       request.callback = std::move(observed->callback);
   auto& added = add(to, std::move(request));

@@ -1,5 +1,6 @@
 #include "actors/application/entity/attempt_trace.hpp"
 
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/work_spans.hpp"
 
 #include <strings.h>
@@ -32,7 +33,7 @@ std::shared_ptr<attempt_trace> attempt_trace::start(const node_context& node,
                                                     message::StoredMessage::Reader effect,
                                                     std::uint32_t number) {
   const auto parent = trace_context::decode(text_of(effect.getTrace()));
-  if (!node.tracer || !parent.deeper() || number > spans_max) return nullptr;
+  if (!node.entity_host->tracer() || !parent.deeper() || number > spans_max) return nullptr;
   return std::make_shared<attempt_trace>(node, parent, number);
 }
 
@@ -41,7 +42,7 @@ attempt_trace::attempt_trace(const node_context& node, const trace_context& pare
     : transport_(node.ports.http),
       clock_(node),
       parent_(parent),
-      own_(node.tracer->start_span(parent)),
+      own_(node.entity_host->tracer()->start_span(parent)),
       number_(number),
       start_ns_(clock_.now_ns()) {}
 

@@ -325,7 +325,8 @@ void effect_runner::report_attempt(const attempt& ended, std::string_view outcom
                        metrics::time_range::flows)
       .observe(ended.length);
   if (ended.trace)
-    ended.trace->report(*node.tracer, *effect, ended.handler->name(), ended.length, outcome);
+    ended.trace->report(*node.entity_host->tracer(), *effect, ended.handler->name(), ended.length,
+                        outcome);
 }
 
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {

@@ -17,8 +17,7 @@ namespace {
 /// caller on this node, so that the placement changes no outcome.
 std::size_t actor_reply_bytes_max(const node_context& node) {
   // An entity's handler gets two fifths of the request limit.
-  return node.entity_host ? node.entity_host->handler_bytes_max() / 2 * 5
-                          : request_limits{}.bytes_max;
+  return node.entity_host->handler_bytes_max() / 2 * 5;
 }
 
 /// Returns the function with which a responder completes `request`.

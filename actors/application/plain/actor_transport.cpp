@@ -55,7 +55,6 @@ class actor_subscription final : public subscription {
 /// Returns the receiver of `to`. Throws `rejected` if the class is unknown or the key is invalid.
 entities::located_receiver locate_receiver(const node_context& node,
                                            const detail::call_address& to) {
-  if (!node.entity_host) throw rejected{"the node runs no program with entities or plain actors"};
   const auto found = node.entity_host->locate(to.receiver_class);
   const auto& info = *found.info;
   if (found.service != nullptr)
@@ -67,7 +66,7 @@ entities::located_receiver locate_receiver(const node_context& node,
 
 /// Throws `rejected` if the name in a service_ref belongs to a plain actor.
 void check_service_name(const node_context& node, const std::string& name) {
-  if (const auto* found = node.entity_host ? node.entity_host->find_actor(name) : nullptr)
+  if (const auto* found = node.entity_host->find_actor(name))
     throw rejected{detail::actor_address_error(name, found->class_id, found->is_singleton)};
 }
 

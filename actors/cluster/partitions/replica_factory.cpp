@@ -76,6 +76,8 @@ node_ptr metadata_context(const node_context& node) {
   context->metrics = std::make_shared<metrics>();
   context->memory = std::make_shared<memory_limit>();
   context->disk_space = std::make_shared<disk_limit>();
+  // The replica shares the node's scheduler only if that exists already.
+  context->scheduler = std::make_shared<scheduler_slot>(*node.scheduler);
   return context;
 }
 

@@ -27,7 +27,7 @@ class node_assembly {
   /// Opens the resources that need the node's disk or log.
   virtual status prepare(const node_ptr& node) = 0;
   /// Spawns the actors, with the admin actor last. Returns the root supervisor.
-  virtual caf::actor start(caf::actor_system& system, const node_ptr& node) = 0;
+  virtual caf::actor start(caf::actor_system& system, const starting_node_ptr& node) = 0;
   /// Creates the handlers for the node's admin address.
   virtual std::shared_ptr<admin_api> make_api(const node_ptr& node) = 0;
   /// Returns the number of threads that serve the admin address.

@@ -67,7 +67,7 @@ class app_assembly final : public node_assembly {
     return done{};
   }
 
-  caf::actor start(caf::actor_system& system, const node_ptr& node) override {
+  caf::actor start(caf::actor_system& system, const starting_node_ptr& node) override {
     const auto make_vip_manager = [managers = vip_managers_](const node_ptr&,
                                                              const std::string& service) {
       return managers.at(service);
@@ -293,7 +293,7 @@ result<bool> node_runner::prepare(const node_config& node) {
 }
 
 void node_runner::start(running_node& n) {
-  shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->node()));
+  shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->starting_node()));
   shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
   if (!n.admin) return;
   auto api = n.assembly->make_api(n.live->node());

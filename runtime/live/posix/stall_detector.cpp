@@ -123,7 +123,7 @@ void stall_detector::check_endless_handler(const node_context& node) {
                      std::to_string(node.timing.stall_timeout.count()) + ")";
   if (on_stall_) {
     if (checks > 0) return;
-    if (node.entity_host) node.entity_host->crashes().record_stall(*loop_work_.load());
+    if (node.entity_host->has_app()) node.entity_host->crashes().record_stall(*loop_work_.load());
     return on_stall_(cause);
   }
   if (checks == 0) node.ports.log->write(severity::event, node.name + " aborts, because " + cause);

@@ -61,10 +61,10 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
   const auto program =
       make_program({.name = "counter", .services = {record_counter_service()}}, config);
   cluster.node(node).set_next_program(
-      [names, program](caf::actor_system& system, const node_ptr& context) {
+      [names, program](caf::actor_system& system, const starting_node_ptr& context) {
         cluster_view listed;
         for (const auto& each : names) listed.nodes.push_back({node_id_of(each), each});
-        std::const_pointer_cast<node_context>(context)->views = std::make_shared<view_cell>();
+        context->views = std::make_shared<view_cell>();
         context->views->publish(listed);
         return program(system, context);
       });

@@ -126,7 +126,7 @@ class scripted_cluster {
   node_program recording_program(const cluster_options& options) {
     const auto program = make_program({.name = "counter", .services = {record_counter_service()}},
                                       simulated_config("counter", options));
-    return [this, program](caf::actor_system& system, const node_ptr& node) {
+    return [this, program](caf::actor_system& system, const starting_node_ptr& node) {
       auto root = program(system, node);
       const auto recorder = system.spawn<report_recorder>(node, reports_);
       recorders_[node->name] = caf::actor_cast<caf::weak_actor_ptr>(recorder);

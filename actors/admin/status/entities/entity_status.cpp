@@ -99,7 +99,6 @@ std::string digest_of_receivers(const entities::entity_host& host) {
 
 void add_entity_status(const node_context& node, message::NodeStatus::Builder status,
                        bool per_partition) {
-  if (!node.entity_host) return;
   const auto& services = node.entity_host->services();
   if (const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
       count > 0) {

@@ -10,7 +10,7 @@ namespace understudy {
 
 request_scheduler& request_queue::attach(node_actor& self) {
   if (!scheduler_) {
-    auto& shared = self.node().scheduler;
+    auto& shared = *self.node().scheduler;
     if (!shared) shared = std::make_shared<request_scheduler>(self.node());
     scheduler_ = shared;
     self.attach_functor([weak = std::weak_ptr{lifetime_}] {
@@ -44,8 +44,8 @@ progress_mark request_queue::progress() const {
 }
 
 void cancel_waiting_requests(const node_context& node, node_id origin, std::uint64_t caller) {
-  if (node.scheduler && caller != 0)
-    node.scheduler->cancel(origin, caller, node.ports.clock->now());
+  if (const auto& shared = *node.scheduler; shared && caller != 0)
+    shared->cancel(origin, caller, node.ports.clock->now());
 }
 
 }  // namespace understudy

@@ -37,7 +37,7 @@ node_program program_of(const std::function<understudy::service()>& factory,
     return addresses.make_manager(node);
   };
   return [factory, track_writes, config, managers](caf::actor_system& system,
-                                                   const node_ptr& node) {
+                                                   const starting_node_ptr& node) {
     const app application{.name = "compare",
                           .services = {track_writes ? with_write_tracking(factory()) : factory()}};
     return make_program(application, config, managers)(system, node);

@@ -84,7 +84,7 @@ singleton_config settings_of(const ticket_options& options) {
 node_program make_node_program(const singleton_config& settings,
                                const std::shared_ptr<desk_log>& log) {
   const auto definition = on_one_node<recording_desk>("tickets", log);
-  return [definition, settings](caf::actor_system& system, const node_ptr& node) {
+  return [definition, settings](caf::actor_system& system, const starting_node_ptr& node) {
     node->entity_host = std::make_shared<entities::entity_host>(
         entities::entity_host::settings{.services = {}, .actors = {*definition.receiver}});
     supervisor_spec spec;

@@ -4,6 +4,7 @@
 
 #include "apps/samples/orders/orders.hpp"
 #include "runtime/client/service_directory.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 
@@ -521,7 +522,7 @@ TEST(SpanExporter, DropsTheSpansThatDoNotFitIntoItsMemory) {
   traced_cluster cluster{with_collector};
   const span large{client_trace, client_span, "", std::string(1 << 20, 'x')};
   cluster.entry().call([&] {
-    for (int i = 0; i < 20; ++i) cluster.entry().context()->tracer->report(large);
+    for (int i = 0; i < 20; ++i) cluster.entry().context()->entity_host->tracer()->report(large);
   });
   cluster->advance(2s);
   const auto dropped = cluster.metric("understudy_spans_dropped_total", "queue_full");

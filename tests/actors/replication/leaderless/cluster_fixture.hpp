@@ -50,7 +50,7 @@ inline simulated_cluster make_cluster(const cluster_options& options, service (*
   config.services.front().acknowledge = acknowledge;
   config.services.front().reads = reads;
   const auto program = [name, make_service, config](caf::actor_system& system,
-                                                    const node_ptr& node) {
+                                                    const starting_node_ptr& node) {
     return make_program({.name = name, .services = {make_service()}}, config)(system, node);
   };
   return {options, node_program{program}, name};

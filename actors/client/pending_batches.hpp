@@ -54,7 +54,7 @@ class pending_batch {
   epoch pinned_epoch;  ///< The epoch in the envelope of `encoded`. See attempt_history.
   std::chrono::milliseconds timeout = {};  ///< Without the time for the transfer of a large batch.
   time_point deadline;
-  std::uint64_t withdrawal_count = 0;  ///< node_context::withdrawal_count() at the submission.
+  std::uint64_t withdrawal_count = 0;  ///< user_directory::withdrawal_count() at the submission.
   attempt_history attempts;
 
  private:

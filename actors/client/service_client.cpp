@@ -29,7 +29,7 @@ outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string t
 /// the frontend knows which right a request needs, so the sender has to repeat the request. A write
 /// that is in doubt continues, because it may have been executed before the withdrawal.
 bool needs_new_authorization(const node_context& node, const pending_batch& batch) {
-  return batch.withdrawal_count != node.withdrawal_count() &&
+  return batch.withdrawal_count != node.access.users->withdrawal_count() &&
          (batch.read_only || !batch.attempts.any_in_doubt());
 }
 
@@ -157,7 +157,7 @@ request_sequence service_client::submit(
     return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
   pending_batch batch{first, count};
-  batch.withdrawal_count = channel_.node().withdrawal_count();
+  batch.withdrawal_count = channel_.node().access.users->withdrawal_count();
   batch.needs_session =
       batch_options.reads.allows_writes() || (coordinator_.routing() && !batch_options.read_only);
   batch.read_only = batch_options.read_only || !batch.needs_session;

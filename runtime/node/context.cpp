@@ -17,14 +17,6 @@ node_context::node_context()
   access.users = std::make_shared<user_directory>();
 }
 
-std::shared_ptr<const user_table> node_context::current_users() const {
-  return access.users->current();
-}
-
-std::uint64_t node_context::withdrawal_count() const {
-  return access.users->withdrawal_count();
-}
-
 std::string node_context::name_of(node_id node) const {
   const auto current = view();
   if (const auto* found = current->find(node)) return found->name;

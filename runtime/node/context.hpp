@@ -38,7 +38,6 @@ class node_settings;
 class request_scheduler;
 class telemetry;
 class user_directory;
-class user_table;
 namespace entities {
 class entity_host;
 }
@@ -79,21 +78,15 @@ struct node_context {
   /// Creates a context without limits, logins and exported telemetry.
   node_context();
 
-  /// The name of the cluster.
-  std::string cluster;
-  /// The name of this node.
-  std::string name;
-  /// The id of this node, which is derived from `name` by node_id_of().
-  node_id id;
-  /// Identifies this start of the node. Differs after each restart, and is never 0 in a running
-  /// node.
-  std::uint64_t incarnation = 0;
+  std::string cluster;            ///< The name of the cluster.
+  std::string name;               ///< The name of this node.
+  node_id id;                     ///< The id of this node, which node_id_of() derives from `name`.
+  std::uint64_t incarnation = 0;  ///< Differs for each start of the node, and is then never 0.
+  understudy::timing timing;      ///< The heartbeat intervals and timeouts.
+  understudy::ports ports;        ///< The node's interfaces to time, randomness and I/O.
+  node_access access;             ///< The certificates, users and shared settings.
   /// Holds the current cluster view.
   std::shared_ptr<view_cell> views = std::make_shared<view_cell>();
-  /// The heartbeat intervals and timeouts.
-  understudy::timing timing;
-  /// The node's interfaces to time, randomness and I/O.
-  understudy::ports ports;
   /// The node's Prometheus metrics.
   std::shared_ptr<understudy::metrics> metrics = std::make_shared<understudy::metrics>();
   /// Maps the destination keys of incoming frames (serialized messages) to this node's actors.
@@ -104,12 +97,8 @@ struct node_context {
   std::shared_ptr<node_observations> observed = std::make_shared<node_observations>();
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
-  /// The certificates, users and shared settings.
-  node_access access;
-  /// The node's memory use and limit.
-  std::shared_ptr<memory_limit> memory;
-  /// The node's disk space and reserve.
-  std::shared_ptr<disk_limit> disk_space;
+  std::shared_ptr<memory_limit> memory;    ///< The node's memory use and limit.
+  std::shared_ptr<disk_limit> disk_space;  ///< The node's disk space and reserve.
   /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// The program's entities, effects, plain actors and tracer on this node.
@@ -117,10 +106,6 @@ struct node_context {
   /// Shares the event loop among the client requests of all replicas. Only for the event loop.
   std::shared_ptr<scheduler_slot> scheduler = std::make_shared<scheduler_slot>();
 
-  /// Returns the current users, or null if every client has all rights.
-  std::shared_ptr<const user_table> current_users() const;
-  /// Returns user_directory::withdrawal_count().
-  std::uint64_t withdrawal_count() const;
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.

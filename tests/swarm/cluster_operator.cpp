@@ -10,6 +10,7 @@
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
@@ -395,7 +396,7 @@ std::string cluster_operator::find_outdated_node() {
     const auto current = node->access.settings->current();
     if (current->settings != cluster_.view()->settings || current->users != cluster_.view()->users)
       return name + " does not follow the cluster's settings and users";
-    const auto table = node->current_users();
+    const auto table = node->access.users->current();
     for (const auto& [user, exists] : users_)
       if ((table && table->log_in(user, secret_of(user))) != exists &&
           !cluster_.damage.has_lost_commits)

@@ -37,7 +37,8 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
     if (!client_.user.empty()) caller_ = {client_.user, rights()->groups};
     return std::nullopt;
   }
-  if (const auto table = node_->current_users(); table && !may_impersonate(*table, *rights()))
+  if (const auto table = node_->access.users->current();
+      table && !may_impersonate(*table, *rights()))
     return refuse("the permission to impersonate, because the request names another caller");
   if (name == absent)
     return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
@@ -56,7 +57,7 @@ std::shared_ptr<const user> http_access::rights() const {
   static const auto& program = *new auto(
       std::make_shared<const user>(user{.role = user_role::write, .may_impersonate = true}));
   if (is_program_) return program;
-  const auto table = node_->current_users();
+  const auto table = node_->access.users->current();
   if (!table) return unrestricted;
   const auto* found = table->find(client_);
   const bool vouches =

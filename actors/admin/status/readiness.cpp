@@ -4,7 +4,7 @@
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "runtime/core/mutants.hpp"
-#include "runtime/core/users/user_table.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
 
@@ -173,7 +173,7 @@ std::optional<unreadiness> find_unreadiness(const node_context& node, const node
     return unreadiness{readiness_rule::votes_current,
                        "the local replica of the metadata group has not caught up yet",
                        std::string{metadata_group_name}, 0, metadata_condition(view)};
-  if (const auto users = node.current_users(); users && users->is_pending())
+  if (const auto users = node.access.users->current(); users && users->is_pending())
     return unreadiness{readiness_rule::node_works, std::string{users_pending_text}};
   return std::nullopt;
 }

@@ -67,7 +67,8 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.started_at = proxy_.now();
   added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
-  if (added.request.flow.caller != 0) added.withdrawal_count = node().withdrawal_count();
+  if (added.request.flow.caller != 0)
+    added.withdrawal_count = node().access.users->withdrawal_count();
   added.queue = &to.backlogs[added.node];
   if (added.queue->count++ == 0) ++backlog_count_;
   added.queue->bytes += added.bytes;
@@ -92,7 +93,8 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   if (instance == nullptr || suspected_.contains(instance->node) || now >= deadline_of(waiting))
     return;
   // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
-  if (waiting.request.flow.caller != 0 && waiting.withdrawal_count != node().withdrawal_count())
+  if (waiting.request.flow.caller != 0 &&
+      waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
   waiting.sent = {++last_number_, *instance};
   if (instance->node != node().id) return transmit(waiting, now);

@@ -83,7 +83,7 @@ class outgoing_calls {
     time_point started_at;
     duration timeout{};
     std::size_t bytes = 0;
-    std::uint64_t withdrawal_count = 0;  ///< See node_context::withdrawal_count().
+    std::uint64_t withdrawal_count = 0;  ///< See user_directory::withdrawal_count().
     std::optional<attempt> sent;         ///< nullopt while the call waits for an instance.
   };
 

@@ -391,7 +391,8 @@ class view_agent final : public node_actor {
     repeat(
         request, command,
         order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{},
-        node().view()->is_provisional ? std::optional{node().withdrawal_count()} : std::nullopt);
+        node().view()->is_provisional ? std::optional{node().access.users->withdrawal_count()}
+                                      : std::nullopt);
   }
 
   /// Sends `request` to `coordinator` or, if that is none, to the metadata group.
@@ -401,7 +402,7 @@ class view_agent final : public node_actor {
   void repeat(const frame& request, const std::weak_ptr<pending_command>& command,
               node_id coordinator, std::optional<std::uint64_t> withdrawals) {
     if (command.expired()) return;
-    if (withdrawals && *withdrawals != node().withdrawal_count())
+    if (withdrawals && *withdrawals != node().access.users->withdrawal_count())
       return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
     coordinator.is_none() ? send_to_metadata_group(request)
                           : (void)node().send(coordinator, request);

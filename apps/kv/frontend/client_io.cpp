@@ -69,7 +69,7 @@ void client_io::start(std::vector<understudy::owned_socket> listeners) {
 
 void client_io::refresh_users() {
   server_.awaits_cluster = node_.view()->is_provisional;
-  server_.users = node_.current_users();
+  server_.users = node_.access.users->current();
 }
 
 // -- Accepting and reading

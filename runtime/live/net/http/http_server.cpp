@@ -10,6 +10,7 @@
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <fmt/format.h>
 #include <kj/async-io.h>
@@ -37,7 +38,7 @@ struct http_shared_state {
   std::optional<unsent_output_account> outputs;
 
   const user_directory* users() const {
-    return node && node->current_users() ? node->access.users.get() : nullptr;
+    return node && node->access.users->current() ? node->access.users.get() : nullptr;
   }
   /// Returns the reason for rejecting the Host header of `request`, or "".
   std::string check_name(const http_request& request) const {

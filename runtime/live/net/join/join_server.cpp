@@ -12,6 +12,7 @@
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 
 #include <algorithm>
@@ -62,7 +63,7 @@ result<granted_join> call_controller(
 status check_cleartext_join(const node_context& self, const join_origin& origin, bool is_member) {
   const auto settings = self.access.settings->current();
   if (settings->parsed.insecure) return done{};
-  const auto users = self.current_users();
+  const auto users = self.access.users->current();
   // Every local process could otherwise join, and read the data without a login.
   const bool is_open = !users || !users->restricts_anonymous();
   if (origin.is_loopback && (is_open || is_member)) return done{};

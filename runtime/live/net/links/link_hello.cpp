@@ -1,6 +1,6 @@
 #include "runtime/live/net/links/link_hello.hpp"
 
-#include "runtime/core/users/user_table.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
 
@@ -40,7 +40,7 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
     hello.setViewVersion(committed_version_of(*self.view()));
     hello.setDirectoryId(self.identity->directory_id());
     hello.setWantsAddresses(wants_addresses);
-    const auto users = self.current_users();
+    const auto users = self.access.users->current();
     hello.setRestrictsClients(users && users->restricts_anonymous());
   });
 }

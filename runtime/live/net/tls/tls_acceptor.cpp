@@ -269,7 +269,7 @@ class tls_acceptor::worker {
     (void)::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, connection.socket.get(), nullptr);
     // The login is checked for each request, because the users may change meanwhile.
     const auto named = connection.channel->peer_user(node_->cluster);
-    const auto users = node_->current_users();
+    const auto users = node_->access.users->current();
     if (named && users && (users->is_pending() || users->find(*named) != nullptr))
       connection.client = *named;
     else if (users && connection.channel->peer_has_certificate())

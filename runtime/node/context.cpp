@@ -50,7 +50,15 @@ std::int64_t node_context::clock_offset_ms(node_id node) const {
 
 void node_context::report_handler_error(const std::string& handler,
                                         const std::string& cause) const {
-  telemetry->handler_errors.report(*this, handler, cause);
+  auto errors = metrics->make_counter("understudy_handler_errors_total",
+                                      "Exceptions of handlers, other than rejections",
+                                      {{"handler", handler}});
+  errors.add();
+  ports.observer->on_exception("the handler " + handler, cause);
+  if (!telemetry->may_log_handler_error(handler, ports.clock->now())) return;
+  const auto count = static_cast<std::uint64_t>(errors.value());
+  ports.log->write(severity::error, "handler_error",
+                   {{"handler", handler}, {"reason", cause}, {"count", count}});
 }
 
 backlog_registration node_context::inspect_backlog(std::string_view what,

@@ -128,7 +128,9 @@ struct node_context {
   /// the clock of `node` is unknown or no other clock is known.
   std::int64_t clock_offset_ms(node_id node) const;
 
-  /// See handler_error_log::report().
+  /// Counts an exception other than `rejected` that has escaped from `handler`. Logs only some,
+  /// because a client may trigger the bug with every request. `handler` becomes the label of a
+  /// metric, and so must not come from a client. Thread-safe.
   void report_handler_error(const std::string& handler, const std::string& cause) const;
 
   /// @internal Lets the simulator check that `size()` returns to 0 once the node is at rest, for as

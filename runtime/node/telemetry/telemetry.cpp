@@ -128,6 +128,7 @@ struct telemetry::impl {
   std::map<std::string, std::deque<recorded_event>> events_by_kind;
   std::uint64_t event_count = 0;
   std::map<std::string, std::uint64_t> conflicts;
+  std::map<std::string, time_point> quiet_until;  ///< By handler.
 };
 
 telemetry::telemetry(std::shared_ptr<const clock> time, std::shared_ptr<metrics> registry)
@@ -258,6 +259,14 @@ void telemetry::record_event(std::string_view kind, std::string_view text) {
   retained.push_back({++impl_->event_count, impl_->wall_ms(), std::string{kind},
                       std::string{text.substr(0, length)}});
   if (retained.size() > events_per_kind_max) retained.pop_front();
+}
+
+bool telemetry::may_log_handler_error(const std::string& handler, time_point now) {
+  const std::lock_guard lock{impl_->mutex};
+  auto& quiet_until = impl_->quiet_until.try_emplace(handler, now).first->second;
+  if (now < quiet_until) return false;
+  quiet_until = now + std::chrono::seconds{10};
+  return true;
 }
 
 // -- Events from the log

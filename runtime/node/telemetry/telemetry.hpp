@@ -13,7 +13,6 @@
 /// Each call of record() takes a lock, so frontends record a batch at a time through
 /// `request_meter`. A reader holds the lock only while copying pointers and the current second.
 
-#include "runtime/node/telemetry/handler_error_log.hpp"
 #include "runtime/node/telemetry/latency_histogram.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/node/telemetry/request_result.hpp"
@@ -145,9 +144,8 @@ class telemetry {
   void record_conflict(const std::string& service);
   /// Appends an event. Truncates `text` to `event_bytes_max`.
   void record_event(std::string_view kind, std::string_view text);
-
-  /// Counts and logs the bugs in the application's handlers.
-  handler_error_log handler_errors;
+  /// Returns true at most once in ten seconds for each `handler`.
+  bool may_log_handler_error(const std::string& handler, time_point now);
 
  private:
   struct impl;

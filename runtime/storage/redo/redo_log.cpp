@@ -18,13 +18,13 @@ constexpr std::uint64_t redo_bytes_max = 64u << 20;
 
 }  // namespace
 
-redo_log::redo_log(const ports& node_ports, actor_loop* loop, const redo_options& options)
+redo_log::redo_log(const ports& node_ports, const redo_options& options)
     : disk_(node_ports.disk),
       executor_(node_ports.executor),
       clock_(node_ports.clock),
       random_(node_ports.random),
       events_(node_ports.log),
-      loop_(loop),
+      loop_(node_ports.loop),
       file_bytes_(options.bytes / 2),
       saved_syncs_min_(options.saved_syncs_min) {}
 
@@ -263,7 +263,7 @@ std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, std::uint64_t s
   // Small files cost few syncs to create.
   options.saved_syncs_min =
       std::clamp<std::uint64_t>(options.bytes >> 14, 4, options.saved_syncs_min);
-  return std::make_shared<redo_log>(node_ports, node_ports.loop, options);
+  return std::make_shared<redo_log>(node_ports, options);
 }
 
 status flush_redo_log(disk& storage, redo_log* redo, const std::string& directory) {

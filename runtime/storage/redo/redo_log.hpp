@@ -41,9 +41,8 @@ struct redo_options {
 
 class redo_log : public std::enable_shared_from_this<redo_log> {
  public:
-  /// Creates the redo log object of a node. Does not access the disk. `loop` is the event loop of
-  /// the logs' owners, and may be null.
-  redo_log(const ports& node_ports, actor_loop* loop, const redo_options& options);
+  /// Creates the redo log object of a node. Does not access the disk.
+  redo_log(const ports& node_ports, const redo_options& options);
 
   /// Performs and syncs `job` on lane::log, and then runs `on_done` in the context of `owner`. The
   /// job has finished before any job starts that is added to lane::log later.

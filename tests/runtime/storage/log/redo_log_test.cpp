@@ -156,8 +156,8 @@ class node_with_redo_log {
     used.executor = jobs;
     used.log = events;
     // Each of the two files holds 15 small batches.
-    options.redo = std::make_shared<redo_log>(used, nullptr,
-                                              redo_options{.bytes = 16384, .saved_syncs_min = 1});
+    options.redo =
+        std::make_shared<redo_log>(used, redo_options{.bytes = 16384, .saved_syncs_min = 1});
   }
 
   /// Checks an opened log, and adopts its content. Returns false if the log is unreadable.

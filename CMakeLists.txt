@@ -34,7 +34,6 @@ option(UNDERSTUDY_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_WERROR "Treat compiler warnings as errors" OFF)
 option(UNDERSTUDY_BENCHMARKS "Build the benchmarks" OFF)
 option(UNDERSTUDY_FUZZERS "Build the libFuzzer targets (needs clang)" OFF)
-option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/core/mutants.hpp for mutation testing" OFF)
 set(UNDERSTUDY_SANITIZE "" CACHE STRING "Sanitizers for every target: 'address,undefined' or 'thread'")
 
 if((UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS) AND NOT (PROJECT_IS_TOP_LEVEL AND UNDERSTUDY_NODE AND UNDERSTUDY_ROCKSDB AND
@@ -48,10 +47,6 @@ include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files 
 include(UnderstudyRebuilds) # understudy_fast_rebuilds(), for the programs of users.
 include(UnderstudyEmbed)    # understudy_embed(), which compiles other files into a program.
 set_property(GLOBAL PROPERTY UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # For "/understudy/merge.capnp".
-
-if(UNDERSTUDY_MUTANTS)
-  add_compile_definitions(UNDERSTUDY_MUTANTS)
-endif()
 
 add_subdirectory(messages)
 add_subdirectory(runtime)

@@ -196,9 +196,10 @@ fuzz:
 
 mutants:
 	@cmake/install-packages.sh $(TEST_PACKAGES)
-	@cmake -S . -B $(BUILD)-mutants -G Ninja -DUNDERSTUDY_MUTANTS=ON >/dev/null
-	@cmake --build $(BUILD)-mutants -j $(JOBS) --target $$(tests/mutants/run.sh --programs)
-	@tests/mutants/run.sh $(BUILD)-mutants
+	@tests/mutants/mutants.py apply $(BUILD)-mutants
+	@$(MAKE) -s -C $(BUILD)-mutants configured BUILD=build BUILD_TYPE=Quick WERROR=OFF
+	@cmake --build $(BUILD)-mutants/build -j $(JOBS) --target $$(tests/mutants/mutants.py programs)
+	@tests/mutants/mutants.py run $(BUILD)-mutants
 
 benchmarks:
 	@$(MAKE) -s configured BUILD_TYPE=Release

@@ -2,7 +2,6 @@
 
 #include "actors/replication/replica/requests/replies.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -53,7 +52,7 @@ void client_coordinator::hold(const frame& replies, message::ReplyBatch::Reader 
   held_.push_back({replies,
                    {header.getReplies()[0].getSequence()},
                    {{header.getEntryOrigin()}, header.getEntryNumber()},
-                   mutant(bug::first_ack_is_enough) ? std::size_t{1} : header.getAcksRequired()});
+                   header.getAcksRequired()});
 }
 
 void client_coordinator::record_ack(message::WriteAck::Reader ack, const sender& from) {

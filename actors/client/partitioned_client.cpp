@@ -2,7 +2,6 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
@@ -187,8 +186,6 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
       reject(sequence_at(i), message::Reason::MALFORMED, std::move(placement.error));
       continue;
     }
-    if (mutant(bug::batch_to_one_partition) && !batches.empty())
-      placement.partition = batches.begin()->first;
     ++pending_count_;
     const bool is_broadcast = placement.merge_replies != nullptr;
     if (is_broadcast) {

@@ -4,8 +4,6 @@
 #include "actors/replication/replica/requests/replies.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
@@ -81,8 +79,7 @@ outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
 /// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise
 /// another attempt may have been executed, or may still be executed.
 bool rejection_is_conclusive(const pending_batch& batch) {
-  return !batch.attempts.several_in_doubt() || mutant(bug::rejection_of_retry_trusted) ||
-         batch.read_only;
+  return !batch.attempts.several_in_doubt() || batch.read_only;
 }
 
 }  // namespace
@@ -187,7 +184,6 @@ void service_client::send(pending_batch& batch) {
   if (batch.is_complete() || batch.attempts.is_poison()) return;
   if (needs_new_authorization(channel_.node(), batch)) return;  // tick() rejects the batch.
   const auto now = channel_.now();
-  if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
   batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
@@ -207,7 +203,7 @@ errc service_client::transmit(pending_batch& batch) {
 /// A multi-writer write keeps its replica while an attempt is in doubt. A read names no replica.
 write_route service_client::choose_route(const pending_batch& batch, std::size_t bytes) const {
   if (batch.read_only) return {};
-  if (batch.attempts.any_in_doubt() && !mutant(bug::write_rerouted)) return {batch.route.executor};
+  if (batch.attempts.any_in_doubt()) return {batch.route.executor};
   return coordinator_.choose_route(bytes);
 }
 
@@ -262,8 +258,7 @@ void service_client::on_routing_changed() {
     if (batch.read_only) continue;
     if (batch.route.executor.is_none())
       batch.attempts.restart();  // No replica executes a write that names no replica.
-    else if (batch.attempts.any_in_doubt() && !coordinator_.is_running(batch.route.executor) &&
-             !mutant(bug::write_rerouted))
+    else if (batch.attempts.any_in_doubt() && !coordinator_.is_running(batch.route.executor))
       complete_remaining(batch, failure_outcome(outcome_kind::unknown, message::Reason::UNREACHABLE,
                                                 replica_lost_text));
   }
@@ -280,8 +275,6 @@ void service_client::on_session_opened(message::SessionOpened::Reader reply) {
 /// the session expired. All other batches stay in the old session and wait for their own replies.
 void service_client::on_session_expired(pending_batch& batch, bool conclusive) {
   session_.on_expired(batch.session);
-  if (mutant(bug::expired_session_resent))
-    for (auto& other : batches_) other.session = {};
   if (conclusive) {
     batch.session = {};
     batch.attempts.restart();
@@ -354,8 +347,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
           final_expiries += reply.getIsFinal() ? 1 : 0;
         } else if (options_.final_rejections || reply.getIsFinal() ||
                    rejection_is_conclusive(*batch) ||
-                   (batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0) &&
-                    !mutant(bug::slow_rejection_lost))) {
+                   batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0)) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         }
         break;
@@ -368,11 +360,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
     }
   }
   // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
-  const bool trusted = from.node == channel_.node().id || mutant(bug::redirect_trusted);
+  const bool trusted = from.node == channel_.node().id;
   if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
-  if (redirected != nullptr && redirected->needs_session &&
-      mutant(bug::redirect_gets_new_request_id))
-    on_session_expired(*redirected, /*conclusive=*/true);
   // A final expiry moves a batch only once the batch's executed requests have their replies.
   if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
     on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
@@ -454,10 +443,7 @@ void service_client::tick() {
 
 void service_client::time_out(pending_batch& batch) {
   if (batch.is_complete()) return;
-  const bool not_executed =
-      !batch.attempts.any_in_doubt() || mutant(bug::expiry_reported_as_rejected);
-  coverage_mark(not_executed ? coverage_point::client_found_no_leader
-                             : coverage_point::client_timed_out);
+  const bool not_executed = !batch.attempts.any_in_doubt();
   const auto details = describe_timeout(batch);
   if (not_executed)
     complete_remaining(

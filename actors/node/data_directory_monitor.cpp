@@ -3,7 +3,6 @@
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/replication/replica/condition.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -75,7 +74,7 @@ bool has_replaced_old_directory(const node_snapshot& status) {
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i)
       if (is_settled_replica(group.partitions[i], status.node) &&
           (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))))
-        return mutant(bug::directory_named_while_empty);
+        return false;
   }
   return true;
 }

@@ -1,6 +1,5 @@
 #include "runtime/entity/builtin_requests.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/entity/operations/dead_letter_resolver.hpp"
 #include "runtime/entity/operations/inspection.hpp"
@@ -100,7 +99,6 @@ class outbox_step {
 
   /// Changes a record that only this replica writes, so the write never conflicts.
   void write_barrier() {
-    if (mutant(bug::undurable_message_relayed)) return;
     outbox_.put(section::barrier, host_.node_name(),
                 serialize<message::ChannelPosition>([](auto) {}));
   }
@@ -123,7 +121,7 @@ class outbox_step {
   /// learns without any clock that its snapshots may be inconsistent.
   bool is_delivery_paused() {
     const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
-    if (!pause.exists() || mutant(bug::backup_without_pause)) return false;
+    if (!pause.exists()) return false;
     // A clock that was a day ahead and has been corrected must not pause the delivery for a day.
     const std::chrono::milliseconds remaining{pause->getUntilMillis() - view_.now_ms()};
     const auto remaining_max =
@@ -135,8 +133,7 @@ class outbox_step {
 
   /// Returns true if the request must leave the remaining messages or timers to a later request.
   bool must_yield() const {
-    return dispatcher_.is_batch_full() ||
-           (host_.node().ports.clock->now() >= slice_end_ && !mutant(bug::backlog_not_sliced));
+    return dispatcher_.is_batch_full() || host_.node().ports.clock->now() >= slice_end_;
   }
 
   void deliver(OutboxRequest::Deliver::Reader delivery) {
@@ -181,13 +178,11 @@ class outbox_step {
     auto through = reply_.initThrough();
     for (const auto bytes : messages) {
       const stored_message sent{bytes};
-      if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber()) ||
-          mutant(bug::message_handled_twice)) {
+      if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber())) {
         if (must_yield()) break;
         if (const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
             !has_run(result)) {
           reply_.setBlocked(std::get<waits>(result).cause);
-          if (mutant(bug::blocked_message_skipped)) continue;
           break;
         }
         check_sequence(source, sent->getNumber(), handled.last_number());

@@ -1,6 +1,5 @@
 #include "runtime/entity/dispatcher.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/jobs.hpp"
@@ -133,8 +132,7 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
   if (request.getIdempotencyKey() != 0) {
     input.request_id = keyed_request_id(request);
     input.fingerprint = fingerprint_of_call(request);
-    if (!mutant(bug::open_request_retry_executed) && find_late_reply(input, input.request_id, late))
-      return;
+    if (find_late_reply(input, input.request_id, late)) return;
   }
   if (to.handler->has_responder && !environment_.admits_request(to.entity->name))
     throw overload_error{"the service is overloaded: the earlier messages or effects of " +
@@ -158,9 +156,8 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
   if (!found->getRequest().hasCaller()) return false;
   const auto owner = found->getRequest().getCaller();
   const bool is_same =
-      found->getType() == request.getType() && (mutant(bug::reply_shown_to_other_caller) ||
-                                                (owner.getUser() == request.getCaller().getUser() &&
-                                                 owner.getName() == request.getCaller().getName()));
+      found->getType() == request.getType() && (owner.getUser() == request.getCaller().getUser() &&
+                                                owner.getName() == request.getCaller().getName());
   if (input.fingerprint != 0 &&
       (!is_same || input.fingerprint != found->getRequest().getFingerprint()))
     throw inner_rejection{{message::Reason::MALFORMED,
@@ -226,7 +223,7 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
   const bool has_log = !environment_.is_multi_writer();
   // Like the operator's command, an abandonment needs no upgrade. It waits only for its request.
   const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
-  if (reason.empty() && has_log && !may_overtake && !mutant(bug::message_overtakes_aside) &&
+  if (reason.empty() && has_log && !may_overtake &&
       outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))))
     reason = reason_of_aside(pending.getReceiver());
   if (reason.empty()) {
@@ -317,7 +314,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
   const auto due_ms = part == section::reply
                           ? timer->getCreatedMillis() + environment_.limits().reply_retention_ms
                           : timer->getDueMillis();
-  if (due_ms > records_.now_ms() && !mutant(bug::timer_fires_early)) return nothing_due{};
+  if (due_ms > records_.now_ms()) return nothing_due{};
   const bool is_sweep =
       part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return nothing_due{};
@@ -335,7 +332,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
         fmt::format("{}/{}/{}", environment_.service_name(), timer->getCreatedMillis(), name));
     if (auto reason = reason_to_wait(work, *timer); !reason.empty())
       return waits{std::move(reason)};
-    if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(part, name);
+    outbox_.erase(part, name);
     handle(work, *timer);
   }
   return ran{};

@@ -1,6 +1,5 @@
 #include "runtime/entity/entity_transaction.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/jobs.hpp"
@@ -399,7 +398,7 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
                               "; upgrade all nodes, or copy only the known fields"};
   // Messages and answers are never rejected for a backlog. Otherwise two full partitions that send
   // to each other would deadlock.
-  if (input_.call && (has_channel || staged.is_for_effect) && !mutant(bug::outbox_unbounded))
+  if (input_.call && (has_channel || staged.is_for_effect))
     if (const auto backlog = environment_.backlog_bytes(staged.destination(), staged.is_for_effect);
         backlog >= limits.outbox_bytes)
       throw overload_error{fmt::format(
@@ -466,7 +465,7 @@ void entity_transaction::commit_cancellations() {
     const std::string bytes{*records_.get(section::effect, name)};
     const stored_message pending{bytes};
     answer_as_cancelled(records_, *pending, /*is_for_effect=*/true);
-    if (!mutant(bug::cancelled_effect_kept)) records_.erase_effect(name, *pending);
+    records_.erase_effect(name, *pending);
   }
   for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
   for (const auto& [kind, last] : cancellation_jobs_)
@@ -503,8 +502,7 @@ void entity_transaction::fill(const staged_message& staged,
       trace && &staged - outgoing_.data() < trace_context::depth_max) {
     // A step that polls is still a part of its flow's trace, until the trace is too deep.
     trace.is_link = staged.is_timer() && staged.tag.step == 0 && input_.pending.getType() == type &&
-                    kind_of(input_.pending) == work_kind::timer &&
-                    !mutant(bug::periodic_timer_keeps_trace);
+                    kind_of(input_.pending) == work_kind::timer;
     sent.setTrace(data_of(trace.encode()));
   }
   if (is_in_step && staged.table != 0)

@@ -1,6 +1,5 @@
 #include "runtime/entity/handler_runner.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/operations/jobs.hpp"
 #include "runtime/entity/work/stored_work.hpp"
@@ -262,7 +261,7 @@ bool handler_runner::fail_entity(const entity_run& entity, std::string_view reas
                       transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
                         transaction.flow().fail_for_operator(std::string{reason}, abandons);
                       }).due_number);
-  if (has_flow && abandons && !mutant(bug::child_not_abandoned)) abandon_children(entity, reason);
+  if (has_flow && abandons) abandon_children(entity, reason);
   if (has_requests)
     start_closing_requests(records_, entity.type.name, entity.key, shortened(reason));
   return has_flow || has_requests;

@@ -1,6 +1,5 @@
 #include "runtime/entity/node_environment.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
@@ -37,7 +36,6 @@ struct report_publisher {
     using kind = ended_work::kind;
     const std::chrono::milliseconds length{work.end_ms - work.start_ms};
     const bool is_request = work.what == kind::request || work.what == kind::request_of_client;
-    if (is_request && mutant(bug::late_reply_not_measured)) return;
     const metrics::labels labels{{"service", service},
                                  {"entity", work.entity},
                                  {is_request ? "type" : "step", work.name},
@@ -164,9 +162,6 @@ void node_environment::report_after_commit(log_token& token, work_report report)
         std::max(reports.last_token + 1, first_token_at(host_.node().ports.clock->now()));
     token = {host_.node_name(), host_.incarnation(), reports.last_token};
   }
-  if (std::holds_alternative<span>(report) ? mutant(bug::span_before_commit)
-                                           : mutant(bug::log_before_commit))
-    return std::visit(report_publisher{host_.node(), owner_.name()}, report);
   reports.waiting_bytes += bytes_of_report(report);
   reports.waiting.emplace(token.number, std::move(report));
   drop_old_reports(host_);

@@ -1,6 +1,5 @@
 #include "runtime/entity/staged_requests.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/work_spans.hpp"
 
 #include <fmt/format.h>
@@ -152,7 +151,7 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
     if (!is_done && !flow.error_code.empty()) out.setErrorCode(flow.error_code);
   };
   report_end(*request, reply.empty() ? "cancelled" : flow.failure ? "failed" : "done");
-  if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, owner_ + id);
+  records_.erase(section::request, owner_ + id);
   if (request->getTicket() != 0)
     records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));
   if (request->getWantsAnswer() && records_.can_answer(*request))

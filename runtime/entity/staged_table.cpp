@@ -1,6 +1,5 @@
 #include "runtime/entity/staged_table.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/operations/jobs.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
@@ -171,9 +170,7 @@ std::vector<std::string> staged_table::first_keys(const key_range& keys, std::si
 // -- Writing
 
 void staged_table::assign_id() {
-  if (id() == 0)
-    generations_.back().id =
-        mutant(bug::table_id_reused) ? key_hash(cursor_tag()) : records_.next_serial();
+  if (id() == 0) generations_.back().id = records_.next_serial();
 }
 
 capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {

@@ -1,6 +1,5 @@
 #include "runtime/node/crash_ledger.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <algorithm>
@@ -124,7 +123,7 @@ std::ptrdiff_t crash_ledger::count_crashes(work_id work) const {
 }
 
 crash_verdict crash_ledger::verdict(work_id work, duration extra_wait) {
-  if (!has_crashes_ || mutant(bug::crashes_ignored)) return crash_verdict::run;
+  if (!has_crashes_) return crash_verdict::run;
   const std::lock_guard lock{mutex_};
   if (const auto count = count_crashes(work); count != 1)
     return count == 0 ? crash_verdict::run : crash_verdict::park;

@@ -1,7 +1,6 @@
 #include "runtime/node/node_watcher.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <caf/actor_cast.hpp>
 
@@ -38,7 +37,7 @@ class node_watcher::member_table : public std::enable_shared_from_this<member_ta
     if (status.state == node_state::suspected) set_unreachable(status.name, known);
     if (status.state != node_state::alive) return;
     const auto previous = std::exchange(known.incarnation, status.incarnation);
-    if (previous != 0 && previous != status.incarnation && !mutant(bug::fast_restart_unreported)) {
+    if (previous != 0 && previous != status.incarnation) {
       set_unreachable(status.name, known);
       report_(status.name, node_change::restarted);
     }

@@ -1,7 +1,6 @@
 #include "runtime/service/import_records.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include "messages/snapshot.capnp.h"
@@ -100,7 +99,7 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
       if (!marker->is_loaded() || marker->backup_id != request.getBackupId())
         throw rejected{superseded};
       return records.erase(restore_marker_key);
-    case ImportRecords::FREEZE: return set_frozen(records, marker, !mutant(bug::freeze_ignored));
+    case ImportRecords::FREEZE: return set_frozen(records, marker, true);
     case ImportRecords::UNFREEZE: return set_frozen(records, marker, false);
   }
   throw rejected{"this node does not know the step of the restore; finish the upgrade"};
@@ -110,7 +109,7 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
 
 const char* marker_reason(const record_bytes& value) {
   const auto marker = restore_marker::decode(value);
-  if (!marker || mutant(bug::restore_with_running_relay)) return nullptr;
+  if (!marker) return nullptr;
   return marker->is_frozen() ? frozen_cluster_reason : unfinished_restore_reason;
 }
 

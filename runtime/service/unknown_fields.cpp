@@ -1,7 +1,5 @@
 #include "runtime/service/unknown_fields.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 #include <cstdint>
 #include <deque>
@@ -264,7 +262,7 @@ class layout_checker {
 }  // namespace
 
 std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
-  if (!body.isStruct() || mutant(bug::unknown_field_executed)) return {};
+  if (!body.isStruct()) return {};
   thread_local layout_cache layouts;
   layout_checker checker;
   (void)checker.check_struct(layouts.layout_of(schema), body.getAs<capnp::AnyStruct>());

@@ -1,7 +1,6 @@
 #include "actors/admin/http/http_access.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/net/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/audit.hpp"
@@ -11,8 +10,7 @@ namespace understudy {
 namespace {
 
 bool may_impersonate(const user_table& table, const user& client) {
-  return client.may_impersonate || (table.users().empty() && !table.is_pending()) ||
-         mutant(bug::anybody_impersonates);
+  return client.may_impersonate || (table.users().empty() && !table.is_pending());
 }
 
 /// Splits the value of a header at commas, and removes the spaces around each element.

@@ -3,7 +3,6 @@
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/reporting.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
@@ -42,7 +41,7 @@ local_report read_local_report(const frame& reported) {
 bool delays_quorum(const node_snapshot& view, const assignment* row, vote_state vote) {
   if (vote == vote_state::CURRENT || vote == vote_state::ABSTAINS) return false;
   if (row == nullptr || is_settled_replica(*row, view.node)) return true;
-  if (!row->involves(view.node) || mutant(bug::moving_voter_always_ready)) return false;
+  if (!row->involves(view.node)) return false;
   if (vote != vote_state::UNKNOWN) return vote != vote_state::NONE;
   const bool is_added = (std::ranges::count(row->joining, view.node) > 0) != row->is_reversal;
   return !is_added || row->since(view.node) <= view.first_view_version;

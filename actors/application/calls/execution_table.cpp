@@ -1,7 +1,6 @@
 #include "actors/application/calls/execution_table.hpp"
 
 #include "actors/replication/replica/requests/transfer_time.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -14,13 +13,12 @@ execution_table::attempt_state execution_table::admit(const attempt_id& attempt,
     memory_.set(0);
     ++start_;
   }
-  if (start != start_ && !mutant(bug::actor_request_repeated_after_restart))
-    return attempt_state::forgotten;
+  if (start != start_) return attempt_state::forgotten;
   auto& from = origin_of(attempt);
   if (attempt.number <= from.forgotten_until) return attempt_state::forgotten;
   auto& used = from.slots[attempt.slot];
   if (attempt.number < used.number) return attempt_state::forgotten;
-  if (attempt.number == used.number && !mutant(bug::actor_request_repeated)) return used.state;
+  if (attempt.number == used.number) return used.state;
   drop_reply(used);
   used = {attempt.number, attempt_state::running, deadline};
   return attempt_state::unseen;

@@ -2,7 +2,6 @@
 
 #include "actors/client/call_observer.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -204,9 +203,7 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
   }
   if (change.cause != status_cause::removal) suspected_.insert(change.node);
   // A silent node may only be paused or cut off, and can still reply.
-  if (change.cause == status_cause::none || change.cause == status_cause::silence ||
-      mutant(bug::actor_call_outlives_its_node))
-    return;
+  if (change.cause == status_cause::none || change.cause == status_cause::silence) return;
   for (auto& each : slots_)
     if (each && each->sent && each->sent->instance.node == change.node)
       fail(*each, message::Reason::UNREACHABLE,
@@ -280,7 +277,7 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
 /// little earlier, so that it is rejected, and its caller can retry it safely.
 time_point outgoing_calls::deadline_of(const call& pending) const {
   const auto end = pending.started_at + pending.timeout;
-  if (pending.sent || mutant(bug::singleton_call_sent_late)) return end;
+  if (pending.sent) return end;
   return end - std::min<duration>(pending.timeout, node().timing.request_timeout) / 10;
 }
 

@@ -3,7 +3,6 @@
 #include <understudy/entity.hpp>
 
 #include "actors/application/entity/attempt_trace.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
 #include "runtime/service/unknown_fields.hpp"
@@ -128,11 +127,8 @@ void effect_runner::with_queue(std::uint32_t partition, std::string_view destina
 }
 
 std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
-  bool favors_retries = retries == first_attempts || mutant(bug::turns_ignore_running_attempts)
-                            ? last == effect_line::first_attempts
-                            : retries < first_attempts;
-  if (mutant(bug::retries_starve)) favors_retries = false;
-  if (mutant(bug::first_attempts_starve)) favors_retries = true;
+  const bool favors_retries =
+      retries == first_attempts ? last == effect_line::first_attempts : retries < first_attempts;
   if (favors_retries) return {effect_line::retries, effect_line::first_attempts};
   return {effect_line::first_attempts, effect_line::retries};
 }
@@ -233,7 +229,7 @@ void effect_runner::schedule_report() {
 }
 
 void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
-  if (report.getPartition() >= owner_.partitions || mutant(bug::running_effects_ignored)) return;
+  if (report.getPartition() >= owner_.partitions) return;
   for (const auto name : report.getNames())
     hold({report.getPartition(), std::string{text_of(name)}},
          relay_.node().timing.heartbeat_timeout);
@@ -330,8 +326,7 @@ void effect_runner::report_attempt(const attempt& ended, std::string_view outcom
 }
 
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
-  if (ended->result != attempt::result_kind::retry || mutant(bug::failed_effect_dropped))
-    return finish(id, ended);
+  if (ended->result != attempt::result_kind::retry) return finish(id, ended);
   report_attempt(*ended, "failed");
   retry(id, ended);
 }

@@ -1,7 +1,6 @@
 #include "actors/application/entity/outbox_client.hpp"
 
 #include "actors/replication/multi_writer/requests/request_executor.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <memory>
 #include <utility>
@@ -11,8 +10,7 @@ namespace understudy::entities {
 void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
                            reply_handler on_reply) {
   submit_options options;
-  if (!owner_.is_multi_writer && !mutant(bug::uncommitted_message_relayed))
-    options.acknowledge = acknowledgement::quorum;
+  if (!owner_.is_multi_writer) options.acknowledge = acknowledgement::quorum;
   submit_to(owner_.name(), partition, options, fill, std::move(on_reply));
 }
 

@@ -2,7 +2,6 @@
 
 #include "actors/application/entity/effect_runner.hpp"
 #include "actors/application/entity/work_gauges.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -260,10 +259,8 @@ class channel_driver : driver_context {
     const auto to = channel_name::parse(channel);
     const auto first_number = stored_message(messages[0])->getNumber();
     const stored_message last{messages.back()};
-    if (mutant(bug::message_erased_undelivered))
-      channels_.at(channel).delivered = {last->getCreatedMillis(), last->getNumber()};
     submit_options options;
-    if (!mutant(bug::delivery_not_on_quorum)) options.acknowledge = acknowledgement::quorum;
+    options.acknowledge = acknowledgement::quorum;
     client_.submit_to(
         to.service, to.partition, options,
         [&](auto request) {
@@ -549,9 +546,7 @@ class relay final : public node_actor {
     const bool is_leader = current.leader == node().id;
     if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
     progress.timers.refresh_clock();
-    owner_.index.with(partition, [&](partition_work& work) {
-      work.keeps_messages = is_leader && !mutant(bug::uncommitted_message_relayed);
-    });
+    owner_.index.with(partition, [&](partition_work& work) { work.keeps_messages = is_leader; });
     update_driver(partition);
     pacer_.wake_at(now());
   }
@@ -625,7 +620,7 @@ class relay final : public node_actor {
 
   /// Starts a graceful shutdown, which pass() ends once the running effects are committed.
   void finish_effects() {
-    if (effects_.is_idle() || mutant(bug::stop_abandons_effects)) return quit();
+    if (effects_.is_idle()) return quit();
     auto& deadline = node().entity_host->effects_deadline();
     if (deadline.load() == time_point{}) deadline = now() + effects_drain_timeout;
     after(deadline.load() - now(), [this] {

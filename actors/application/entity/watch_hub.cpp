@@ -2,7 +2,6 @@
 
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/subscription.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
@@ -351,7 +350,7 @@ class watch_hub final : public node_actor {
     ++read.reads_started;
     read.local_reads = read.record->local_read_count();
     submit_options options{.read_only = true};
-    if (!owner.is_multi_writer && !mutant(bug::watch_reads_uncommitted))
+    if (!owner.is_multi_writer)
       options.reads.mode = read_policy::kind::bounded;  // With a staleness of 0.
     auto invoke = std::make_shared<capnp::MallocMessageBuilder>(
         static_cast<unsigned>(read.canonical.size() / sizeof(capnp::word)));
@@ -426,10 +425,7 @@ class watch_hub final : public node_actor {
     const bool is_at_end = *value->cursor == asked;
     if (!is_at_end || page_bytes != 0)
       move_watchers(read, *value->cursor, is_at_end ? 0 : page_bytes,
-                    [&](const watcher_slot& slot) {
-                      return slot.digest == digest ||
-                             (slot.is_blocked() && mutant(bug::cursor_watch_skips_page));
-                    });
+                    [&](const watcher_slot& slot) { return slot.digest == digest; });
     return notified;
   }
 

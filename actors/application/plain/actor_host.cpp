@@ -3,7 +3,6 @@
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_proxy.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -68,7 +67,7 @@ void actor_host::on_exit() {
   announce(false);
   // A responder may outlive the object, in a timer or a job.
   for (const auto& [number, each] : std::exchange(open_requests_, {}))
-    if (const auto open = each.lock(); open && !mutant(bug::actor_call_outlives_its_instance))
+    if (const auto open = each.lock(); open)
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   scope_.close();

@@ -1,7 +1,6 @@
 #include "actors/application/plain/actor_scope.hpp"
 
 #include "actors/application/plain/job_runner.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
 #include <stdexcept>
@@ -78,8 +77,7 @@ void actor_scope::close() {
          drop_stopped_jobs{receiver_.name, stopping_since_.value_or(host_.now())});
   jobs_.clear();
   node_watchers_.clear();
-  for (const auto& [id, each] : std::exchange(children_, {}))
-    if (!mutant(bug::child_outlives_parent)) each.handle.kill();
+  for (const auto& [id, each] : std::exchange(children_, {})) each.handle.kill();
 }
 
 }  // namespace understudy::detail

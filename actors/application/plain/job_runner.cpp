@@ -1,7 +1,5 @@
 #include "actors/application/plain/job_runner.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -61,7 +59,6 @@ class job_runner final : public node_actor {
     auto& pool = pools_[drop.actor];
     pool.stopping_since = drop.stopping_since;
     std::erase_if(pool.waiting, is_stopped);
-    if (mutant(bug::ended_actor_frees_job_slots)) pool.running = 0;
   }
 
   void start_waiting(job_pool& pool) {
@@ -69,7 +66,7 @@ class job_runner final : public node_actor {
       const auto job = std::move(pool.waiting.front());
       pool.waiting.pop_front();
       if (is_stopped(job)) continue;
-      if (job.may_start() || mutant(bug::job_starts_without_lease))
+      if (job.may_start())
         start(pool, job);
       else
         post(caf::actor_cast<caf::actor>(job.owner), job.on_end);

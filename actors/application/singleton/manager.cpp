@@ -6,7 +6,6 @@
 #include "actors/application/singleton/keys.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/roles.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/service/execute.hpp"
@@ -200,7 +199,7 @@ void manager::on_instance_crashed(const std::string& reason) {
   if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
   if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
     supervision::report_crash_loop(node(), next, instance_restarts);
-  if (supervision::is_crash_loop(attempt) && !mutant(bug::failing_singleton_stays)) {
+  if (supervision::is_crash_loop(attempt)) {
     warn_on_preferred_node(node(), next);
     report_to_group(workload_state::keeps_failing, "the instance keeps failing");
   }

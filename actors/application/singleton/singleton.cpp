@@ -3,7 +3,6 @@
 #include "actors/application/singleton/instance_adapter.hpp"
 #include "actors/application/singleton/manager.hpp"
 #include "actors/failover/active_passive/role_supervisor.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <memory>
@@ -25,7 +24,7 @@ using singleton_parts_ptr = std::shared_ptr<singleton_parts>;
 active_passive::group make_failover_group(const node_context& node, const singleton_parts& parts) {
   auto result = active_passive::make_group(parts.definition.name, parts.config);
   result.release_before_handover = true;
-  result.follows_node_priority = !mutant(bug::singleton_ignores_priority);
+  result.follows_node_priority = true;
   result.preempt = true;
   // A preferred node waits as long before it takes back the leadership of a service.
   result.timing.preempt_delay = 10 * node.timing.election_timeout_min;

@@ -5,7 +5,6 @@
 #include "actors/replication/replica/change_feed.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/stored_record.hpp"
@@ -387,8 +386,7 @@ class backup_agent final : public node_actor {
     if (!required) return on_result(failure{errc::invalid_input, "the position is malformed"});
     const auto step = [required, snapshot](change_feed& feed,
                                            const replica_position& at) -> result<std::string> {
-      if (feed.is_suspended() ||
-          (!at.covers(*required) && !mutant(bug::backup_misses_acknowledged_write)))
+      if (feed.is_suspended() || !at.covers(*required))
         return failure{errc::overloaded, "the replica lags behind the other replicas"};
       if (snapshot) feed.start_export(snapshot);
       return std::string{};

@@ -1,6 +1,5 @@
 #include "actors/cluster/backup/channel_plan.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/partition.hpp"
 
 #include <algorithm>
@@ -20,14 +19,12 @@ void channel_plan::set_head(const channel_ends& channel,
 
 void channel_plan::set_inbox(const channel_ends& channel,
                              message::ChannelPosition::Reader position) {
-  if (mutant(bug::handled_message_readdressed)) return;
   channels_[channel].inbox = entities::inbox{position};
 }
 
 void channel_plan::assign_numbers() {
   for (auto& [ends, old] : channels_) {
-    if (!mutant(bug::readdressed_messages_unsorted))
-      std::ranges::sort(old.messages, {}, &planned_message::old_number);
+    std::ranges::sort(old.messages, {}, &planned_message::old_number);
     for (auto& each : old.messages) {
       if (each.old_number <= old.head ||
           old.inbox.is_duplicate(each.process, each.created_ms, each.old_number))
@@ -38,8 +35,6 @@ void channel_plan::assign_numbers() {
       last.bytes += each.bytes;
       last.created_ms = each.created_ms;
     }
-    if (mutant(bug::readdressed_messages_unsorted))
-      std::ranges::sort(old.messages, {}, &planned_message::old_number);
   }
 }
 

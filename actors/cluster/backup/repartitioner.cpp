@@ -1,6 +1,5 @@
 #include "actors/cluster/backup/repartitioner.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/operations/jobs.hpp"
@@ -229,7 +228,6 @@ void repartitioner::finish_survey() {
   channels_.assign_numbers();
   for (auto& [name, found] : surveys_) {
     ++found.serials[""].number;  // Makes the new tickets differ; see await_answer().
-    if (mutant(bug::serials_start_again)) found.serials.clear();
     for (auto& [index, homes] : found.partitions) {
       std::ranges::sort(homes.tables);
       std::ranges::sort(homes.deadlines);

@@ -5,7 +5,6 @@
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 
@@ -19,7 +18,7 @@ void advance_moves(cluster_view& view, const std::vector<move_report>& reports) 
   std::map<std::pair<std::string, std::uint32_t>, std::vector<move_report>> current_reports;
   for (const auto& each : reports) {
     const auto* row = view.find_assignment(each.group, each.partition);
-    if (row && (row->version == each.assignment_version || mutant(bug::stale_move_report_counted)))
+    if (row && row->version == each.assignment_version)
       current_reports[{each.group, each.partition}].push_back(each);
   }
   for (const auto& [key, found] : current_reports) {

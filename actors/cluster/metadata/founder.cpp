@@ -3,7 +3,6 @@
 #include "actors/cluster/metadata/controller.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config/shared_settings.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
@@ -48,7 +47,7 @@ struct founding_attempt {
 cluster_id choose_cluster_id(const std::map<node_id, founding_vote>& votes, cluster_id fresh) {
   for (const auto field : {&founding_vote::id, &founding_vote::proposed_id})
     for (const auto& [node, vote] : votes)
-      if (!(vote.*field).is_none() && !mutant(bug::interrupted_init_forgotten)) return vote.*field;
+      if (!(vote.*field).is_none()) return vote.*field;
   return fresh;
 }
 
@@ -258,7 +257,7 @@ class founder final : public node_actor {
       return describe_other_file(coordinator);
     if (const auto differences =
             compare_settings(request.getSettings(), node().view()->settings.text);
-        !differences.empty() && !mutant(bug::init_ignores_settings))
+        !differences.empty())
       return "the files of " + coordinator + " and " + node().name + " differ in " +
              differences.front().key + "; correct the wrong file, and restart its node";
     if (const auto& users = node().view()->users.text;
@@ -266,9 +265,8 @@ class founder final : public node_actor {
       return "the users files of " + coordinator + " and " + node().name + " differ in " +
              describe_first_difference(request.getUsers(), users) +
              "; copy the right file to the other node, and restart that node";
-    if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
-                                                   bound.front() != node().name &&
-                                                   !mutant(bug::init_proposal_not_binding))
+    if (const auto& bound = origin.proposed_nodes;
+        !bound.empty() && bound.front() != coordinator && bound.front() != node().name)
       return node().name + " has taken part in an interrupted init of " + join_names(bound) +
              "; list these nodes in its file again, or empty its data directory";
     if (!auto_init_ && !request.getIsRequested()) return "auto_init is off on " + node().name;

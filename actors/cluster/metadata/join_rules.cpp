@@ -8,7 +8,6 @@
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/net/tls_credentials.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -171,8 +170,7 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
   node.certified_hosts.clear();
   if (command.getSigningRequest().size() == 0) {
     for (const auto& key : node.file_keys)
-      if (!view.accepts_key(key, false) && !mutant(bug::revoked_key_accepted))
-        return join_rejection(revoked_key_text(node.name));
+      if (!view.accepts_key(key, false)) return join_rejection(revoked_key_text(node.name));
     if (const auto* known = view.find(node.id); known != nullptr && !known->key_hash.empty())
       return join_rejection("node " + node.name +
                             " has joined with a token; choose another name, or " +

@@ -1,7 +1,6 @@
 #include "actors/cluster/metadata/metadata_group.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 
@@ -22,8 +21,7 @@ void read_metadata(metadata_record& stored, message::ReadMetadata::Reader,
 
 void write_metadata(metadata_record& stored, message::WriteMetadata::Reader request,
                     message::ClusterMetadata::Builder reply) {
-  if (stored.read().getViewVersion() != request.getExpectedVersion() &&
-      !mutant(bug::view_written_without_compare))
+  if (stored.read().getViewVersion() != request.getExpectedVersion())
     throw rejected{"another controller has changed the cluster view"};
   const auto from = request.getMetadata();
   auto to = stored.reset();

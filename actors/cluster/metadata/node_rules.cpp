@@ -2,7 +2,6 @@
 
 #include "actors/cluster/metadata/placement/room_rules.hpp"
 #include "runtime/config/failure_domains.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/net/tls_credentials.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -237,7 +236,7 @@ void remove_departed_nodes(cluster_view& view, const absences& absent) {
   });
   for (const auto& node : std::vector{view.nodes}) {
     const auto needs_node = [&view, &node](const auto& group) {
-      return (!view.is_dropped(group.first) || mutant(bug::dropped_group_delays_removal)) &&
+      return !view.is_dropped(group.first) &&
              std::ranges::any_of(group.second.partitions, [&node](const assignment& each) {
                return depends_on(each, node.id);
              });

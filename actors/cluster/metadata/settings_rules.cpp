@@ -2,7 +2,6 @@
 
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "runtime/config/shared_settings.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
@@ -21,7 +20,7 @@ result<bool> compare_and_set(versioned_text& current, const versioned_text& next
   if (next.text.empty() || next.text == current.text) return false;
   if (next.text.size() > shared_text_bytes_max)
     return failure{errc::invalid_config, "the settings and the users may have at most 1 MiB each"};
-  if (next.version != current.version && !mutant(bug::shared_text_written_without_compare))
+  if (next.version != current.version)
     return failure{errc::conflict, std::string{concurrent_change_text}};
   current = {next.text, view_version};
   return true;

@@ -8,7 +8,6 @@
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
@@ -187,7 +186,6 @@ class view_agent final : public node_actor {
       next_to_store_ = std::move(view);
       return;
     }
-    if (mutant(bug::view_used_before_stored)) change_view(node(), *view);
     is_storing_ = true;
     const auto job = [view, disk = node().ports.disk, identity = node().identity,
                       distrusted = node().observed->distrusted,

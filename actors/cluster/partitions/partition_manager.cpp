@@ -5,7 +5,6 @@
 #include "actors/replication/replica/change_feed.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -186,8 +185,7 @@ class partition_manager final : public supervisor {
 
   partition_actor wanted_actor(const managed_partition& partition) const {
     const auto view = node().view();
-    if (view->is_provisional && !mutant(bug::provisional_view_bootstraps))
-      return {kind::awaits_view};
+    if (view->is_provisional) return {kind::awaits_view};
     if (partition.directory.empty()) return {kind::replica, 1};
     // A service that an upgrade has added gets its placement at the request of the node announcer.
     if (assignment_in(*view, partition) == nullptr) return {kind::awaits_view};

@@ -1,6 +1,5 @@
 #include "actors/cluster/partitions/replica_directory.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/quarantine.hpp"
@@ -74,8 +73,8 @@ status delete_replica_files(const std::shared_ptr<disk>& storage, const std::str
 bool needs_deletion(const directory_state& state, const directory_target& target) {
   if (state.is_deleting) return true;
   if (!state.has_files) return false;
-  if (target.since != 0) return target.since > state.since && !mutant(bug::former_copy_reused);
-  return target.assignment_version > state.since || mutant(bug::copy_deleted_by_older_view);
+  if (target.since != 0) return target.since > state.since;
+  return target.assignment_version > state.since;
 }
 
 bool is_up_to_date(const directory_state& state, const directory_target& target) {

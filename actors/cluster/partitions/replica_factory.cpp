@@ -7,7 +7,6 @@
 #include "actors/replication/leaderless/coordinator.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -22,7 +21,7 @@ namespace {
 /// Returns true if the group `name` is older than the node's directory. The metadata group may
 /// start empty nevertheless, because its controller then commits the view that the node has found.
 bool predates_directory(const node_context& node, const std::string& name) {
-  return name != metadata_group_name && !mutant(bug::found_group_created) &&
+  return name != metadata_group_name &&
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
 }
 

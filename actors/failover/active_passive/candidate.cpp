@@ -1,7 +1,5 @@
 #include "actors/failover/active_passive/candidate.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -79,7 +77,6 @@ class candidate_actor final : public role_base {
   /// Returns true if at least half of the lease remains, so that the active role can renew it in
   /// time. After a granter's slow write, the lease may have expired before the grant arrives.
   bool has_fresh_lease() {
-    if (mutant(bug::expired_grant_used)) return tally_->held_until() != time_point{};
     return tally_->held_until() - now() >= rules::hold_time(timing().lease, timing().drift_ppm) / 2;
   }
 

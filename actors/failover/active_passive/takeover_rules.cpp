@@ -1,7 +1,6 @@
 #include "actors/failover/active_passive/takeover_rules.hpp"
 
 #include "actors/failover/active_passive/leases/lease_rules.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -73,7 +72,7 @@ bool takeover_rules::is_in_majority_without_active() const {
 obstacle takeover_rules::startup_obstacle() const {
   if (now_ < view_.last_overrule.ends_at) return {};
   const bool may_fence = !group_.fence || view_.has_met_group || group_.safety == safety::lease ||
-                         is_in_majority_without_active() || mutant(bug::starting_node_fences);
+                         is_in_majority_without_active();
   const obstacle listening{obstacle_kind::listening,
                            "the node has just connected, and listens for an active node",
                            "wait a few seconds, or start the other nodes"};
@@ -156,7 +155,6 @@ std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const 
   auto found = rivals();
   std::erase_if(found, [&](node_id each) {
     const auto& peer = state_of(each);
-    if (mutant(bug::unheard_peer_not_fenced) && !peer.last_contact) return true;
     return peer.stopped_at || (is_handover && peer.knows_this_node && !peer.open_claim);
   });
   return found;

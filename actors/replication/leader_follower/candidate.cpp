@@ -7,7 +7,6 @@
 #include "actors/replication/replica/reporting.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 namespace understudy::raft {
 
@@ -22,7 +21,7 @@ void schedule_retry(candidate_actor* self) {
   const auto attempt = ++self->state.attempt;
   self->after(self->election_timeout() / 2, [self, attempt] {
     if (self->is_ending() || self->state.attempt != attempt) return;
-    if (!mutant(bug::transfer_flag_kept_on_retry)) self->state.by_transfer = false;
+    self->state.by_transfer = false;
     campaign_after_lease(self);
   });
 }
@@ -47,7 +46,6 @@ bool is_vote_certain(candidate_actor* self) {
 
 void become_leader(candidate_actor* self) {
   const auto& votes = self->state.tally;
-  if (votes.uncertain_count() > 0) coverage_mark(coverage_point::uncertain_vote_counted);
   if (votes.has_certain_majority()) return self->transition_to(role::leader, self->start_reason());
   coverage_mark(coverage_point::majority_lost_power);
   self->store().lossy_election_epoch = self->epoch();
@@ -183,10 +181,10 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
   if (!are_votes_current(self) || !self->configuration().is_voter(from.node)) return;
   self->store().clock.advance_to(reply.getTimeMillis(), self->now());
   self->node().observed->clocks.record(from.node, reply.getWallMillis(), self->now());
-  const bool voter_certain = !reply.getUncertain() || mutant(bug::uncertain_votes_counted);
+  const bool voter_certain = !reply.getUncertain();
   if (!s.tally.grant(from.node, voter_certain)) return;
   if (in_pre_vote) return campaign(self);
-  if (s.own_vote_durable || mutant(bug::leads_on_undurable_vote)) become_leader(self);
+  if (s.own_vote_durable) become_leader(self);
 }
 
 void handle_submit(candidate_actor* self, const frame& f, const sender& from) {

@@ -12,7 +12,6 @@
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include "messages/leader_follower.capnp.h"
 #include "messages/request.capnp.h"
@@ -38,8 +37,6 @@ void follow(follower_actor* self, node_id leader) {
 void add_leader_silence(follower_actor* self, replica_facts& facts) {
   const auto silence = self->now() - self->state.last_contact;
   if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
-  if (mutant(bug::witness_names_ended_leader) && silence <= election_grace(self->node().timing))
-    return;
   facts.leaderless_for = silence;
 }
 
@@ -53,7 +50,7 @@ void adopt_epoch(
   s.log_matched = false;
   // The next leader numbers its heartbeat rounds from 1. Echoing a round number of the former
   // leader would confirm rounds that this follower never received.
-  if (!mutant(bug::read_confirmed_by_former_leader)) s.round = 0;
+  s.round = 0;
   self->announce_leader({});
 }
 
@@ -73,8 +70,7 @@ bool can_quiesce(follower_actor* self, const log_appender::append_request& conte
   const auto last = store.log->last_index();
   const bool committed = content.commit == last && store.commit == last && store.applied == last &&
                          store.log->durable_index() == last;
-  return content.quiesce && content.entries.empty() && verified == last &&
-         (committed || mutant(bug::quiesces_with_uncommitted)) &&
+  return content.quiesce && content.entries.empty() && verified == last && committed &&
          store.recovery.counts_for_quorum() && election_timer::can_quiesce(self);
 }
 
@@ -136,19 +132,20 @@ bool admit_entries(follower_actor* self, const log_appender::append_request& req
   return false;
 }
 
+/// Makes a leader of an earlier epoch step down, by the epoch in the rejection.
+///
+/// The rejection has round 0, because the request's round number belongs to the old epoch. If the
+/// same node leads the current epoch, an echo could confirm a round that has not been sent yet.
+void reject_deposed_leader(follower_actor* self, node_id leader) {
+  log_appender::send_rejection(self, leader, self->log().last_index().next(), 0, false);
+}
+
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
   auto content = log_appender::read_request(request, f);
   if (!content || is_restoring_vote(self)) return;
-  const bool is_stale = from.epoch < self->epoch() && !mutant(bug::stale_epoch_append_accepted);
-  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
-  if (is_stale) {
-    coverage_mark(coverage_point::append_stale_epoch);
-    // Reply with round 0. The request's round number belongs to the old epoch. If the same node
-    // leads the current epoch, an echo could confirm a heartbeat round that has not been sent yet.
-    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
-  }
+  if (from.epoch < self->epoch()) return reject_deposed_leader(self, from.node);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   record_leader_status(self, request);
@@ -176,18 +173,11 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   s.log_matched = true;
   s.matched_at = s.last_contact;
   s.round = std::max(s.round, content->round);
-  const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
-  if (content->commit > commit_limit) coverage_mark(coverage_point::commit_held_back);
-  if (mutant(bug::follower_stops_applying))
-    store.commit = std::max(store.commit, std::min(content->commit, commit_limit));
-  else
-    store.commit_up_to(std::min(content->commit, commit_limit));
+  store.commit_up_to(std::min(content->commit, verified));
   self->maintain_state();
   follower_reads::serve_ready(self, s.reads);
   track_catch_up(self, content->commit);
   if (can_quiesce(self, *content, verified)) s.quiescent = true;
-  if (mutant(bug::acknowledged_before_durable))
-    return log_appender::send_ack(self, from.node, s.verified_index, content->round);
   // New entries are acknowledged later, by on_durable(). A heartbeat is acknowledged immediately
   // with the current durable index.
   if (store.log->durable_index() >= verified || content->entries.empty())
@@ -206,10 +196,8 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
                          const sender& from) {
   const auto ballot = read_ballot(request, from);
   if (self->state.diverged || !self->store().recovery.can_vote() ||
-      !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
-    coverage_mark(coverage_point::vote_rejected_recovering);
+      !rollback_detector::check_local_disk(self, request.getDurablePositions()))
     return send_vote_reply(self, ballot, request.getPreVote(), false);
-  }
   const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
   if (request.getPreVote())
     return send_vote_reply(
@@ -218,7 +206,6 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
             self->epoch(), self->log_end(),
             election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
   election_timer::unquiesce(self);
-  if (lease_granted) coverage_mark(coverage_point::vote_rejected_by_lease);
   if (ballot.epoch < self->epoch() || lease_granted)
     return send_vote_reply(self, ballot, false, false);
   const auto is_newer_epoch = ballot.epoch > self->epoch();
@@ -236,7 +223,6 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
   else
     self->store_vote({ballot.epoch, ballot.candidate}, on_vote_durable);
   election_timer::reset(self);
-  if (mutant(bug::vote_sent_before_durable)) send_vote_reply(self, ballot, false, true);
 }
 
 /// Forwards a local client's frame unchanged to the leader, which replies directly to the client. A
@@ -280,9 +266,7 @@ void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Read
 void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
                            const sender& from) {
   if (is_restoring_vote(self)) return;
-  // The sender is a deposed leader. The epoch in the rejection makes the sender step down.
-  if (from.epoch < self->epoch())
-    return log_appender::send_rejection(self, from.node, self->log().last_index().next(), 0, false);
+  if (from.epoch < self->epoch()) return reject_deposed_leader(self, from.node);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   election_timer::unquiesce(self);
@@ -313,8 +297,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   const bool has_voted = !self->log().vote().candidate.is_none();
   if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
-  if (!mutant(bug::initial_members_not_inherited))
-    next.initial_members = read_initial_members(admitted);
+  next.initial_members = read_initial_members(admitted);
   persist_recovery_state(self, std::move(next), [self] {
     coverage_mark(coverage_point::admitted);
     const bool is_joining =
@@ -328,8 +311,7 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
 void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader request,
                         const sender& from) {
   if (!self->store().recovery.counts_for_quorum() || !election_timer::can_campaign(self)) return;
-  const bool from_leader = from.epoch == self->epoch() && from.node == self->leader();
-  if (!from_leader && !mutant(bug::stale_timeout_now_accepted)) return;
+  if (from.epoch != self->epoch() || from.node != self->leader()) return;
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
   self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership", {},

@@ -9,9 +9,7 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_sender.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/scheduling/periodic_tasks.hpp"
-#include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -60,10 +58,9 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       [&](message::ReadIndexReply::Builder reply) {
         reply.setNonce(request.getNonce());
         reply.setTimeMillis(self->group_time_ms());
-        reply.setIndex(mutant(bug::read_index_unconfirmed) ? commit.value : index.value);
+        reply.setIndex(index.value);
       },
       8);
-  if (mutant(bug::read_index_unconfirmed)) return (void)self->node().send(from.node, reply_frame);
   self->state.pipeline.enqueue_reply(
       {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
@@ -72,7 +69,6 @@ void execute_slice(leader_actor* self, request_slice& slice) {
   if (slice.batch().getReads() != message::ReadMode::LEADER) return handle_reads(self, slice);
   auto& s = self->state;
   const auto flush_entry = [&] {
-    coverage_mark(coverage_point::batch_split);
     s.pipeline.append_batch();
     return self->log().last_index().next();
   };
@@ -97,8 +93,7 @@ void abandon_batch(leader_actor* self, const request_slice& slice) {
 
 void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
   // The client may have accepted a rejection by the leader of that epoch (attempt_history.hpp).
-  if (!from.epoch.is_none() && from.epoch != self->epoch() && !mutant(bug::pinned_retry_executed))
-    return;
+  if (!from.epoch.is_none() && from.epoch != self->epoch()) return;
   opened_frame opened{encoded};
   if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
     whole_batch slice{batch, from};
@@ -124,7 +119,6 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
   switch (replicator::handle_append_reply(self, reply, from)) {
     case replicator::reply_effect::none: return;
     case replicator::reply_effect::newer_epoch:
-      coverage_mark(coverage_point::newer_epoch_seen);
       return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
     case replicator::reply_effect::advanced: break;
   }
@@ -161,11 +155,9 @@ void schedule_heartbeat(leader_actor* self, time_point grace_end = {}) {
     const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
     if (replicator::has_quorum_contact(self, quorum_timeout + pause))
       grace_end = std::max(grace_end, self->now() + std::min(pause, quorum_timeout));
-    if (self->now() >= grace_end && !replicator::has_quorum_contact(self, quorum_timeout)) {
-      coverage_mark(coverage_point::quorum_lost);
+    if (self->now() >= grace_end && !replicator::has_quorum_contact(self, quorum_timeout))
       return self->transition_to(role::follower, "no contact with a majority for " +
                                                      std::to_string(quorum_timeout / 1ms) + " ms");
-    }
     auto& s = self->state;
     if (!s.transfer.tick()) return;
     s.balancer.tick();

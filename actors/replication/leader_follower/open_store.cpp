@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"
@@ -23,11 +22,6 @@ namespace {
 std::string sibling_path(const std::string& log_directory, const char* name) {
   const auto parent = parent_of(log_directory);
   return parent.empty() ? name : parent + "/" + name;
-}
-
-/// Returns the service's top directory: "kv/partitions/5/log" -> "kv". Used only by mutants.
-std::string service_directory_of(const std::string& log_directory) {
-  return log_directory.substr(0, log_directory.find('/'));
 }
 
 class store_loader {
@@ -73,8 +67,7 @@ class store_loader {
     store.history = std::move(snapshot.epochs);
     store.configurations.restore(std::move(snapshot.members));
     const auto& info = snapshot.info;
-    store.applied =
-        mutant(bug::fuzzy_snapshot_skips_replay) ? info.consistent_index : info.id.index;
+    store.applied = info.id.index;
     // Every entry that a disk-based engine has already applied was committed.
     store.consistent_index = std::max(info.consistent_index, store.state->applied().index);
     store.commit = std::max({store.commit, store.applied, store.state->applied().index});
@@ -121,7 +114,6 @@ class store_loader {
       store.applied = log.first_index().previous();
     }
     const auto last = log.last_index();
-    if (mutant(bug::restored_past_commit)) store.commit = last;
     auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
       store.track_metadata(entry);
       if (entry.index > store.commit) return store.unapplied.push_back(entry);
@@ -132,7 +124,6 @@ class store_loader {
       restored = log.replay(last, last, [&](const log_entry& entry) {
         store.clock.observe_entry(created_ms_of(entry));
       });
-    if (mutant(bug::sessions_not_restored)) store.sessions = client_sessions{};
     return restored;
   }
 
@@ -210,12 +201,10 @@ class startup_recovery {
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                            !(*opened)->log->last_index().is_none()));
-    maybe_rolled_back_ =
-        (*copied || lost_end_ || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
+    maybe_rolled_back_ = (*copied || lost_end_ || recovery_is_stale);
     const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
-    if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
-      return rebuild(directory_ + ": the change log is missing");
+    if (recovery->can_vote() && empty) return rebuild(directory_ + ": the change log is missing");
     return resume(std::move(*opened), std::move(*recovery));
   }
 
@@ -251,8 +240,7 @@ class startup_recovery {
   /// further unsynced entry.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
                                                 raft::recovery_state recovery) {
-    const bool lost_unsynced =
-        limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
+    const bool lost_unsynced = limits_.log.tail_state == unsynced_tail::lost;
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
@@ -343,7 +331,6 @@ class startup_recovery {
                                  .disk_id = new_disk_id(),
                                  .initial_members = {},
                                  .boot_id = boot_id_};
-    if (mutant(bug::votes_after_disk_loss)) initial.kind = recovery_kind::member;
     if (maybe_rolled_back_)
       mark_rolled_back(initial);
     else if (!empty)
@@ -412,14 +399,10 @@ std::string recovery_state_file(const std::string& log_directory) {
 }
 
 std::string snapshot_directory(const std::string& log_directory) {
-  if (mutant(bug::snapshots_shared_by_partitions))
-    return service_directory_of(log_directory) + "/snapshots";
   return sibling_path(log_directory, "snapshots");
 }
 
 std::string loss_directory(const std::string& log_directory) {
-  if (mutant(bug::losses_shared_by_partitions))
-    return service_directory_of(log_directory) + "/losses";
   return sibling_path(log_directory, "losses");
 }
 

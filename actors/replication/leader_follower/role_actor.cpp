@@ -8,7 +8,6 @@
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 
@@ -90,16 +89,15 @@ bool role_base::is_retired() const {
 }
 
 bool role_base::is_joining() const {
-  if (store_->recovery.counts_for_quorum()
-          ? configuration().is_voter(node().id)
-          : store_->is_named_voter.value_or(false) && !mutant(bug::moving_voter_always_ready))
+  if (store_->recovery.counts_for_quorum() ? configuration().is_voter(node().id)
+                                           : store_->is_named_voter.value_or(false))
     return false;
   const auto assigned = group_->current_assignment();
   return assigned && rules::is_joining(*assigned, node().id);
 }
 
 bool role_base::has_granted_lease() const {
-  return now() < store_->lease_granted_until && !mutant(bug::lease_grant_ignored);
+  return now() < store_->lease_granted_until;
 }
 
 duration role_base::election_timeout() {
@@ -403,7 +401,7 @@ membership role_base::current_membership() const {
   const bool counts = store_->recovery.counts_for_quorum();
   const auto is_named_voter = store_->is_named_voter;
   // The leader's quorums depend on a new voter even before the promotion has reached its log.
-  const bool is_promoted = is_named_voter == true && counts && !mutant(bug::promoted_voter_joining);
+  const bool is_promoted = is_named_voter == true && counts;
   if (is_joining() && !is_promoted)
     return counts || is_named_voter ? membership::non_voter : membership::in_doubt;
   if (role_ != role::leader && role_ != role::candidate && is_retired())

@@ -10,7 +10,6 @@
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/replica_loading.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/findings/last_copy.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -151,8 +150,7 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   (*store)->last_leader_epoch = (*store)->epoch();
   // Lease grants are not persisted. Assume that the replica granted a full lease just before the
   // restart.
-  if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
-    (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
+  if (!fresh) (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
   start_role({.next = must_freeze(*group_, **store) ? role::frozen
                       : fresh                       ? role::bootstrap
                                                     : role::follower,

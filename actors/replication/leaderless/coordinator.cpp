@@ -25,7 +25,6 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/requests/wait_queue.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/link_table.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/supervision/child_registry.hpp"
@@ -187,7 +186,7 @@ class coordinator final : public node_actor, public parent_actor {
   void schedule_task(std::size_t task, bool has_more) {
     after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
       if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
-      auto levels = mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
+      auto levels = service_levels();
       if (is_idle()) levels.reads = 1;
       applied_at_last_task_ = state_.progress.applied;
       queue_request({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);

@@ -1,7 +1,5 @@
 #include "actors/replication/leaderless/read_quorum.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::leaderless {
@@ -26,8 +24,7 @@ void read_quorum::update(const multi_writer::replication_progress& progress, tim
       if (answers.pending.size() == pending_answers_max) answers.pending.pop_back();
       answers.pending.push_back({reported.answered_round, reported.answer, now});
     }
-    while (!answers.pending.empty() && (progress.applied.covers(answers.pending.front().durable) ||
-                                        mutant(bug::quorum_reply_before_entries))) {
+    while (!answers.pending.empty() && progress.applied.covers(answers.pending.front().durable)) {
       answers.counted_round = answers.pending.front().round;
       answers.pending.pop_front();
     }
@@ -35,8 +32,6 @@ void read_quorum::update(const multi_writer::replication_progress& progress, tim
 }
 
 std::size_t read_quorum::confirmed(std::uint64_t round) const {
-  if (mutant(bug::read_quorum_skipped)) return 1 + peers_.size();
-  if (mutant(bug::stale_round_reply_counted)) round = 1;
   return 1 +
          static_cast<std::size_t>(std::ranges::count_if(
              peers_, [round](const peer_answers& each) { return each.counted_round >= round; }));

@@ -4,7 +4,6 @@
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 
 #include <caf/actor_system.hpp>
@@ -188,7 +187,7 @@ class replica final : public node_actor {
   /// replicas intersects every write quorum that included this replica's lost disk. If some peers
   /// are missing, the replica first waits until its old acknowledgements have expired there.
   bool may_join(const multi_writer::peer_table::summary& peers) const {
-    if (peers.unmerged.empty() || mutant(bug::lost_disk_trusted)) return true;
+    if (peers.unmerged.empty()) return true;
     const auto ack_lifetime = multi_writer::contact_timeout(node().timing);
     return peers.merged_serving >= group_.majority() && core_->time_in_phase() >= 2 * ack_lifetime;
   }

@@ -5,7 +5,6 @@
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/quarantine.hpp"
 
@@ -323,9 +322,7 @@ void replica_core::track_disk_stall() {
   const auto own = node.observed->speeds.of(node.id);
   const bool is_stalled = is_full || (wait > limit && is_much_slower(wait, own.sync)) ||
                           (own.is_impaired && own.sync > limit);
-  if (mutant(bug::stalled_disk_executes) ||
-      (!is_stalled &&
-       (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_))))
+  if (!is_stalled && (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_)))
     return missed_vector_.reset();
   missed_vector_.emplace();
   const auto& peers = open_->replication.peers();

@@ -8,7 +8,6 @@
 ///
 /// Source: Raft thesis (Ongaro 2014), 4.2.1.
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <optional>
@@ -21,7 +20,7 @@ class catch_up_tracker {
  public:
   static constexpr duration round_max = std::chrono::milliseconds{500};
 
-  bool is_caught_up() const { return caught_up_ || mutant(bug::ready_while_behind); }
+  bool is_caught_up() const { return caught_up_; }
   /// Returns the position that the current round waits for, or nullopt if no round is running.
   const std::optional<Position>& target() const { return target_; }
 

@@ -1,7 +1,5 @@
 #include "runtime/core/records/partition.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <xxhash.h>
 
 #include <algorithm>
@@ -22,7 +20,7 @@ std::string group_name(std::string_view service, const partition_id& partition) 
 actor_key replica_key(std::string_view service, const partition_id& partition) {
   const auto name = "replica/" + group_name(service, partition);
   if (partition.is_sole()) return actor_key_of(name);
-  const auto count = mutant(bug::partition_count_not_in_key) ? 0U : partition.count;
+  const auto count = partition.count;
   return actor_key_of(name + "/" + std::to_string(count));
 }
 

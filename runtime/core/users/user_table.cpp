@@ -4,7 +4,6 @@
 
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/config/toml_file.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/core/users/secret_mask.hpp"
 
@@ -314,7 +313,7 @@ std::uint64_t idempotency_key(std::string_view text) {
 std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
                                  std::string_view key) {
   // A user's name contains neither separator, and a caller's name contains no line feed.
-  const bool is_own = caller == user || mutant(bug::idempotency_key_shared_by_callers);
+  const bool is_own = caller == user;
   return nonzero_hash(user + (is_own ? ":" : "/" + caller + "\n") +
                       std::to_string(idempotency_key(key)));
 }

@@ -11,7 +11,6 @@
 /// and a queue that has run empty or was parked reports no further progress. Each call therefore
 /// looks at the queue, and is admitted once nothing has waited there for a moment.
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>
@@ -54,8 +53,7 @@ class flow_admission {
     for (auto& [queue, allowance] : type->second) {
       const queue_load load = load_of(queue);
       if (load == queue_load::backlogged) allowance.waited_at = now;
-      if (now - allowance.waited_at < allowance.linger || mutant(bug::refusal_outlasts_backlog))
-        continue;
+      if (now - allowance.waited_at < allowance.linger) continue;
       // While slow attempts still run, the backlog may return before the queue reports again.
       allowance.credits = std::max<std::int64_t>(allowance.credits, 1);
       if (load == queue_load::idle) allowance.until = now;

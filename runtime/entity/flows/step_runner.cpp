@@ -2,7 +2,6 @@
 
 #include <understudy/steps.hpp>
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
@@ -38,9 +37,7 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       due_(stored.getDue()),
       due_number_(stored.getDueNumber()),
       id_(stored.getId()),
-      first_partition_(mutant(bug::flow_forgets_first_partition)
-                           ? records.records().partition().index
-                           : stored.getFirstPartition()),
+      first_partition_(stored.getFirstPartition()),
       since_ms_(stored.getSinceMillis()),
       request_(stored.getRequest()),
       is_cancelled_(stored.getIsCancelled()),
@@ -220,7 +217,7 @@ void step_runner::fail(std::string reason, std::string code) {
   if (owner_ == 0) {
     if (phase_ != phase::RUNNING || steps_.empty() || due_ == function::FINISHED)
       return refuse("no step of this " + entity_.name + " is running");
-    if (const auto* last = final_step(); last != nullptr && !mutant(bug::final_step_cancelled))
+    if (const auto* last = final_step(); last != nullptr)
       return refuse(
           fmt::format("this {} cannot be cancelled, because its final step \"{}\" has started",
                       entity_.name, shown_step_name(entity_, last->name)));
@@ -407,8 +404,6 @@ void step_runner::claim_work(started_step* step) {
     if (step == nullptr) return step_tag{};
     return step_tag{step->number, is_timer ? 0 : ++step->sent, step->state == status::UNDOING};
   });
-  if (has_work && verdict_ == verdict::none && mutant(bug::send_withdraws_failure))
-    failure_.reset();
   if (verdict_ == verdict::retry && !has_work && !is_late_)
     throw std::logic_error{entity_.name +
                            " calls retry(), but neither sends again nor sets a timer"};
@@ -419,8 +414,6 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
   if (failure_ && is_undo)
     throw rejected{"the undo of a step has failed, and the flow waits: " + failure_->reason};
   if (failure_) return fail_step(earlier);
-  if (verdict_ == verdict::next && mutant(bug::undo_cancels_retry))
-    work_.cancel_timers_of(step.number);
   // An undo cancels nothing, because any of its messages or timers could carry the refund.
   if (verdict_ == verdict::next && !is_undo) {
     cancel_work(step, earlier);
@@ -428,7 +421,7 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
     step.is_leaving = true;
     step.dead_timers = 0;
   }
-  if (step.is_waiting || (step.dead_timers > 0 && !mutant(bug::dead_timer_ends_step)) ||
+  if (step.is_waiting || step.dead_timers > 0 ||
       work_.awaits_answer(step.number, step.cancelled_through) || work_.has_timer(step.number))
     return;
   step.may_have_acted |= step.sent == 0;
@@ -469,8 +462,7 @@ void step_runner::choose_step() {
   bool is_ahead = steps_.empty();
   for (const auto& each : entity_.steps) {
     if (std::ranges::count(steps_, each.stored_name, &started_step::name) == 0 &&
-        (is_ahead ||
-         (std::ranges::count(before, each.stored_name) > 0 && !mutant(bug::moved_step_skipped))))
+        (is_ahead || std::ranges::count(before, each.stored_name) > 0))
       upcoming_.push_back(each.stored_name);
     is_ahead = is_ahead || each.stored_name == steps_.back().name;
   }
@@ -486,12 +478,10 @@ void step_runner::choose_undo() {
     if (step->state == status::UNDOING) return;
     if (!step->is_settled()) {
       const bool is_pending = work_.awaits_answer(step->number, 0);
-      if (is_pending && !is_before_final && !mutant(bug::undo_overtakes_step)) return;
+      if (is_pending && !is_before_final) return;
       const auto* planned = entity_.find_step(step->name);
       const bool can_undo = planned != nullptr && planned->undo;
-      const bool has_acted =
-          (step->may_have_acted || is_pending) &&
-          !(step->state == status::FAILED && mutant(bug::failed_step_not_undone));
+      const bool has_acted = step->may_have_acted || is_pending;
       has_changes_ = true;
       if (has_acted && can_undo && !step->is_final && !is_before_final) {
         make_due(function::UNDO);

@@ -1,6 +1,5 @@
 #include "runtime/entity/operations/jobs.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
@@ -51,8 +50,7 @@ void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_
 void queue_table_job(outbox& records, std::uint64_t table, Job::Kind kind,
                      const outbox::message_filler& fill = {}) {
   const auto prefix = table_job_prefix(table);
-  const bool is_first =
-      records.names(section::job, prefix, "", 1).empty() || mutant(bug::fan_out_overtakes);
+  const bool is_first = records.names(section::job, prefix, "", 1).empty();
   put_job(records, prefix + sortable_hex(records.next_serial()), kind,
           is_first ? records.records().now_ms() : INT64_MAX, [&](auto job) {
             job.getJob().setTable(table);

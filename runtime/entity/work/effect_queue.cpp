@@ -1,7 +1,5 @@
 #include "runtime/entity/work/effect_queue.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::entities {
@@ -39,7 +37,7 @@ void effect_queue::change(std::string_view name, Edit edit) {
   const bool is_backoff_over = effect.failed_attempts == effect.backoff_number
                                    ? effect.is_brought_forward
                                    : effect.failed_attempts > effect.backoff_number;
-  if (effect.backoff_number != 0 && is_backoff_over && !mutant(bug::backoff_outlasts_retry)) {
+  if (effect.backoff_number != 0 && is_backoff_over) {
     effect.backoff_number = 0;
     effect.returns_at.reset();
     effect.rank = unranked;

@@ -1,6 +1,5 @@
 #include "runtime/entity/work/inbox.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 
 #include <algorithm>
@@ -17,9 +16,7 @@ inbox::inbox(message::ChannelPosition::Reader stored)
 
 bool inbox::is_duplicate(std::uint32_t process, std::int64_t created_ms,
                          std::uint64_t number) const {
-  if (mutant(bug::restored_sender_ignored)) return number <= last_number();
   const position own{created_ms, number};
-  if (mutant(bug::sending_process_ignored)) return own <= last_;
   const auto found = std::ranges::find(senders_, process, &sender::process);
   return own <= (found != senders_.end() ? found->last : senders_.front().last);
 }

@@ -1,6 +1,5 @@
 #include "runtime/entity/work/outcome_writer.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
 #include <array>
@@ -50,8 +49,7 @@ std::optional<message::ParkRule::Reader> outcome_writer::find_park_rule(
 void outcome_writer::park(work_id work, message::StoredMessage::Reader pending,
                           message::ParkRule::Reader rule) {
   const bool is_awaited = pending.getWantsAnswer() || is_tracked(pending);
-  if ((is_awaited && !mutant(bug::parked_sender_not_answered)) ||
-      (!is_awaited && !rule.getDiscards()))
+  if (is_awaited || (!is_awaited && !rule.getDiscards()))
     return fail(work, pending, failure_kind::parked, "an operator has parked this work");
   environment_.count(kind_of(pending), pending, label_of(failure_kind::parked));
   note_reclaiming();

@@ -1,6 +1,5 @@
 #include "runtime/entity/work/pending_effects.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
 #include <fmt/format.h>
@@ -38,8 +37,7 @@ void pending_effects::finish(message::OutboxRequest::FinishEffect::Reader result
       const bool is_in_doubt = result.getMayHaveActed() || has_failed_before(pending) ||
                                environment_.is_multi_writer() ||
                                outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
-      const bool is_abandoned =
-          is_in_doubt && pending.getWantsAnswer() && !mutant(bug::earlier_attempt_ignored);
+      const bool is_abandoned = is_in_doubt && pending.getWantsAnswer();
       return outcomes_.fail(0, pending,
                             is_abandoned ? failure_kind::abandoned : failure_kind::rejected,
                             result.getFailure().cStr(), result.getErrorCode());
@@ -58,14 +56,13 @@ void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader at
   const auto is_last =
       pending->getAttemptsMax() != 0 && attempt.getAttempt() >= pending->getAttemptsMax();
   if (!is_last) environment_.count(work_kind::effect, *pending, "retried");
-  if (!mutant(bug::attempts_not_committed) || is_last)
-    outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
-                  changed.setAttempts(attempt.getAttempt());
-                  changed.setIsBroughtForward(false);
-                  changed.setFailure(shortened(attempt.getFailure().cStr()));
-                  changed.setFailedMillis(outbox_.records().now_ms());
-                  changed.setRetryAtMillis(outbox_.records().now_ms() + attempt.getDelayMillis());
-                }));
+  outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
+                changed.setAttempts(attempt.getAttempt());
+                changed.setIsBroughtForward(false);
+                changed.setFailure(shortened(attempt.getFailure().cStr()));
+                changed.setFailedMillis(outbox_.records().now_ms());
+                changed.setRetryAtMillis(outbox_.records().now_ms() + attempt.getDelayMillis());
+              }));
   if (is_last) abandon(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
 }
 

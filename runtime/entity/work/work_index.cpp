@@ -1,6 +1,5 @@
 #include "runtime/entity/work/work_index.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/flow_record.hpp"
@@ -297,7 +296,7 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
     if (kept->second.empty()) work.kept_messages.erase(kept);
   }
   if (!value || !work.keeps_messages || marker_reason(get(restore_marker_key))) return;
-  if (work.scan_cursor && !mutant(bug::scanned_message_kept)) return;
+  if (work.scan_cursor) return;
   if (kept_bytes_ + value->size() > kept_message_bytes_max) {
     for (auto& each : partitions_) each.kept_messages.clear();
     kept_bytes_ = 0;
@@ -327,7 +326,6 @@ std::vector<capnp::Data::Reader> work_index::next_messages(
       return {};
     number = delivered->number + 1;
   }
-  if (mutant(bug::kept_message_overtakes)) number = std::max(number, messages.begin()->first);
   std::vector<capnp::Data::Reader> found;
   std::size_t bytes = 0;
   for (auto next = messages.find(number); next != messages.end() && next->first == number &&

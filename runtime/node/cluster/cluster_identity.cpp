@@ -1,6 +1,5 @@
 #include "runtime/node/cluster/cluster_identity.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
@@ -103,7 +102,6 @@ namespace rules {
 
 std::string check_same_cluster(const std::string& cluster, const node_identity& self,
                                const node_identity& other, const endpoint& expected_address) {
-  if (mutant(bug::foreign_nodes_linked)) return {};
   if (!self.id.is_none() && !other.id.is_none()) {
     if (self.id == other.id) return {};
     return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +

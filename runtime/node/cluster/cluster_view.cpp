@@ -1,7 +1,5 @@
 #include "runtime/node/cluster/cluster_view.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy {
@@ -62,7 +60,6 @@ bool cluster_view::is_dropped(std::string_view group) const {
   const auto runs_group = [&](const peer& node) {
     return is_active(node) && std::ranges::count(node.missing_groups, group) == 0;
   };
-  if (mutant(bug::group_dropped_by_one_node)) return is_missing_somewhere(group);
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 

@@ -1,6 +1,5 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
@@ -26,7 +25,6 @@ std::string directory_id_file() {
 
 std::uint64_t excluding_version(const cluster_view& view, const std::string& name,
                                 std::uint64_t own_version) {
-  if (mutant(bug::former_member_accepted)) return 0;
   if (std::ranges::count(view.removed_nodes, name) > 0) return view.version;
   const auto* holder = view.find(node_id_of(name));
   return holder != nullptr && own_version != 0 && own_version < holder->joined_at
@@ -42,8 +40,7 @@ bool is_replaced_in(const cluster_view& next, const cluster_view& own, node_id n
 bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id) {
   const auto* holder = view.find(node);
   return id != 0 && holder != nullptr && holder->directory_id != id &&
-         directory_generation(holder->directory_id) >= directory_generation(id) &&
-         !mutant(bug::outdated_directory_accepted);
+         directory_generation(holder->directory_id) >= directory_generation(id);
 }
 
 std::uint64_t load_directory_id(disk& storage) {
@@ -71,7 +68,7 @@ std::uint64_t open_directory_id(disk& storage, random_source& random) {
   auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
   if (!stored) return 0;
   // A node with a full disk must still start, so a failure only keeps the original's id.
-  if (stored->is_copy && !mutant(bug::copy_keeps_directory_id))
+  if (stored->is_copy)
     (void)renew_directory_id(storage, stored->content.getDirectoryId(), random.next());
   return load_directory_id(storage);
 }

@@ -1,7 +1,5 @@
 #include "runtime/node/cluster/link_table.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy {
@@ -29,7 +27,7 @@ bool link_table::update(time_point now, duration delay) {
   suspected_since_ = std::move(suspected);
   std::map<node_id, unsigned> counts;
   for (const auto& [ends, since] : suspected_since_) {
-    if (now - since < delay || mutant(bug::cut_link_ignored)) continue;
+    if (now - since < delay) continue;
     ++counts[ends.first];
     ++counts[ends.second];
   }

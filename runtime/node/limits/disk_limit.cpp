@@ -2,8 +2,6 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/core/mutants.hpp"
-
 #include <utility>
 
 namespace understudy {
@@ -75,7 +73,7 @@ std::vector<node_id> disk_limit::find_shortage(std::span<const node_id> nodes, s
                       (may_use_reserve ? usage_.for_logs() / 4 : 0);
   std::vector<node_id> lacking;
   for (const auto each : nodes)
-    if (room_of(each) <= needed && !mutant(bug::disk_reserve_ignored)) lacking.push_back(each);
+    if (room_of(each) <= needed) lacking.push_back(each);
   return lacking;
 }
 

@@ -1,7 +1,6 @@
 #include "runtime/node/loss_journal/loss_files.hpp"
 
 #include "runtime/core/bytes.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
@@ -188,7 +187,7 @@ status loss_writer::resync_file(std::uint64_t number) {
 status loss_writer::open() {
   auto numbers = list_file_numbers(*disk_, directory_, kind_);
   if (!numbers) return numbers.error();
-  if (numbers->empty() || mutant(bug::unsynced_journal_trusted)) return done{};
+  if (numbers->empty()) return done{};
   return resync_file(numbers->back());
 }
 

@@ -1,8 +1,5 @@
 #include "runtime/node/loss_journal/loss_journal.hpp"
 
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -79,7 +76,7 @@ void loss_journal::add(std::vector<loss> losses,
   for (const auto& record : losses) {
     if (!track(record, false)) continue;  // An earlier add() is already writing this loss.
     job->losses.push_back(record.key);
-    if (!mutant(bug::journal_skipped)) job->entries.push_back(encode(record));
+    job->entries.push_back(encode(record));
   }
   pending_appends_.push_back(job);
   submit(job, [dependencies = pending_appends_, losses = std::move(losses),
@@ -162,12 +159,10 @@ void loss_journal::publish_updates() {
 }
 
 void loss_journal::on_entry_survived(understudy::epoch epoch, log_index index) {
-  if (mutant(bug::survivor_not_settled)) return;
   const auto lost_before = lost_count_;
   for (auto it = losses_.lower_bound({epoch, index, 0});
        it != losses_.end() && it->first <= loss_key{epoch, index, rest_of_entry}; ++it) {
     if (!is_lost(it->second.state)) continue;
-    coverage_mark(coverage_point::loss_survived);
     record_update(it->first, loss_state::SURVIVED);
   }
   if (lost_count_ != lost_before) publish_updates();
@@ -178,7 +173,6 @@ void loss_journal::on_request_executed(session_id session, request_sequence sequ
   const auto lost_before = lost_count_;
   for (auto it = by_request_.find({session, sequence}); it != by_request_.end();
        it = by_request_.find({session, sequence})) {
-    coverage_mark(coverage_point::loss_reexecuted);
     const auto key = it->second;
     record_update(key, changed ? loss_state::EXECUTED_AGAIN : loss_state::WITHOUT_EFFECT);
   }
@@ -192,7 +186,6 @@ void loss_journal::reevaluate(
     if (!is_lost(tracked.state)) continue;
     const auto state = evaluate(key, tracked.session, tracked.sequence);
     if (state == loss_state::LOST) continue;
-    if (state == loss_state::UNCERTAIN) coverage_mark(coverage_point::loss_uncertain);
     record_update(key, state);
   }
   if (lost_count_ != lost_before) publish_updates();

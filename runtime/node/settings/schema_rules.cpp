@@ -1,7 +1,5 @@
 #include "runtime/node/settings/schema_rules.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <fmt/format.h>
 #include <xxhash.h>
 
@@ -216,7 +214,7 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
       if (!found.change.empty())
         changes[fmt::format("in {} of service {}, {}", key.role, key.service, found.change)] =
             display_version(stored);
-      if (!found.lacks_fields || mutant(bug::rolled_back_schema_forgotten)) stored.types.erase(old);
+      if (!found.lacks_fields) stored.types.erase(old);
     }
   }
   if (const auto allowed = require_acceptance(changes, accepted, wording); !allowed)

@@ -1,7 +1,6 @@
 #include "runtime/node/telemetry/trace_context.hpp"
 
 #include "runtime/core/bytes.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/key_hash.hpp"
 
 #include <fmt/format.h>
@@ -22,7 +21,7 @@ std::uint64_t value_of_hex(std::string_view digits) {
 }  // namespace
 
 trace_context trace_context::deeper() const {
-  if (!*this || (depth >= depth_max && !mutant(bug::trace_depth_unbounded))) return {};
+  if (!*this || depth >= depth_max) return {};
   return {trace_high, trace_low, span, static_cast<std::uint8_t>(depth + 1)};
 }
 

@@ -1,6 +1,5 @@
 #include "runtime/node/telemetry/tracer.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <algorithm>
@@ -33,7 +32,7 @@ bool tracer::take_token() {
   constexpr duration burst = std::chrono::seconds{1};
   const auto now = node_.ports.clock->now();
   const auto full_at = std::max(bucket_full_at_, now) + burst / forced_per_second_max;
-  if (full_at > now + burst && !mutant(bug::forced_sampling_unbounded)) return false;
+  if (full_at > now + burst) return false;
   bucket_full_at_ = full_at;
   return true;
 }

@@ -1,7 +1,5 @@
 #include "runtime/service/crdt/hybrid_clock.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::crdt {
@@ -10,7 +8,6 @@ hlc_timestamp hybrid_clock::next(std::int64_t now_ms) {
   const auto ms_max = timestamp_max.ms();
   const hlc_timestamp wall{static_cast<std::uint64_t>(std::clamp<std::int64_t>(now_ms, 0, ms_max))
                            << 16};
-  if (mutant(bug::timestamp_from_wall_clock)) return last_ = wall;
   last_ = std::min(std::max(wall, hlc_timestamp{last_.value + 1}), timestamp_max);
   return last_;
 }

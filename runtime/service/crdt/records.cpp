@@ -1,7 +1,6 @@
 #include "runtime/service/crdt/records.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/crdt/varint.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 
@@ -88,11 +87,10 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
   if (incoming.id.none() || incoming.id.origin.none() || incoming.id.number > dot_number_max ||
       incoming.context[incoming.id.origin] != incoming.id.number - 1)
     return failure{errc::corrupted, "entry has an invalid origin or sequence number"};
-  if (applied_.covers(incoming.id) && !mutant(bug::echo_applied)) return apply_outcome::duplicate;
+  if (applied_.covers(incoming.id)) return apply_outcome::duplicate;
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted, "entry refers to a base vector that this replica has evicted"};
-  const bool dependencies_applied =
-      applied_.covers(incoming.context) || mutant(bug::causal_order_ignored);
+  const bool dependencies_applied = applied_.covers(incoming.context);
   if (!incoming.missing_base.none() || !dependencies_applied)
     return apply_outcome::missing_dependencies;
   return apply_changes(incoming, incoming.context.covers(applied_), conflicts);
@@ -573,7 +571,6 @@ bool record_store::slot_covers(std::string_view key, const dot& id) const {
 /// Adds the chunk's version vector to each slot of the chunk. Then advances applied_ to the entries
 /// that every slot has seen.
 void record_store::advance_slots(const decoded_chunk& merged) {
-  if (mutant(bug::chunk_covers_all_slots)) return applied_.merge(merged.context);
   siblings_.absent_keys().on_cleared();  // The chunk may hide a record's creation and removal.
   if (is_consistent()) slot_contexts_.resize(state::slot_count);
   ahead_union_.merge(merged.context);

@@ -1,7 +1,6 @@
 #include "runtime/service/crdt/sibling_store.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 #include <algorithm>
@@ -98,7 +97,7 @@ void sibling_store::end_chunk(std::uint32_t first_slot, std::uint32_t next_slot)
 /// Sorts siblings in descending order of timestamp, then node name, then origin.
 void sibling_store::sort_newest_first(std::vector<sibling>& siblings) const {
   std::ranges::sort(siblings, [this](const sibling& a, const sibling& b) {
-    if (a.timestamp != b.timestamp || mutant(bug::tie_by_arrival)) return a.timestamp > b.timestamp;
+    if (a.timestamp != b.timestamp) return a.timestamp > b.timestamp;
     const auto& writer_a = writer_of(a.tag);
     const auto& writer_b = writer_of(b.tag);
     return std::tie(writer_a.node, writer_a.origin) > std::tie(writer_b.node, writer_b.origin);

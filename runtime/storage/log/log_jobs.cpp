@@ -1,7 +1,6 @@
 #include "runtime/storage/log/log_jobs.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -32,13 +31,6 @@ log_record to_record(const pending_record& pending) {
 bool is_large(const pending_record& record) {
   return record.bytes && record.bytes->size() >= large_payload_bytes &&
          record.bytes->size() % 8 == 0;
-}
-
-status sync_segment(log_files& files, file& target) {
-  if (mutant(bug::sync_skipped)) return done{};
-  if (!mutant(bug::sync_error_ignored)) return files.sync(target);
-  (void)target.sync();
-  return done{};
 }
 
 /// Opens a segment by its name. Fails with `corrupted` if the file is gone or has shrunk.
@@ -108,7 +100,7 @@ void write_job::encode_and_write(bool syncs_target) noexcept {
 }
 
 status write_job::write(bool syncs_target) {
-  if (previous_segment && !mutant(bug::previous_segment_not_synced))
+  if (previous_segment)
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
   // If the preallocated segment is gone, failing before its first write loses no record.
   if (header)
@@ -116,17 +108,17 @@ status write_job::write(bool syncs_target) {
   auto position = offset;
   for (const auto slice : slices_) {
     auto written = target->write_at(position, slice);
-    if (!written && !mutant(bug::write_error_ignored)) return written;
+    if (!written) return written;
     position += slice.size();
   }
   if (!syncs_target) return done{};
-  auto synced = sync_segment(*files, *target);
+  auto synced = files->sync(*target);
   if (synced) marks->advance(end_mark());
   return synced;
 }
 
 void sync_job::run() noexcept {
-  outcome = sync_segment(*files, *target);
+  outcome = files->sync(*target);
   if (!outcome) return;
   (void)files->sync_gate.enter([this]() -> status {
     marks->advance(end_mark);

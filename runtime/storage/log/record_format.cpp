@@ -1,7 +1,5 @@
 #include "runtime/storage/log/record_format.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <xxhash.h>
 
 #include <array>
@@ -92,7 +90,7 @@ std::optional<record_header> decode_record(std::span<const std::byte> bytes, std
   if (!header || header->total_bytes() > bytes.size()) return std::nullopt;
   const auto* payload = bytes.data() + record_header_bytes;
   const bool intact = payload_hash(payload, header->length) == header->hash;
-  if (!intact && !mutant(bug::payload_unchecked)) return std::nullopt;
+  if (!intact) return std::nullopt;
   header->record.payload = {payload, header->length};
   return header;
 }

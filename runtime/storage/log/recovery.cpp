@@ -1,7 +1,5 @@
 #include "runtime/storage/log/recovery.hpp"
 
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -238,8 +236,6 @@ bool verify_records(std::span<const std::byte> bytes, const recovered_segment& s
 status rewrite_tail(disk& storage, const std::string& path, const recovered_segment& segment,
                     std::uint64_t from) {
   const auto& content = segment.content;
-  coverage_mark(content.dirty_end > content.end ? coverage_point::torn_tail
-                                                : coverage_point::tail_rewritten);
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
   std::vector<std::byte> tail(static_cast<std::size_t>(content.dirty_end - from));
@@ -274,7 +270,7 @@ status repair_log(disk& storage, const std::string& directory, const recovered_l
   // The repair removes evidence, so the conclusion must be durable first.
   if (log.trust != log_trust::intact)
     if (auto noted = distrust_log(storage, directory, log.trust); !noted) return noted;
-  if (!log.segments.empty() && !mutant(bug::unsynced_tail_trusted)) {
+  if (!log.segments.empty()) {
     auto newest = log.segments.back();
     // Invalid bytes before the watermark are no torn write, but the remains of durable records.
     if (ends_before_watermark(log)) newest.content.dirty_end = newest.content.end;

@@ -1,8 +1,6 @@
 #include "runtime/storage/log/segmented_log.hpp"
 
-#include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
@@ -155,7 +153,6 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
   // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
   // empty job on the same lane reports each completion to the new owner.
   if (writing_) {
-    coverage_mark(coverage_point::owner_changed_during_write);
     executor_->run(
         lane::log, [] {}, attachment_->owner, write_done_task_);
   }
@@ -200,20 +197,17 @@ void segmented_log::truncate_after(log_index last) {
   auto epoch = epochs_.at(last);
   ensure(epoch.has_value(), last.value, epochs_.first().value, epochs_.last().value);
   if (last == epochs_.last()) return;
-  if (writing_) coverage_mark(coverage_point::truncation_waited);
   epochs_.truncate_after(last, *epoch);
   cache_.truncate_after(last);
-  if (!mutant(bug::durable_index_not_truncated)) {
-    durable_ = std::min(durable_, last);
-    synced_ = std::min(synced_, last);
-    writing_up_to_ = std::min(writing_up_to_, last);
-    syncing_up_to_ = std::min(syncing_up_to_, last);
-  }
+  durable_ = std::min(durable_, last);
+  synced_ = std::min(synced_, last);
+  writing_up_to_ = std::min(writing_up_to_, last);
+  syncing_up_to_ = std::min(syncing_up_to_, last);
   // Drop truncated records that are still pending instead of writing them.
   std::erase_if(pending_, [last](const pending_record& record) {
     return record.kind != record_kind::vote && record.index > last.value;
   });
-  if (!mutant(bug::truncation_not_written)) enqueue(record_kind::truncate, last.value, *epoch);
+  enqueue(record_kind::truncate, last.value, *epoch);
   last_truncation_ = last_operation_;
   write_next_group();
 }
@@ -266,7 +260,6 @@ void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> 
              new_vote.candidate == vote_.candidate,
          new_vote.epoch.value, new_vote.candidate.value, vote_.candidate.value);
   vote_ = new_vote;
-  if (mutant(bug::vote_not_durable)) return callback ? callback() : void();
   enqueue(record_kind::vote, new_vote.candidate.value, new_vote.epoch);
   if (callback && !failure_) pending_votes_.push_back({last_operation_, std::move(callback)});
   write_next_group();
@@ -593,7 +586,6 @@ void segmented_log::on_remove_done() {
 
 void segmented_log::fail(const failure& reason) {
   if (failure_) return;
-  coverage_mark(coverage_point::disk_failed);
   failure_ = reason;
   pending_.clear();
   pending_votes_.clear();

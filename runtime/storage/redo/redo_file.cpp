@@ -2,7 +2,6 @@
 
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/record_format.hpp"
 
@@ -95,7 +94,6 @@ status redo_file::append(std::string_view batch) {
   encode_record(record, {file_.seed, end_, end_}, buffer_.data());
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
   end_ += redo_record_stride(batch.size());
-  if (mutant(bug::redo_not_synced)) return done{};
   auto synced = file_.handle->sync();
   if (synced) marks_->advance(mark_at(end_));
   return synced;

@@ -1,7 +1,6 @@
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/redo/redo_replay.hpp"
 
 #include <algorithm>
@@ -184,8 +183,7 @@ result<std::vector<redo_log::half>> redo_log::create_halves() const {
 // -- Checkpoints and replay
 
 status redo_log::flush(const std::string& directory) {
-  if (holds_writes_of(directory) && !mutant(bug::log_cut_without_checkpoint))
-    checkpoint_log(directory);
+  if (holds_writes_of(directory)) checkpoint_log(directory);
   return phase_ == phase::needs_replay ? replay() : done{};
 }
 
@@ -225,7 +223,7 @@ void redo_log::checkpoint() {
     lock.unlock();
     status step = done{};
     for (const auto& [directory, log] : logs) {
-      if (!step || !log.unsynced_segment || mutant(bug::redo_freed_before_checkpoint)) continue;
+      if (!step || !log.unsynced_segment) continue;
       step = log.files->sync_for_checkpoint(*log.unsynced_segment);
       if (step) log.marks->advance(log.end_mark);
     }

@@ -1,6 +1,5 @@
 #include "runtime/storage/redo/redo_replay.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/redo/redo_file.hpp"
@@ -27,15 +26,6 @@ result<file_bytes> read_redo_file(disk& storage, const std::string& path) {
   return first;
 }
 
-std::string replay_target_of(disk& storage, const redo_write& write) {
-  const std::string directory{write.directory};
-  if (mutant(bug::redo_replayed_into_other_segment))
-    if (const auto names = list_segments(storage, directory))
-      for (const auto& name : *names)
-        if (name.number == write.segment.number) return path_in(directory, name);
-  return path_in(directory, write.segment);
-}
-
 status write_and_sync(file& target, const std::vector<const redo_write*>& writes) {
   for (const auto* write : writes)
     if (auto written = target.write_at(write->offset, write->data); !written) return written;
@@ -58,9 +48,9 @@ status keep_orphaned_writes(disk& storage, const std::vector<const redo_write*>&
 
 /// Repeats `writes`, and syncs the segments that the writes have changed.
 status repeat_writes(disk& storage, const std::vector<redo_write>& writes) {
-  if (mutant(bug::redo_not_replayed)) return done{};
   std::map<std::string, std::vector<const redo_write*>> by_segment;
-  for (const auto& write : writes) by_segment[replay_target_of(storage, write)].push_back(&write);
+  for (const auto& write : writes)
+    by_segment[path_in(std::string{write.directory}, write.segment)].push_back(&write);
   for (const auto& [path, of_segment] : by_segment) {
     auto opened = storage.open(path, open_mode::read_write);
     if (!opened && opened.error().code != errc::not_found) return opened.error();

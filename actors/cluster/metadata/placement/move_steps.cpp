@@ -1,7 +1,5 @@
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 #include <utility>
 
@@ -57,9 +55,8 @@ std::optional<assignment> keep_best_log(assignment row, std::span<const move_rep
     if (own == nullptr) return std::nullopt;
     if (own->disk_id == 0)
       row.added_at[node] = version;
-    else if (best == nullptr || (std::pair{own->last_epoch, own->progress} >
-                                     std::pair{best->last_epoch, best->progress} &&
-                                 !mutant(bug::recovery_keeps_any_log)))
+    else if (best == nullptr || std::pair{own->last_epoch, own->progress} >
+                                    std::pair{best->last_epoch, best->progress})
       best = own;
   }
   if (best == nullptr) return std::nullopt;

@@ -1,6 +1,5 @@
 #include "actors/cluster/metadata/placement/room_table.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/core/records/partition.hpp"
 
 #include <fmt/format.h>
@@ -80,9 +79,7 @@ replica_size room_table::size_of(std::string_view group, std::uint32_t partition
 }
 
 bool room_table::fits(node_index node, const replica_size& size, room_demand demand) const {
-  if (demand == room_demand::ignored || view_.nodes[node].is_witness ||
-      mutant(bug::move_ignores_room))
-    return true;
+  if (demand == room_demand::ignored || view_.nodes[node].is_witness) return true;
   auto after = accounts_[node];
   after.receive(size, 1);
   const auto spare = [demand](std::int64_t stored) {

@@ -1,6 +1,5 @@
 #include "actors/failover/active_passive/leases/granter_sync.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
@@ -79,7 +78,6 @@ void granter_sync::handle_reply(message::PromiseReply::Reader reply,
       asked > host_.now() - started_at_)
     return;
   rules::lease_grant promise{from.epoch, {reply.getHolder()}};
-  if (mutant(bug::new_granter_skips_promises) && is_joining()) promise = {};
   merge_->record(from.node, {started_at_ + asked, reply.getCounts(), promise}, host_.now());
   if (!granter_.is_writing()) finish_merge_if_possible();
 }
@@ -92,9 +90,7 @@ void granter_sync::finish_merge_if_possible() {
   else if (!granter_.counts() && highest)
     granter_.adopt(*highest, lease_granter::earlier_leases::expired);
   else if (!granter_.counts() && agreed && is_first_merge())
-    granter_.adopt(*agreed, mutant(bug::new_granter_skips_wait)
-                                ? lease_granter::earlier_leases::expired
-                                : lease_granter::earlier_leases::may_be_valid);
+    granter_.adopt(*agreed, lease_granter::earlier_leases::may_be_valid);
   else
     return;
   merge_.reset();

@@ -1,7 +1,6 @@
 #include "actors/failover/active_passive/leases/lease_granter.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -54,8 +53,7 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
 }
 
 void lease_granter::evaluate(const grant_request& pending) {
-  const bool is_outdated =
-      pending.assignment_version < granters_.version && !mutant(bug::other_granters_counted);
+  const bool is_outdated = pending.assignment_version < granters_.version;
   if (is_outdated || !counts()) return send_reply(pending, false);
   switch (ledger_.evaluate(pending.grant, host_.now(), pending.purpose)) {
     case rules::grant_decision::granted: return send_reply(pending, true);

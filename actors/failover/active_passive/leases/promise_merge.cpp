@@ -1,7 +1,5 @@
 #include "actors/failover/active_passive/leases/promise_merge.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::active_passive::rules {
@@ -30,8 +28,7 @@ std::vector<node_id> promise_merge::silent_sources(time_point now) const {
 void promise_merge::record(node_id from, const reply& received, time_point now) {
   if (std::ranges::count(sources(), from) == 0 || received.asked_at > now) return;
   if (reply_since(from, received.asked_at) == nullptr) replies_[from] = received;
-  if (!wait_ends_at_ && has_quorum_since(now - hold_time_))
-    wait_ends_at_ = mutant(bug::new_granter_skips_wait) ? now : now + lease_;
+  if (!wait_ends_at_ && has_quorum_since(now - hold_time_)) wait_ends_at_ = now + lease_;
 }
 
 std::optional<lease_grant> promise_merge::agreed_promise(time_point now) const {

@@ -3,7 +3,6 @@
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/leader_follower/recovery/frozen.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <string>
@@ -25,7 +24,7 @@ duration leader_timeout(follower_actor* self) {
 /// node, whichever is later.
 time_point last_sign_of_life(follower_actor* self) {
   const auto& s = self->state;
-  if (s.leader_suspected || mutant(bug::busy_leader_suspected)) return s.last_contact;
+  if (s.leader_suspected) return s.last_contact;
   return std::max(s.last_contact, self->node().ports.busy_heartbeat->last_busy_at(self->leader()));
 }
 
@@ -45,7 +44,6 @@ void on_timer(follower_actor* self, time_point due) {
   // The timer fired late, so this node was paused and may have unprocessed leader messages. Restart
   // the timeout.
   if (now - due > 3 * duration{self->node().timing.heartbeat}) {
-    coverage_mark(coverage_point::election_timer_late);
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
@@ -68,8 +66,6 @@ void on_timer(follower_actor* self, time_point due) {
                                          : self->name_of(self->leader()) + " was unreachable for " +
                                                std::to_string((now - s.last_contact) / 1ms) + " ms";
   if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
-  if (!self->configuration().is_voter(self->node().id))
-    coverage_mark(coverage_point::campaigned_while_removed);
   self->transition_to(role::candidate, std::move(reason));
 }
 
@@ -104,8 +100,7 @@ void on_leader_contact(follower_actor* self) {
 bool is_leader_alive(follower_actor* self, node_id requester) {
   const auto& s = self->state;
   if (self->leader().is_none() || s.leader_suspected) return false;
-  if (s.quiescent && !mutant(bug::quiescent_grants_pre_vote))
-    return requester != self->leader() || mutant(bug::quiescent_rejects_former_leader);
+  if (s.quiescent) return requester != self->leader();
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
 }
 
@@ -116,7 +111,7 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
   return store.recovery.can_vote() && store.log->last_index() >= store.consistent_index &&
-         !(store.recovery.witness && !mutant(bug::witness_campaigns)) &&
+         !store.recovery.witness &&
          store.configurations.can_campaign(self->node().id, store.commit) &&
          !awaits_kept_replica(self->group(), store, self->node().id);
 }

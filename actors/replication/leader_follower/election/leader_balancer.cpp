@@ -2,7 +2,6 @@
 
 #include "actors/replication/leader_follower/leader.hpp"
 #include "actors/replication/replica/snapshots/snapshot_upload.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <climits>
@@ -31,7 +30,7 @@ void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
 
 unsigned priority_of(node_id node, const priority_map& priorities) {
   const auto it = priorities.find(node);
-  return it == priorities.end() || mutant(bug::priority_ignored) ? default_priority : it->second;
+  return it == priorities.end() ? default_priority : it->second;
 }
 
 departure assigned_order::departure_of(node_id node) const {

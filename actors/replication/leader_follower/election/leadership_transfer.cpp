@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/leader.hpp"
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -20,8 +19,7 @@ using namespace std::chrono_literals;
 constexpr int disk_stall_timeouts = 10;
 
 bool can_take_over(leader_actor* self, const tracked_follower& f) {
-  const bool caught_up =
-      f.progress.match() == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
+  const bool caught_up = f.progress.match() == self->log().last_index();
   return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full();
 }
 

@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/log/in_sync.hpp"
 #include "actors/replication/leader_follower/log/replicator.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -106,7 +105,6 @@ void commit_pipeline::release_entries_if_due() {
       linger_.bytes > entry_linger_bytes_max ||
       self_->now() - linger_.released_at >= entry_linger_interval)
     return release_entries();
-  coverage_mark(coverage_point::entries_lingered);
   if (std::exchange(linger_.timer_armed, true)) return;
   self_->after(entry_linger_max, [this] {
     linger_.timer_armed = false;
@@ -160,8 +158,6 @@ void commit_pipeline::schedule_flush() {
 void commit_pipeline::advance_commit() {
   auto& s = self_->state;
   const auto index = replicator::committable_index(self_);
-  if (index && self_->store().commit.next() < s.epoch_start_index)
-    coverage_mark(coverage_point::old_epoch_committed);
   self_->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
     s.uncommitted->on_applied(entry.index);
   });
@@ -204,12 +200,8 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   } else if (replicator::holds_lease(self_)) {
     coverage_mark(coverage_point::read_by_lease);
   } else {
-    reply.round = s.rounds.last_sent() + (mutant(bug::read_confirmed_by_earlier_round) ? 0 : 1);
-    if (mutant(bug::read_unconfirmed)) reply.round = 0;
-    if (mutant(bug::read_of_uncommitted))
-      reply.index = std::min(reply.index, std::max(self_->store().commit, s.epoch_start_index));
+    reply.round = s.rounds.last_sent() + 1;
     heartbeat_requested_ = true;
-    coverage_mark(coverage_point::read_waited);
   }
   replies_.push(std::move(reply), self_->store().commit);
   schedule_flush();
@@ -252,7 +244,7 @@ batch_limits commit_pipeline::current_limits() const {
           .disk_full = log.is_full(),
           .reserve_bytes = log.has_room(batch_bytes + 2 * reserve) ? reserve : 0,
           .has_spare_reserve = log.has_room(batch_bytes + limits.log.segment_bytes / 2),
-          .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
+          .stopping = self_->state.transfer.is_active(),
           .members = &self_->configuration(),
           .last_timely_index = has_room ? timely : log_index{}};
 }
@@ -266,8 +258,7 @@ progress_mark commit_pipeline::progress() const {
 }
 
 bool commit_pipeline::is_idle() const {
-  return self_->state.batch->empty() && !heartbeat_requested_ &&
-         (replies_.empty() || mutant(bug::quiesces_with_uncommitted));
+  return self_->state.batch->empty() && !heartbeat_requested_ && replies_.empty();
 }
 
 }  // namespace understudy::raft

@@ -13,7 +13,6 @@
 #include "messages/frame.hpp"
 #include "messages/ids.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <array>
 #include <deque>
@@ -32,7 +31,6 @@ log_index majority_match(std::vector<log_index> matches);
 inline bool can_commit(log_index candidate, log_index commit,
                        std::optional<understudy::epoch> candidate_epoch,
                        understudy::epoch current) {
-  if (mutant(bug::older_epoch_committed)) return candidate > commit;
   return candidate > commit && candidate_epoch == current;
 }
 
@@ -62,10 +60,8 @@ struct reply_watermarks {
 
 /// Returns true if the acknowledgement condition of `reply` is met.
 inline bool can_release(const pending_reply& reply, const reply_watermarks& watermarks) {
-  if (reply.mode == acknowledgement::async)
-    return reply.index <=
-           (mutant(bug::async_reply_before_durable) ? watermarks.written : watermarks.durable);
-  const bool committed = reply.index <= watermarks.commit || mutant(bug::replied_before_commit);
+  if (reply.mode == acknowledgement::async) return reply.index <= watermarks.durable;
+  const bool committed = reply.index <= watermarks.commit;
   if (!committed || reply.round > watermarks.round) return false;
   return reply.mode == acknowledgement::quorum || reply.index <= watermarks.in_sync;
 }

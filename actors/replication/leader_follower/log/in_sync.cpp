@@ -2,7 +2,6 @@
 
 #include "actors/replication/leader_follower/leader.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -76,7 +75,6 @@ bool update_set(leader_actor* self) {
 
 log_index min_match(leader_actor* self) {
   auto lowest = self->log().durable_index();
-  if (mutant(bug::ack_all_ignores_followers)) return lowest;
   for (const auto& f : self->state.followers)
     if (f.sync.is_in_sync()) lowest = std::min(lowest, f.progress.match());
   return lowest;

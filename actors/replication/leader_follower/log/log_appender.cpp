@@ -3,7 +3,6 @@
 #include "actors/replication/leader_follower/log/log_matching.hpp"
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -85,8 +84,6 @@ std::optional<log_index> append_entries(follower_actor* self, const append_reque
   auto& store = self->store();
   const auto last = log_index{request.previous.value + request.entries.size()};
   auto skip = rules::count_already_present(*store.log, request.entries);
-  if (mutant(bug::late_append_truncates) && last < store.log->last_index())
-    store.truncate_after(std::max(last, store.commit));
   if (skip < request.entries.size()) {
     const auto first_new = request.entries[skip].index;
     if (first_new <= store.commit) {
@@ -95,20 +92,16 @@ std::optional<log_index> append_entries(follower_actor* self, const append_reque
     }
     if (first_new <= store.log->last_index()) {
       if (!prepare_truncation(self, first_new)) return std::nullopt;
-      coverage_mark(coverage_point::conflict_truncated);
       if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);
     }
     for (; skip < request.entries.size(); ++skip) store.append(request.entries[skip]);
-  } else if (skip > 0) {
-    coverage_mark(coverage_point::append_duplicate);
   }
   return last;
 }
 
 log_index durable_match(follower_actor* self) {
   const auto durable = self->log().durable_index();
-  return mutant(bug::unverified_acknowledged) ? durable
-                                              : std::min(durable, self->state.verified_index);
+  return std::min(durable, self->state.verified_index);
 }
 
 void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t round) {

@@ -1,8 +1,6 @@
 #include "actors/replication/leader_follower/log/log_matching.hpp"
 
 #include "actors/replication/leader_follower/log/commit_rules.hpp"
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -11,13 +9,9 @@ namespace understudy::raft::rules {
 
 append_verdict match_previous(const change_log& log, log_index previous,
                               understudy::epoch previous_epoch, log_index commit) {
-  if (mutant(bug::gap_accepted) && previous > log.last_index()) return {true, {}};
-  if (previous > log.last_index()) coverage_mark(coverage_point::append_after_gap);
   if (previous > log.last_index()) return {false, log.last_index().next()};
   auto local_epoch = log.epoch_at(previous);
-  if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked)))
-    return {true, {}};
-  coverage_mark(coverage_point::append_conflict);
+  if (local_epoch && *local_epoch == previous_epoch) return {true, {}};
   // A compacted entry was committed, and is not of a newer epoch than the last compacted entry.
   if (!local_epoch && previous_epoch > *log.epoch_at(log.first_index().previous()))
     return {false, log.first_index(), true};

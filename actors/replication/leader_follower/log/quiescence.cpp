@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/log/in_sync.hpp"
 #include "actors/replication/leader_follower/membership/replica_mover.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -25,9 +24,7 @@ bool is_follower_idle(leader_actor* self, const tracked_follower& f) {
   const duration recent = 3 * duration{self->node().timing.leader_heartbeat};
   return !f.is_removed() && !f.disk.is_recovering() && !f.disk.is_full() &&
          f.progress.state() == progress_state::replicating && !f.progress.is_reading_log() &&
-         (f.progress.match() == self->log().last_index() ||
-          mutant(bug::quiesces_with_uncommitted)) &&
-         (f.progress.inflight_bytes() == 0 || mutant(bug::quiesces_with_uncommitted)) &&
+         f.progress.match() == self->log().last_index() && f.progress.inflight_bytes() == 0 &&
          self->now() - f.contact.last_reply_at() <= recent;
 }
 
@@ -38,9 +35,8 @@ bool is_group_idle(leader_actor* self) {
                                !s.transfer.is_active() && s.conf_changes.is_idle() &&
                                !s.balancer.is_rebalancing() && !replica_mover::is_moving(*self);
   const bool committed = store.commit == self->log().last_index();
-  return nothing_pending && !self->log().is_full() && self->log().is_idle() &&
-         (committed || mutant(bug::quiesces_with_uncommitted)) && store.applied == store.commit &&
-         store.commit >= s.epoch_start_index &&
+  return nothing_pending && !self->log().is_full() && self->log().is_idle() && committed &&
+         store.applied == store.commit && store.commit >= s.epoch_start_index &&
          std::ranges::all_of(
              s.followers, [self](const tracked_follower& f) { return is_follower_idle(self, f); });
 }
@@ -75,8 +71,6 @@ void quiescence::unquiesce() {
   if (!was_quiescent) return;
   for (auto& f : self_->state.followers) {
     if (!f.contact.restart_timeouts(self_->now())) continue;
-    if (mutant(bug::lease_renewed_by_quiescence))
-      f.contact.extend_lease(self_->now() + self_->lease_grant_duration());
     in_sync::update(self_, f);
   }
   start_heartbeats(self_);

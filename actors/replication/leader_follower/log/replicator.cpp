@@ -7,7 +7,6 @@
 #include "messages/text.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <array>
@@ -55,7 +54,6 @@ void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry
 /// voter with records. Otherwise, after a crash, the witness could have a longer log than every
 /// possible candidate and would reject all vote requests.
 log_index witness_send_limit(leader_actor* self) {
-  if (mutant(bug::witness_sent_undurable_entries)) return self->log().last_index();
   log_index limit;
   if (self->configuration().is_voter(self->node().id)) limit = self->log().durable_index();
   for (const auto& f : self->state.followers)
@@ -176,24 +174,18 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
   const auto& limits = self->group().limits;
   const auto& progress = follower.progress;
   while (progress.next() <= last && progress.can_send(limits.window_bytes)) {
-    if (waits_for_budget(self, follower) || mutant(bug::leader_stops_sending)) return;
+    if (waits_for_budget(self, follower)) return;
     const auto previous = progress.next().previous();
     if (shared.request.empty() || shared.previous != previous) {
       auto entries = self->log().read_cached(
           progress.next(), follower.copy
                                ? std::min(limits.append_bytes, limits.snapshot_chunk_bytes)
                                : limits.append_bytes);
-      if (entries.empty()) {
-        coverage_mark(coverage_point::read_from_disk);
-        return read_entries_from_disk(self, follower);
-      }
+      if (entries.empty()) return read_entries_from_disk(self, follower);
       shared = encode_append(self, previous, std::move(entries), follower);
     }
     send_entries(self, follower, shared);
   }
-  const bool has_more = progress.next() <= last && progress.state() == progress_state::replicating;
-  if (has_more && progress.inflight_bytes() >= limits.window_bytes)
-    coverage_mark(coverage_point::window_full);
 }
 
 }  // namespace
@@ -266,10 +258,8 @@ namespace {
 /// that was sent after the last reply of its successor.
 bool record_disk(leader_actor* self, tracked_follower& follower,
                  message::AppendReply::Reader reply) {
-  follower_disk::report disk{
-      reply.getDiskId(),   reply.getIncarnation(),
-      reply.getDiskFull(), reply.getRecovering() && !mutant(bug::recovering_counted),
-      reply.getAddedAt(),  reply.getVotesIntact()};
+  follower_disk::report disk{reply.getDiskId(),     reply.getIncarnation(), reply.getDiskFull(),
+                             reply.getRecovering(), reply.getAddedAt(),     reply.getVotesIntact()};
   const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
   if (is_other_disk && (reply.getRecovering() || self->state.rounds.sent_at(reply.getRound()) >
                                                      follower.contact.last_reply_at())) {
@@ -278,10 +268,7 @@ bool record_disk(leader_actor* self, tracked_follower& follower,
     follower.contact.forget_round();
   } else if (is_other_disk) {
     coverage_mark(coverage_point::reply_from_lost_disk);
-    if (!mutant(bug::reply_from_lost_disk_counted)) return false;
-    // Only the mutant gets here: the reply counts, but the follower keeps the current disk.
-    disk.id = follower.disk.id();
-    disk.recovering = follower.disk.is_recovering();
+    return false;
   } else if (disk.recovering && follower.disk.id() != 0 &&
              disk.incarnation != follower.disk.incarnation()) {
     follower.progress.on_log_lost();  // A recovering replica does not notice a rollback itself.
@@ -300,9 +287,7 @@ void record_round(leader_actor* self, tracked_follower& follower,
   follower.contact.on_round_acknowledged(reply.getRound(), sent_at);
   if (!sent_at || reply.getLeaseGrantMicros() == 0) return;
   const duration grant = std::chrono::microseconds{reply.getLeaseGrantMicros()};
-  const auto lease = mutant(bug::lease_outlives_grant)
-                         ? 4 * grant
-                         : lease_duration(grant, self->group().acknowledge.clock_drift_ppm);
+  const auto lease = lease_duration(grant, self->group().acknowledge.clock_drift_ppm);
   follower.contact.extend_lease(*sent_at + lease);
 }
 
@@ -377,11 +362,9 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (!record_disk(self, *follower, reply)) return reply_effect::none;
   follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
   record_round(self, *follower, reply);
-  const log_index match{mutant(bug::leader_counts_sent) ? follower->progress.next().previous().value
-                                                        : reply.getMatch()};
+  const log_index match{reply.getMatch()};
   follower->progress.set_backlogged(reply.getBacklogged());
   if (reply.getRejected()) {
-    coverage_mark(coverage_point::follower_probed);
     follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());
     // No valid follower reports a match beyond the leader's log.
   } else if (match <= self->log().last_index())
@@ -393,8 +376,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
 
 std::optional<log_index> committable_index(leader_actor* self) {
   if (self->store().commit == self->log().last_index()) return std::nullopt;
-  const auto local_match =
-      mutant(bug::leader_counts_undurable) ? self->log().last_index() : self->log().durable_index();
+  const auto local_match = self->log().durable_index();
   const auto index =
       quorum_value(self, local_match, [](const tracked_follower& f) { return f.progress.match(); });
   if (!rules::can_commit(index, self->store().commit, self->log().epoch_at(index), self->epoch()))
@@ -410,7 +392,7 @@ std::uint64_t confirmed_round(leader_actor* self) {
 bool holds_lease(leader_actor* self) {
   const auto& s = self->state;
   if (!self->group().acknowledge.read_lease) return false;
-  if (s.transfer.has_revoked_lease() && !mutant(bug::lease_kept_during_transfer)) return false;
+  if (s.transfer.has_revoked_lease()) return false;
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
@@ -421,7 +403,6 @@ bool holds_lease(leader_actor* self) {
 }
 
 bool has_quorum_contact(leader_actor* self, duration timeout) {
-  if (mutant(bug::quorum_loss_ignored)) return true;
   const auto now = self->now();
   std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {

@@ -1,7 +1,6 @@
 #include "actors/replication/leader_follower/membership/bootstrap_poll.hpp"
 
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -13,8 +12,7 @@ using bootstrap_action = bootstrap_step::action;
 
 /// Returns false if a move has added `node`, or if a forced recovery has replaced the members.
 bool may_be_initial_member(const assignment& assigned, node_id node) {
-  return mutant(bug::moved_group_bootstrapped) ||
-         (assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0);
+  return (assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0);
 }
 
 }  // namespace
@@ -44,8 +42,7 @@ bootstrap_step bootstrap_poll::next_step(const assignment& assigned) const {
   if (auto step = decide_by_one_reply(assigned); step.what != bootstrap_action::wait) return step;
   if (!missing_peers(assigned).empty()) return {bootstrap_action::wait};
   const bool has_peers = assigned.involved_nodes().size() > 1;
-  if (has_peers && !confirmation_ && !mutant(bug::bootstrap_poll_not_confirmed))
-    return {bootstrap_action::confirm};
+  if (has_peers && !confirmation_) return {bootstrap_action::confirm};
   return decide_by_all_replies(assigned);
 }
 
@@ -59,8 +56,7 @@ bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) c
     has_voter |= state.can_vote();
   }
   if (!has_voter) return {bootstrap_action::wait};
-  return {mutant(bug::votes_after_disk_loss) ? bootstrap_action::create
-                                             : bootstrap_action::recover};
+  return {bootstrap_action::recover};
 }
 
 bootstrap_step bootstrap_poll::decide_by_all_replies(const assignment& assigned) const {

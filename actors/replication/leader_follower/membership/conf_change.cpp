@@ -6,7 +6,6 @@
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
 #include "actors/replication/leader_follower/membership/replica_mover.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_sender.hpp"
-#include "runtime/core/coverage.hpp"
 
 #include <algorithm>
 
@@ -29,16 +28,6 @@ conf_change_context make_conf_change_context(leader_actor* self,
          self->now() - f.contact.last_reply_at() <= timeout && f.contact.round() >= request.round,
          f.disk.is_recovering(), f.sync.lag(f.contact.last_reply_at(), self->now())});
   return context;
-}
-
-void mark_verdict_coverage(conf_change_verdict verdict, conf_change_action action) {
-  if (verdict == conf_change_verdict::retry_later)
-    coverage_mark(coverage_point::conf_change_deferred);
-  if (verdict == conf_change_verdict::rejected) coverage_mark(coverage_point::conf_change_rejected);
-  if (verdict != conf_change_verdict::propose || action == conf_change_action::keep) return;
-  coverage_mark(action == conf_change_action::add       ? coverage_point::member_added
-                : action == conf_change_action::promote ? coverage_point::member_promoted
-                                                        : coverage_point::member_removed);
 }
 
 /// Returns true if the membership change alters the number of voters and the voters have not yet
@@ -95,7 +84,6 @@ conf_change_decision conf_changer::process(conf_change_request request) {
     replicator::broadcast_heartbeat(self_);
     return decision;
   }
-  mark_verdict_coverage(decision.verdict, request.change.action);
   if (decision.verdict == conf_change_verdict::propose) {
     s.pipeline.propose_batch();
     entry_content content;

@@ -2,7 +2,6 @@
 
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -62,7 +61,6 @@ group_configuration::group_configuration(log_index index, std::vector<group_memb
       if (is_voting_kind(member.kind) == voting) nodes_.push_back(member.node);
     if (voting) voter_count_ = nodes_.size();
   }
-  if (mutant(bug::learner_counted)) voter_count_ = nodes_.size();
 }
 
 const group_member* group_configuration::find(node_id node) const {
@@ -159,8 +157,7 @@ void configuration_history::append(group_configuration config) {
 
 bool configuration_history::truncate_after(log_index last) {
   bool reverted = false;
-  while (history_.size() > 1 && history_.back().index() > last &&
-         !mutant(bug::conf_change_survives_truncation)) {
+  while (history_.size() > 1 && history_.back().index() > last) {
     history_.pop_back();
     reverted = true;
   }
@@ -183,7 +180,7 @@ void configuration_history::restore(group_configuration from_snapshot) {
 
 bool configuration_history::can_campaign(node_id node, log_index commit) const {
   const auto can_campaign_in = [node](const group_configuration& c) {
-    return c.is_voter(node) && (!c.is_witness(node) || mutant(bug::witness_campaigns));
+    return c.is_voter(node) && !c.is_witness(node);
   };
   if (can_campaign_in(latest())) return true;
   if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2)
@@ -209,7 +206,6 @@ std::string millis_text(duration length) {
 /// learner is ready.
 std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context,
                               node_id node) {
-  if (mutant(bug::lagging_learner_promoted)) return {};
   const auto it = std::find_if(context.followers.begin(), context.followers.end(),
                                [&](const auto& other) { return other.node == node; });
   if (it == context.followers.end() || !it->reachable)
@@ -331,11 +327,11 @@ conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_context& context) {
   auto decision = check_action(current, change, context);
   if (decision.verdict != conf_change_verdict::propose) return decision;
-  if (!context.own_epoch_committed && !mutant(bug::conf_change_before_epoch_commit))
+  if (!context.own_epoch_committed)
     return {conf_change_verdict::retry_later,
             "the leader is new and has not committed anything yet",
             {}};
-  if (current.index() > context.commit && !mutant(bug::concurrent_conf_changes))
+  if (current.index() > context.commit)
     return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
   return decision;
 }

@@ -1,7 +1,5 @@
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 #include <optional>
 
@@ -14,12 +12,10 @@ using move_action = raft_move_step::action;
 std::optional<raft_move_step> next_addition(const assignment& target,
                                             const group_configuration& latest) {
   auto wanted = target.joining;
-  if (!mutant(bug::assigned_replica_not_added))
-    wanted.insert(wanted.end(), target.replicas.begin(), target.replicas.end());
+  wanted.insert(wanted.end(), target.replicas.begin(), target.replicas.end());
   for (const auto node : wanted) {
     if (latest.find(node) == nullptr) return raft_move_step{move_action::add_learner, node};
-    if (!latest.is_voter(node) && !mutant(bug::replica_removed_before_promotion))
-      return raft_move_step{move_action::promote, node};
+    if (!latest.is_voter(node)) return raft_move_step{move_action::promote, node};
   }
   return std::nullopt;
 }
@@ -53,13 +49,11 @@ raft_move_step next_move_step(const assignment& target, const group_configuratio
                               const raft_move_context& context) {
   if (const auto step = next_correction(target, latest)) return *step;
   if (target.step != move_step::switching) return {};
-  if (target.version < latest.assignment_version() && !mutant(bug::older_assignment_followed))
-    return {};
+  if (target.version < latest.assignment_version()) return {};
   if (const auto step = next_addition(target, latest)) return *step;
   if (const auto step = next_removal(target, latest, context.leader)) return *step;
   if (latest.assignment_version() < target.version) return {move_action::record_version};
-  if (latest.index() > context.commit && !mutant(bug::move_reported_before_commit))
-    return {move_action::await_commit};
+  if (latest.index() > context.commit) return {move_action::await_commit};
   return {move_action::report_done};
 }
 
@@ -92,7 +86,6 @@ bool is_retiring(const assignment& target, node_id node) {
 
 std::vector<node_id> initial_replicas(const assignment& target) {
   auto nodes = target.involved_nodes();
-  if (mutant(bug::moved_group_bootstrapped)) return nodes;
   std::erase_if(nodes,
                 [&](node_id node) { return target.is_bootstrapped || target.since(node) > 1; });
   return nodes;

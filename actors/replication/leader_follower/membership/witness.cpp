@@ -2,7 +2,6 @@
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <utility>
 
@@ -24,7 +23,7 @@ void persist_witness_flag(follower_actor* self, bool for_witness) {
   next.witness = for_witness;
   persist_recovery_state(self, std::move(next), [self] {
     self->state.witness_flag_pending = false;
-    if (!mutant(bug::witness_reads_kept)) resubmit_pending_reads(self);
+    resubmit_pending_reads(self);
   });
 }
 
@@ -42,7 +41,7 @@ void report_mismatch(follower_actor* self) {
 
 bool check_directory_kind(follower_actor* self, bool for_witness) {
   const auto& store = self->store();
-  if (store.recovery.witness == for_witness || mutant(bug::witness_used_as_replica)) return true;
+  if (store.recovery.witness == for_witness) return true;
   const bool empty = store.log->last_index().is_none() && store.commit.is_none();
   if (for_witness || empty)
     persist_witness_flag(self, for_witness);

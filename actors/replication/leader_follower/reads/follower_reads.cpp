@@ -3,8 +3,6 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/requests/prefetch.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <algorithm>
@@ -158,7 +156,6 @@ std::string timeout_reason(role_base* self, const pending_reads::pending_read& r
 void expire(role_base* self, pending_reads& reads) {
   const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
     if (self->now() < read.deadline) return false;
-    coverage_mark(coverage_point::stale_read_expired);
     follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
                            timeout_reason(self, read));
     return true;
@@ -264,7 +261,6 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
   }
   reads.batches.push_back(std::move(read));
   serve_ready(self, reads);
-  if (!reads.batches.empty()) coverage_mark(coverage_point::stale_read_waited);
   arm_timer(self, reads);
   return true;
 }
@@ -292,7 +288,7 @@ void handle_read_index_reply(role_base* self, pending_reads& reads,
 
 std::vector<frame> execute_reads(role_base* self, request_slice& slice, std::optional<duration> age,
                                  std::int64_t now_ms) {
-  const auto applied = mutant(bug::stale_index_dropped) ? log_index{} : self->store().applied;
+  const auto applied = self->store().applied;
   return execute_all(self, *self->store().state, slice,
                      {{slice.batch().getSession()}, applied, age}, now_ms);
 }

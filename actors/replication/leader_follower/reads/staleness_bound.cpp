@@ -1,7 +1,5 @@
 #include "actors/replication/leader_follower/reads/staleness_bound.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::raft {
@@ -36,9 +34,9 @@ std::optional<time_point> required_as_of(const read_policy& policy, time_point a
 
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                     std::optional<time_point> as_of) {
-  if (applied < policy.min_index && !mutant(bug::read_ignores_min_index)) return false;
+  if (applied < policy.min_index) return false;
   const auto required = required_as_of(policy, arrived_at);
-  if (!required || mutant(bug::follower_read_unbounded)) return true;
+  if (!required) return true;
   return as_of && *as_of >= *required;
 }
 

@@ -2,7 +2,6 @@
 
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 
 namespace understudy::raft {
@@ -84,9 +83,7 @@ void poll_assignment(frozen_actor* self) {
 bool must_freeze(const group& spec, const replica_store& store) {
   const auto row = spec.current_assignment();
   if (!row || row->step == move_step::frozen) return row != nullptr;
-  return row->surviving_disk != 0 &&
-         (row->surviving_disk == store.recovery.disk_id ||
-          (mutant(bug::any_directory_survives) && store.recovery.kind == recovery_kind::fresh));
+  return row->surviving_disk != 0 && row->surviving_disk == store.recovery.disk_id;
 }
 
 bool awaits_kept_replica(const group& spec, const replica_store& store, node_id node) {

@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/leader.hpp"
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -121,8 +120,7 @@ bool check_local_disk(follower_actor* self,
                       capnp::List<message::DurablePosition>::Reader positions) {
   auto& s = self->state;
   if (s.rollback_pending) return false;
-  if (!self->store().recovery.counts_for_quorum() || mutant(bug::rolled_back_disk_trusted))
-    return true;
+  if (!self->store().recovery.counts_for_quorum()) return true;
   const auto missing = find_missing_entry(*self, positions);
   if (missing.is_none()) return true;
   coverage_mark(coverage_point::disk_rolled_back);

@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/log/entry.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -218,12 +217,11 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
     const bool full = !journaled && journaled.error().code == errc::disk_full;
     if (!journaled && !full) throw std::runtime_error{journaled.error().text};
     if (journaled) {
-      coverage_mark(coverage_point::loss_journaled);
       report_losses(self, *journaled);
     }
     for (auto& each : waiters) each(!full);
   });
-  return mutant(bug::journal_written_after_truncation);
+  return false;
 }
 
 namespace {

@@ -1,7 +1,6 @@
 #include "actors/replication/leader_follower/requests/client_sessions.hpp"
 
 #include "runtime/core/bytes.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <utility>
 
@@ -70,11 +69,10 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
                                       log_index index) {
   // Only a session's first update may create the session. A later update must not revive an evicted
   // session, because the revived session would have forgotten the executed requests.
-  const bool opens = first_open <= request_sequence{1} || mutant(bug::expired_session_revived);
+  const bool opens = first_open <= request_sequence{1};
   if (!opens && !contains(session)) return;
   clients_.touch(session, index.value);
-  if (clients_.advance(session, first_open) && mutant(bug::replies_evicted_early))
-    clients_.discard_replies(session);
+  clients_.advance(session, first_open);
   clients_.evict({.sessions_max = sessions_max_});
 }
 

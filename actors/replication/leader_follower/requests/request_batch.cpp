@@ -6,8 +6,6 @@
 #include "actors/replication/replica/scheduling/disk_admission.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/core/calls/outcome.hpp"
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/import_records.hpp"
 
@@ -64,8 +62,7 @@ bool observes_state(const request_reply& reply) {
 /// Returns the reply to a request that this leader does not execute. A retry whose key may be
 /// forgotten is not *rejected*, because an earlier attempt may have run.
 request_reply refusal_reply(request_sequence sequence, rejection cause) {
-  const bool may_have_run =
-      cause.reason == message::Reason::FORGOTTEN && !mutant(bug::forgotten_retry_rejected);
+  const bool may_have_run = cause.reason == message::Reason::FORGOTTEN;
   return {sequence, may_have_run ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
           cause.reason, std::move(cause.text), std::move(cause.code)};
 }
@@ -135,19 +132,18 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
     prefetch_records(uncommitted_, requests, next->position);
     const auto request = requests[next->position];
     const request_sequence sequence{request.getSequence()};
-    if (!session_known)
+    if (!session_known) {
       replies.push_back({sequence, outcome_of_expiry, message::Reason::SESSION_EXPIRED, {}, {}});
-    else if (sequence < replied_below && !mutant(bug::late_request_executed))
-      coverage_mark(coverage_point::late_request_dropped);  // The client already has the reply.
-    else {
-      const auto bytes_before = bytes_;
-      replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
-      limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
-      limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
-      limits.replied_bytes += replies.back().bytes().size();
-      slice.progress.reply_bytes = limits.replied_bytes;
-      if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
+      continue;
     }
+    if (sequence < replied_below) continue;  // The client already has the reply.
+    const auto bytes_before = bytes_;
+    replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
+    limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
+    limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
+    limits.replied_bytes += replies.back().bytes().size();
+    slice.progress.reply_bytes = limits.replied_bytes;
+    if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
   }
   if (session_known && outcomes_added_ > outcomes_before && first_open > replied_below)
     uncommitted_.add(session_update{session, first_open}, next_index);
@@ -157,7 +153,6 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   // leader loses the write. The client repeats it at the next leader, and must repeat the read
   // after it.
   auto& earlier = slice.progress.required_commit;
-  if (mutant(bug::slice_overtakes_write)) earlier = {};
   const auto required_commit =
       observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
   earlier = std::max(earlier, required_commit);
@@ -186,17 +181,10 @@ request_batch::reply_type request_batch::execute_one(session_id session,
                                                      const batch_limits& limits,
                                                      acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
-  const auto* reply =
-      mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
-  if (reply != nullptr)
-    coverage_mark(uncommitted_.committed_sessions().find(session, sequence) != nullptr
-                      ? coverage_point::retry_deduplicated
-                      : coverage_point::retry_before_commit);
+  const auto* reply = uncommitted_.find_reply(session, sequence);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
-  const auto* rejected = mutant(bug::rejected_duplicate_executed)
-                             ? nullptr
-                             : uncommitted_.rejected().find(session, sequence);
+  const auto* rejected = uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr) return refusal_reply(sequence, *rejected);
   if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
     return {sequence,
@@ -222,7 +210,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   auto result = run_handler(session, request, next_index, limits, mode);
   if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
     record_idempotent_reply(key, request, *result.body_ref, next_index);
-  if (result.body_ref != nullptr && begins_restore(request) && !mutant(bug::restore_keeps_keys))
+  if (result.body_ref != nullptr && begins_restore(request))
     uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
 }
@@ -329,8 +317,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   // executed again, with a different effect, after the client has accepted this reply. Only
   // read-only requests need no log entry.
   const bool must_log = request.getCacheReply() && !limits.disk_full;
-  const bool repeatable = !view.has_changes() && !must_log &&
-                          (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
+  const bool repeatable = !view.has_changes() && !must_log && view.is_read_only();
   if (repeatable)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
             nullptr,  view.required_commit()};
@@ -366,7 +353,6 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (needs_backlog_reserve(total_bytes, limits, backlog_bytes_max) &&
       !use_backlog_reserve(request.getUser(), total_bytes, backlog_bytes_max, next_index))
     return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
-  if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
     bytes_ += body_bytes;

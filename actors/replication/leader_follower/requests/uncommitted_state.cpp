@@ -1,6 +1,5 @@
 #include "actors/replication/leader_follower/requests/uncommitted_state.hpp"
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <algorithm>
@@ -11,7 +10,6 @@ namespace understudy::raft {
 
 uncommitted_state::uncommitted_state(replica_store& store)
     : store_(store), revisions_(store.epoch()) {
-  if (mutant(bug::leader_ignores_uncommitted)) return;
   for (const auto& pending : store.unapplied) {
     const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
     for (const auto& c : content.changes) add_to_index(c, pending.index);
@@ -104,7 +102,7 @@ const std::string* uncommitted_state::find_reply(session_id session,
                                                  request_sequence sequence) const {
   auto it = replies_.find(session);
   const auto* pending = it == replies_.end() ? nullptr : it->second.find(sequence);
-  if (pending != nullptr && !mutant(bug::retry_of_uncommitted_executed)) return *pending;
+  if (pending != nullptr) return *pending;
   return store_.sessions.find(session, sequence);
 }
 

@@ -1,7 +1,5 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 namespace understudy::raft {
 
 namespace {
@@ -26,9 +24,8 @@ std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessi
   add_block(info, snapshot_block_kind::sessions, bytes,
             [&](std::string& out) { sessions.save_clients(out); });
   add_block(info, snapshot_block_kind::epochs, bytes, [&](std::string& out) { epochs.save(out); });
-  if (!mutant(bug::configuration_not_in_snapshot))
-    add_block(info, snapshot_block_kind::members, bytes,
-              [&](std::string& out) { members.save(out); });
+  add_block(info, snapshot_block_kind::members, bytes,
+            [&](std::string& out) { members.save(out); });
   if (!info.contains_records())
     add_block(info, snapshot_block_kind::store, bytes,
               [&](std::string& out) { encode_store(info.store, out); });

@@ -1,7 +1,6 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_loader.hpp"
 
 #include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
 
@@ -43,8 +42,7 @@ snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_in
                                log_index last_index,
                                std::optional<understudy::epoch> epoch_at_index) {
   const auto index = snapshot.id.index;
-  if (index.next() < first_index)
-    return mutant(bug::gap_after_snapshot) ? snapshot_use::extends_log : snapshot_use::none;
+  if (index.next() < first_index) return snapshot_use::none;
   const bool log_matches = epoch_at_index == snapshot.id.epoch;
   if (snapshot.installed) return log_matches ? snapshot_use::extends_log : snapshot_use::resets_log;
   return log_matches && snapshot.consistent_index <= last_index ? snapshot_use::extends_log
@@ -63,7 +61,7 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
     if (auto visited = visit_file(name); !visited) return visited.error();
   if (unusable_reason_)
     ports_.log->write(severity::error, "records_not_used", {{"error", unusable_reason_->text}});
-  if (!newest_ && log_.first_index() > log_index{1} && !mutant(bug::gap_after_snapshot)) {
+  if (!newest_ && log_.first_index() > log_index{1}) {
     if (unusable_reason_) return *unusable_reason_;
     return failure{errc::corrupted, files_.directory + ": the change log begins at entry " +
                                         to_string(log_.first_index()) +

@@ -4,7 +4,6 @@
 #include "actors/replication/leader_follower/store.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -111,7 +110,6 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const grou
   pinned_.clear();
   held_bytes_max_ = 0;
   requested_until_ = {};
-  if (phase_ != phase::idle) coverage_mark(coverage_point::snapshot_aborted);
   phase_ = phase::idle;
   writer_.reset();
   reserved_space_.reset();
@@ -315,7 +313,6 @@ void snapshot_manager::fill_chunk() {
   writer_->is_last = true;
   current_.records = writer_->records;
   current_.consistent_index = store_->applied;
-  if (current_.consistent_index > current_.id.index) coverage_mark(coverage_point::snapshot_fuzzy);
   encode_snapshot_end(current_, bytes, writer_->offset + bytes.size());
 }
 
@@ -449,7 +446,6 @@ void snapshot_manager::compact() {
   if (retained_.empty()) return;
   auto up_to = retained_.front().id.index;
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
-  if (mutant(bug::log_compacted_beyond_snapshot)) up_to = store_->log->synced_index();
   up_to = std::min(up_to, store_->log->synced_index());
   auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
   if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {

@@ -6,13 +6,11 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_installer.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 namespace understudy::raft::rules {
 
 bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& offered) {
-  if (mutant(bug::older_snapshot_installed)) return true;
   return offered.index > commit && log.epoch_at(offered.index) != offered.epoch;
 }
 

@@ -1,7 +1,6 @@
 #include "actors/replication/multi_writer/log_exchange/anti_entropy.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
@@ -151,15 +150,12 @@ void anti_entropy::announce(bool& flag, bool value) {
 }
 
 void anti_entropy::send_status(channel& to) {
-  if (mutant(bug::retiring_replica_stops_at_switch) &&
-      peers_.local_role() == replica_role::retiring && group_.assignment.is_moving())
-    return;
   const auto& remote = to.remote;
   const auto& log = store_.log();
   const auto& applied = store_.records().applied();
   to.status_sent_at = self_.now();
   to.status_requested = false;
-  to.reported = mutant(bug::unsynced_advertised) ? applied : log.durable_vector();
+  to.reported = log.durable_vector();
   const auto* base = history_.find(remote.acked_heartbeat);
   std::string durable;
   (base == nullptr ? to.reported : to.reported.difference(base->durable_vector)).encode(durable);
@@ -315,7 +311,6 @@ void anti_entropy::refresh_staleness() {
 // -- Missing entries
 
 bool anti_entropy::needs_entries_from(const channel& source) const {
-  if (mutant(bug::missing_entries_not_requested)) return false;
   return !store_.records().applied().covers(source.wanted) || has_orphaned_entries(source.remote);
 }
 

@@ -1,7 +1,6 @@
 #include "actors/replication/multi_writer/log_exchange/entry_sender.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -97,7 +96,7 @@ void entry_sender::send_missing(stream& flow) {
     while (flow.next <= last && (next_action = action_for(flow, flow.next)) == action::skip)
       flow.next = flow.next.next();
     if (next_action != action::send) return;
-    if (waits_for_budget(flow) || mutant(bug::replica_stops_sending)) return;
+    if (waits_for_budget(flow)) return;
     const auto bytes_max = budget_for(flow) ? group_.limits.chunk_bytes : entries_frame_bytes;
     if (const auto cached = log.changes().read_cached(flow.next, bytes_max); !cached.empty()) {
       if (!send_frame(flow, cached)) return;

@@ -1,7 +1,6 @@
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -201,8 +200,7 @@ bool peer_table::is_in_touch(const peer_state& remote) const {
 }
 
 bool peer_table::is_current(const peer_state& remote) const {
-  return remote.assignment_version == group_.assignment.version ||
-         mutant(bug::other_assignment_counted);
+  return remote.assignment_version == group_.assignment.version;
 }
 
 /// The acknowledgements of an unreachable peer expire, because the peer may have lost its disk and

@@ -25,7 +25,6 @@
 #include "actors/replication/multi_writer/moves/move_participant.hpp"
 
 #include "actors/replication/multi_writer/reporting.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 
 #include <fmt/format.h>
@@ -128,7 +127,7 @@ bool move_participant::is_switching_in() const {
   const auto& log = store_.log();
   if (nodes.step != move_step::switching || log.is_initialized()) return false;
   return std::ranges::count(nodes.joining, self_.node().id) > 0 &&
-         (log.directory_id() == nodes.joining_disk || mutant(bug::any_directory_merges));
+         log.directory_id() == nodes.joining_disk;
 }
 
 bool move_participant::has_merged() const {
@@ -160,7 +159,6 @@ move_report move_participant::spread_earlier_writes() {
 /// entries. One sample of the entries is enough: the replica no longer executes requests, so any
 /// later entry comes from another node, which has its own copy.
 move_report move_participant::hand_over() {
-  if (mutant(bug::retired_without_hand_over)) return completed();
   if (!step_.local_entries) step_.local_entries = store_.records().applied();
   if (!lost_writes_.salvage().is_finished()) return waiting("checking for a damaged log");
   step_.local_entries->merge(lost_writes_.salvage().salvaged_vector());

@@ -1,7 +1,5 @@
 #include "actors/replication/multi_writer/moves/move_rules.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 
 namespace understudy::multi_writer {
@@ -30,12 +28,10 @@ bool is_source(const assignment& nodes, node_id node) {
 
 bool has_merged_with_previous(const assignment& nodes, const crdt::version_vector& durable,
                               std::span<const replica_entries> known) {
-  if (mutant(bug::joining_replica_not_merged)) return true;
   const auto merged = count_among(nodes.previous, known, [&](const replica_entries& each) {
     return durable.covers(each.at_adoption);
   });
-  return merged >=
-         (mutant(bug::merged_with_one_source) ? 1 : intersecting_count(nodes.previous.size()));
+  return merged >= intersecting_count(nodes.previous.size());
 }
 
 bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries,
@@ -51,7 +47,7 @@ bool are_earlier_writes_on_majority(const assignment& nodes,
   const auto spread = count_among(nodes.replicas, known, [&](const replica_entries& each) {
     return is_on_majority(nodes, each.at_adoption, known);
   });
-  return 2 * spread > nodes.replicas.size() || mutant(bug::removed_without_merge);
+  return 2 * spread > nodes.replicas.size();
 }
 
 }  // namespace understudy::multi_writer

@@ -1,7 +1,6 @@
 #include "actors/replication/multi_writer/requests/executed_requests.hpp"
 
 #include "runtime/core/bytes.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <string>
 #include <utility>
@@ -43,7 +42,7 @@ executed_requests::request_state executed_requests::state_of(
     if (sequence < client->first_open) return request_state::acknowledged;
     if (client->replies.find(sequence) != nullptr) return request_state::executed;
   }
-  const bool any = evicted_until_ > crdt::hlc_timestamp{} && !mutant(bug::evicted_request_executed);
+  const bool any = evicted_until_ > crdt::hlc_timestamp{};
   return any && first_sent_at <= evicted_until_ ? request_state::evicted : request_state::fresh;
 }
 

@@ -8,7 +8,6 @@
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <algorithm>
@@ -44,8 +43,7 @@ void copy_body(message::Request::Reader request, std::string& into) {
 
 /// Returns true if a retry may execute the request again. `view` is the handler's view.
 bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
-  return !view.has_changes() && view.is_read_only() &&
-         (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
+  return !view.has_changes() && view.is_read_only() && !request.getCacheReply();
 }
 
 /// Returns true if `request` is a step with which a relay starts work, as opposed to the steps that
@@ -220,8 +218,7 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
   }
   const auto entry = execute_fresh(batch, request, reply);
   reply.is_final = reply.outcome == message::Outcome::REJECTED;
-  if (reply.is_final ? !mutant(bug::rejection_not_recorded)
-                     : !entry.none() || !is_repeatable(batch.view, request))
+  if (reply.is_final || !entry.none() || !is_repeatable(batch.view, request))
     known.record_outcome(batch.session(), reply.sequence,
                          {{reply.outcome, reply.reason, reply.text, reply.body}, entry},
                          store_.clock().last());
@@ -286,8 +283,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
   // a DEL that found no record could run at another replica, after a later SET.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
-                           !store_.log().is_full() && !batch.options.read_only &&
-                           !mutant(bug::no_op_write_not_logged);
+                           !store_.log().is_full() && !batch.options.read_only;
   if (needs_entry && batch.options.reject_deletes)
     return reject(reply, *batch.options.reject_deletes);
   if (!view.has_changes() && !needs_entry) {
@@ -359,7 +355,7 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
 bool request_executor::run_periodic_task(const service::periodic_task& task,
                                          std::vector<crdt::peer_horizon> peers) {
   advance_time();
-  const auto agreed_ms = mutant(bug::expired_by_one_clock) ? now_ms_ : node_.majority_time_ms();
+  const auto agreed_ms = node_.majority_time_ms();
   if (!agreed_ms) return false;
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));

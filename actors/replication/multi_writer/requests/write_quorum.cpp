@@ -2,7 +2,6 @@
 
 #include "actors/replication/multi_writer/group.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 
@@ -23,13 +22,11 @@ bool is_write_durable(const executed_batch& batch, const replication_progress& p
     return each.reachable && !each.durable.covers(batch.written);
   };
   if (required.all_reachable && std::ranges::any_of(progress.peers, lags)) return false;
-  return progress.copies_of(batch.written) >= copies_needed(batch, progress) ||
-         mutant(bug::replied_before_write_quorum);
+  return progress.copies_of(batch.written) >= copies_needed(batch, progress);
 }
 
 bool is_read_durable(const executed_batch& batch, const replication_progress& progress) {
-  const bool local_suffices =
-      !batch.required.reads_on_majority || mutant(bug::read_not_on_majority);
+  const bool local_suffices = !batch.required.reads_on_majority;
   return batch.read_index <= progress.majority_index ||
          (local_suffices && batch.read_index <= progress.durable_index);
 }

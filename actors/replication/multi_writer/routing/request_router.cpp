@@ -1,7 +1,6 @@
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 
 #include "actors/replication/replica/requests/replies.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -132,8 +131,7 @@ bool request_router::route(const frame& request, message::SubmitBatch::Reader ba
     // A coordinating client has already sent the batch to all replicas.
     forward(batch.getClientCoordinates() ? node_id{} : named.node, request, from);
   } else if (local_.incarnation != 0) {
-    if (named.incarnation == local_.incarnation || mutant(bug::other_incarnation_executed))
-      return true;
+    if (named.incarnation == local_.incarnation) return true;
     reply_restarted(batch, from);
   }
   return false;

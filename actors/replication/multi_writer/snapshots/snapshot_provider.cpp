@@ -3,7 +3,6 @@
 #include "actors/replication/multi_writer/moves/move_rules.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/mutants.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -78,8 +77,7 @@ void snapshot_provider::record_progress(transfer& current) const {
 /// the budget or the merge, and ends only if the log has meanwhile outgrown a new snapshot too.
 bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_table& peers) const {
   if (is_paused_for(receiver)) return false;
-  const bool is_stuck = self_.now() - current.advanced_at > self_.node().timing.stall_timeout &&
-                        !mutant(bug::catch_up_pin_unbounded);
+  const bool is_stuck = self_.now() - current.advanced_at > self_.node().timing.stall_timeout;
   if (current.upload->is_active())
     return self_.now() - current.last_contact <= receiver_timeout &&
            !(is_stuck && store_.log().appended_bytes() - current.log_bytes_then >

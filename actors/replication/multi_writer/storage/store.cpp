@@ -2,7 +2,6 @@
 
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/loss_journal/conflict_list.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
@@ -126,8 +125,7 @@ status store::recover(const ports& node_ports, const group& replica_group) {
 /// without revealing the individual requests.
 void store::reset_after_merge() {
   clock_.observe(records_.latest_timestamp());
-  if (may_have_merged_own_entries() || mutant(bug::every_merge_evicts_requests))
-    requests_.mark_evicted_until(records_.latest_timestamp());
+  if (may_have_merged_own_entries()) requests_.mark_evicted_until(records_.latest_timestamp());
   baseline_index_ = log_->last_index();
   baseline_vector_ = records_.applied();
   changed_at_.fill(baseline_index_);
@@ -218,8 +216,7 @@ crdt::dot store::write(const crdt::request_view& view, const request_metadata* m
 }
 
 void store::start_entry(std::int64_t now_ms) {
-  if (origin_.none())
-    origin_ = {(mutant(bug::origin_kept) ? std::hash<std::string>{}(node_) : random_->next()) | 1};
+  if (origin_.none()) origin_ = {random_->next() | 1};
   entry_.id = {origin_, records_.applied()[origin_] + 1};
   entry_.timestamp = clock_.next(now_ms);
   entry_.node = node_;
@@ -298,8 +295,7 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   clock_.observe(remote.timestamp);
   index_changes(remote, index);
   publish_changes(remote);
-  if (const auto metadata = decode_metadata(remote.metadata);
-      metadata && !mutant(bug::remote_execution_ignored))
+  if (const auto metadata = decode_metadata(remote.metadata))
     requests_.record_entry(remote.id, remote.timestamp, *metadata);
   // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
   // the entry's request cannot be recognized.

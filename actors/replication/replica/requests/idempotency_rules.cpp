@@ -1,7 +1,6 @@
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
 
 #include "runtime/core/bytes.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -62,11 +61,11 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
 
 std::uint32_t key_owner(message::Request::Reader request) {
   // The factor keeps an end user from cancelling out a user of the same name.
-  return request.getUser() + (mutant(bug::end_users_share_keys) ? 0 : 2 * request.getEndUser());
+  return request.getUser() + 2 * request.getEndUser();
 }
 
 std::uint64_t request_fingerprint(message::Request::Reader request) {
-  if (calls_entity(request) && !mutant(bug::retry_with_other_groups_rejected) &&
+  if (calls_entity(request) &&
       request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0)
     return request_fingerprint(with_edited_call(request, [](auto call) {
                                  call.getCaller().initGroups(0);
@@ -90,8 +89,7 @@ bool is_retry_across_responder_change(message::Request::Reader request, std::uin
 
 std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::Reader request,
                                                               std::string_view kept) try {
-  if (!calls_entity(request) || !request.getBody().getAs<message::Invoke>().getAcceptsLateReply() ||
-      mutant(bug::retry_waits_for_expired_reply))
+  if (!calls_entity(request) || !request.getBody().getAs<message::Invoke>().getAcceptsLateReply())
     return nullptr;
   const std::string aligned{kept};
   if (!kept.empty() && !entities::stored_record<message::LateReply> { aligned } -> isOpen())

@@ -6,7 +6,6 @@
 /// certainly has no effect. The size of one request and its reply follows the limit too, and is
 /// enforced while the handler runs (request_budget.hpp).
 
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
@@ -50,13 +49,12 @@ inline std::vector<frame> track_replies(const node_context& node, std::vector<fr
 template <class View, class IsReplica>
 std::optional<rejection> check_memory(const node_context& node, const View& view,
                                       std::uint64_t request_type, IsReplica is_replica) {
-  if (!node.memory || !view.has_changes() || mutant(bug::memory_limit_ignored)) return std::nullopt;
-  const bool checks_growth = !mutant(bug::delete_rejected_at_memory_limit);
-  if (view.counts_as_delete() && checks_growth) return std::nullopt;
+  if (!view.has_changes()) return std::nullopt;
+  if (view.counts_as_delete()) return std::nullopt;
   const bool is_background =
       request_type == 0 || request_type == capnp::typeId<message::OutboxRequest>();
   auto shortage = node.memory->find_shortage({view.bytes(), is_background, is_replica});
-  if (!shortage || (checks_growth && !view.adds_data())) return std::nullopt;
+  if (!shortage || !view.adds_data()) return std::nullopt;
   return rejection{message::Reason::OUT_OF_MEMORY, std::move(*shortage)};
 }
 

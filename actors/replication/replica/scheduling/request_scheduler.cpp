@@ -3,7 +3,6 @@
 #include <understudy/actor.hpp>
 
 #include "actors/replication/replica/requests/transfer_time.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <algorithm>
@@ -178,7 +177,7 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
 
 void request_scheduler::submit(request_queue& owner, std::function<void()> work) {
   const auto now = owner.actor_->now();
-  if (may_run_at_once(now) || mutant(bug::periodic_task_not_queued)) {
+  if (may_run_at_once(now)) {
     const auto& node = owner.actor_->node();
     work();
     return charge(node, now);
@@ -432,7 +431,7 @@ void request_scheduler::remove(request_queue& owner) {
     if (batch.owner == &owner && batch.waiting_count > 0) release(batch, batch.waiting_count, {});
     return batch.owner == &owner;
   });
-  if (turn_owner_ != &owner || mutant(bug::ended_actor_keeps_turn)) return;
+  if (turn_owner_ != &owner) return;
   turn_owner_ = nullptr;
   ++turn_number_;
   schedule_turn();

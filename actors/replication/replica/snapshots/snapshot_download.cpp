@@ -2,8 +2,6 @@
 
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/coverage.hpp"
-#include "runtime/core/mutants.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
 #include <utility>
@@ -61,14 +59,10 @@ result<std::uint64_t> prepare_download(const log_files& files, const snapshot_id
 rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& download,
                                         const snapshot_chunk& chunk) {
   if (download && download->busy) return chunk_verdict::ignore;
-  if (!download || (download->id != chunk.id && !mutant(bug::foreign_snapshot_chunk_accepted))) {
-    if (download) coverage_mark(coverage_point::chunk_of_another_snapshot);
-    return chunk_verdict::start_new;
-  }
+  if (!download || download->id != chunk.id) return chunk_verdict::start_new;
   const auto end = chunk.offset + chunk.bytes.size();
   const bool is_next = chunk.offset == download->next_offset() && !chunk.bytes.empty() &&
                        end <= (chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max);
-  if (!is_next && !chunk.bytes.empty()) coverage_mark(coverage_point::chunk_out_of_order);
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
 
@@ -120,10 +114,7 @@ void snapshot_download::start(const rules::snapshot_chunk& chunk) {
         *size = *prepared;
         return done{};
       },
-      [this, size] {
-        if (*size > 0) coverage_mark(coverage_point::snapshot_transfer_resumed);
-        on_written(*size);
-      });
+      [this, size] { on_written(*size); });
 }
 
 void snapshot_download::write(const rules::snapshot_chunk& chunk) {

@@ -1,7 +1,5 @@
 #include "runtime/service/crdt/counters/reset_log.hpp"
 
-#include "runtime/core/mutants.hpp"
-
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -19,7 +17,7 @@ constexpr std::size_t gc_steps_per_pass = 1000;
 void reset_log::add(location key, const counter_reset& reset, const version_vector& stable_vector) {
   // A reset of an origin's own increments needs no record, because every later entry of that origin
   // has observed the reset.
-  if (reset.reset_by.origin == key.origin || mutant(bug::counter_reset_ignored)) return;
+  if (reset.reset_by.origin == key.origin) return;
   origin_contexts_.try_emplace(key.origin);
   const auto [it, added] = resets_.try_emplace(std::move(key), reset);
   if (!added && it->second.until < reset.until) it->second = reset;

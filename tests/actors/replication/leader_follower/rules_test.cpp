@@ -179,7 +179,6 @@ TEST(Progress, RewindsToHintButNotBelowMatchIndex) {
 }
 
 // If a follower has lost acknowledged entries, resending on every rejection causes a livelock.
-// Found by the mutant acknowledged_before_durable.
 TEST(Progress, PausesWhenFollowerRejectsAcknowledgedEntries) {
   follower_progress p;
   p.on_acknowledged({4});

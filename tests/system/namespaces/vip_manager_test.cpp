@@ -3,6 +3,7 @@
 #include "runtime/live/addresses/live_vip_manager.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 #include "tests/support/network_namespaces.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <gtest/gtest.h>
 
@@ -311,12 +312,14 @@ TEST_F(VipManager, ProbeDetectsForeignHost) {
     net_->ip("c", {"addr", "add", address, "dev", "e0", "nodad"});
     auto worker = open_at("a");
     auto other = open_at("b");
-    result_queue<std::vector<hardware_address>> answer;
-    worker->probe(
-        1s, [&](std::vector<hardware_address> claimed_by) { answer.add(std::move(claimed_by)); });
-    const auto claimed_by = answer.wait_for([](const auto&) { return true; });
-    ASSERT_TRUE(claimed_by);
-    EXPECT_EQ(claimed_by->size(), 1u);
+    // The kernel of c starts to answer for a new IPv6 address only after `ip` has returned.
+    EXPECT_TRUE(test::eventually([&] {
+      const auto answer = std::make_shared<result_queue<std::vector<hardware_address>>>();
+      worker->probe(200ms,
+                    [answer](std::vector<hardware_address> all) { answer->add(std::move(all)); });
+      const auto claimed_by = answer->wait_for([](const auto&) { return true; });
+      return claimed_by && claimed_by->size() == 1;
+    }));
     net_->ip("c", {"addr", "del", address, "dev", "e0"});
   }
 }

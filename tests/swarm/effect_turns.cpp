@@ -25,8 +25,13 @@ class turn_drill {
   void overload() {
     // An earlier slow handler counts as a pause of its node. With several writers, that node's
     // relay then starts no work until its check of every second finds that the replica has caught
-    // up.
-    cluster_.world().run_for(2s);
+    // up. Hedged copies of slow requests may still be queued, so wait until the pauses have ended.
+    const auto pauses = [this] { return cluster_.world().timeline().count("heartbeat_late"); };
+    for (int waits = 0; waits < 10; ++waits) {
+      const auto before = pauses();
+      cluster_.world().run_for(2s);
+      if (pauses() == before) break;
+    }
     for (unsigned round = 0; round < 10; ++round) {
       for (unsigned sender = 0; sender < senders_ && round % 3 == 0; ++sender)
         haul(sender, round == 0 ? 8 * carrier_slots : 2 * carrier_slots);

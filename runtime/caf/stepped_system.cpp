@@ -1,4 +1,8 @@
-// The parts of systems.hpp and version.hpp that differ between CAF 1.x and CAF 0.17.
+// The stepped scheduler and its clocks, for CAF 1.x and for CAF 0.17.
+//
+// CAF's own deterministic scheduler has one clock for the whole actor system, whereas each
+// simulated process needs its own time and its own timers, which end with the process. CAF has no
+// public way to replace the clock, so this file uses `caf::detail`.
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/systems.hpp"
 
@@ -146,16 +150,6 @@ bool stepped_system::step() {
   return scheduler_->step();
 }
 
-void stepped_system::deliver_now(const caf::actor& to, frame msg) {
-  post(to, std::move(msg));
-  step();
-}
-
-void stepped_system::deliver_now(const caf::actor& to, task msg) {
-  post(to, std::move(msg));
-  step();
-}
-
 class stepped_timers::process_clock final : public timer_list {};
 
 stepped_timers::scope::scope(stepped_system& system, stepped_timers& timers, time_point now)
@@ -197,8 +191,6 @@ void stepped_timers::clear() {
 #include <caf/atom.hpp>
 #include <caf/detail/test_actor_clock.hpp>
 #include <caf/logger.hpp>
-#include <caf/mailbox_element.hpp>
-#include <caf/scheduled_actor.hpp>
 #include <caf/scheduler/test_coordinator.hpp>
 
 #include <utility>
@@ -242,14 +234,6 @@ std::unique_ptr<caf::actor_system_config> stepped_config() {
   return config;
 }
 
-template <class Message>
-void handle_now(caf::execution_unit* unit, const caf::actor& receiver, Message msg) {
-  if (!receiver) return;
-  caf::mailbox_element_vals<Message> message{nullptr, caf::make_message_id(), {}, std::move(msg)};
-  auto* actor = static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(receiver));
-  (void)actor->activate(unit, message);
-}
-
 }  // namespace
 
 void register_caf_types() {}
@@ -267,14 +251,6 @@ stepped_system::~stepped_system() = default;
 
 bool stepped_system::step() {
   return scheduler_->step();
-}
-
-void stepped_system::deliver_now(const caf::actor& to, frame msg) {
-  handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
-}
-
-void stepped_system::deliver_now(const caf::actor& to, task msg) {
-  handle_now(actors_->dummy_execution_unit(), to, std::move(msg));
 }
 
 class stepped_timers::process_clock final : public caf::detail::test_actor_clock {

@@ -55,11 +55,6 @@ class stepped_system {
   caf::actor_system& actors() { return *actors_; }
   /// Runs one actor that has a pending message. Returns false if no actor has a pending message.
   bool step();
-  /// Makes `to` handle `msg` immediately. Equivalent to post() followed by step(), but bypasses the
-  /// mailbox and the scheduler. `to` must be an event-based actor, and no actor may have pending
-  /// messages.
-  void deliver_now(const caf::actor& to, frame msg);
-  void deliver_now(const caf::actor& to, task msg);
   /// Runs actors until no actor has a pending message.
   void run() {
     while (step()) {

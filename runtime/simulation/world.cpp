@@ -190,11 +190,7 @@ void world::fire_timer(node& target, event& e) {
     queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
   }
-  target.run_iteration([&] {
-    auto work = std::move(e.work);  // May hold the last reference to an actor.
-    if (const auto receiver = caf::actor_cast<caf::actor>(e.receiver))
-      deliver(*target.current_incarnation(), receiver, std::move(work));
-  });
+  target.run_iteration([&] { post(caf::actor_cast<caf::actor>(e.receiver), std::move(e.work)); });
 }
 
 /// Schedules an event for the earliest CAF timer of `process`, unless an event is already scheduled

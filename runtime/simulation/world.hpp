@@ -92,13 +92,6 @@ class world {
   /// Runs `f` and then all actors that have messages. Counts each actor that is spawned or
   /// terminated meanwhile as an actor of the simulated node process `process`.
   void run_iteration(incarnation& process, const std::function<void()>& f);
-  /// Delivers `message`, a network frame or a task, to the actor `to` of the simulated node process
-  /// `process`. The actor handles the message immediately, before any other actor runs.
-  template <class Message>
-  void deliver(const incarnation& process, const caf::actor& to, Message message) {
-    system_.deliver_now(to, std::move(message));
-    if (hooks_.on_step) hooks_.on_step(process.name);
-  }
 
   // -- logging and checks
   void log_event(std::string message, severity level = severity::info);

@@ -379,7 +379,7 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
   const auto deliver = [&] {
     const auto& process = *receiver.current_incarnation();
     if (const auto to = process.context->registry->receiver(f.head().to))
-      return world_.deliver(process, to, std::move(f));
+      return post(to, std::move(f));
     ++l.stats.no_receiver;
     report_dropped(*process.context, f, "no_receiver");
   };

@@ -15,6 +15,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <typeinfo>
@@ -61,7 +62,8 @@ struct first_parameter<Result (Class::*)(First) const> {
 }  // namespace detail
 
 /// An actor's set of handlers for local messages. Each handler takes one parameter, and the
-/// parameter's type selects the messages that the handler receives.
+/// parameter's type selects the messages that the handler receives. A handler that takes a
+/// local_message receives all messages that the earlier handlers leave.
 class local_handlers {
  public:
   local_handlers() = default;
@@ -86,6 +88,7 @@ class local_handlers {
     using type = typename detail::first_parameter<decltype(&Function::operator())>::type;
     handlers_.emplace_back([f = std::move(f)](const local_message& msg) {
       const auto* value = msg.get<type>();
+      if constexpr (std::is_same_v<type, local_message>) value = &msg;
       if (value != nullptr) f(*value);
       return value != nullptr;
     });

@@ -43,13 +43,11 @@ void node_actor::fail(std::string reason) {
 void node_actor::set_stop_handler(std::function<void()> f) {
   set_exit_handler([this, f = std::move(f)](const caf::exit_msg& exit) {
     if (exit.reason == caf::exit_reason::kill) return quit(exit.reason);
-    if (!std::exchange(stopping_, true)) f();
+    if (!std::exchange(stopping_, true)) intercept([&] { f(); });
   });
 }
 
 void node_actor::on_exit() {
-  table_ = previous_table_ = {};
-  fallback_ = {};
   // An actor with pending requests is still registered, so handle() is safe to call.
   for (const auto& each : std::exchange(requests_, {}))
     node_->registry->remove(each.first, handle());
@@ -115,35 +113,43 @@ void node_actor::register_as(actor_key key) {
 void node_actor::start_inspection(const inspectable& replica) {
   if (!node_->ports.inspector) return;
   node_->ports.inspector->add(replica);
-  set_interceptor([inspector = node_->ports.inspector, inspected = &replica](auto handle_message) {
-    inspector->mark_dirty(inspected);
-    handle_message();
-  });
+  inspected_ = &replica;
 }
 
 void node_actor::stop_inspection(const inspectable& replica) {
   if (node_->ports.inspector) node_->ports.inspector->remove(replica);
 }
 
-caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
-                                std::function<void(const frame&)> fallback) {
-  previous_table_ = std::exchange(table_, std::move(table));
-  fallback_ = std::move(fallback);
-  set_direct_dispatch(true);
-  return {[this, handlers = std::move(handlers)](const local_message& msg) {
-    if (!handlers.dispatch(msg))
-      node_->ports.log->write(severity::warning, "message_unhandled", {{"type", msg.type_name()}});
-  }};
+void node_actor::intercept(kj::FunctionParam<void()> handle_message) {
+  if (inspected_ != nullptr) node_->ports.inspector->mark_dirty(inspected_);
+  handle_message();
 }
 
-void node_actor::receive(const frame& f) {
+// CAF tries the handlers in this order, so the most frequent message comes first.
+caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
+                                std::function<void(const frame&)> fallback) {
+  return {[this](const task& work) { intercept([&] { work(); }); },
+          [this, handlers = std::move(handlers)](const local_message& msg) {
+            intercept([&] {
+              if (handlers.dispatch(msg)) return;
+              node_->ports.log->write(severity::warning, "message_unhandled",
+                                      {{"type", msg.type_name()}});
+            });
+          },
+          [this, table = std::move(table), fallback = std::move(fallback)](const frame& f) {
+            intercept([&] { receive(f, table, fallback); });
+          }};
+}
+
+void node_actor::receive(const frame& f, const dispatch_table& table,
+                         const std::function<void(const frame&)>& fallback) {
   if (const auto asked = requests_.find(f.head().to); asked != requests_.end())
     return asked->second.reply_type == f.type() ? finish_request(asked->first, f)
                                                 : report_dropped(*node_, f, "unknown_type");
-  switch (table_.dispatch(f)) {
+  switch (table.dispatch(f)) {
     case dispatch_result::handled: return;
     case dispatch_result::unknown_type:
-      if (fallback_) return fallback_(f);
+      if (fallback) return fallback(f);
       // A reply was still in the mailbox when its ask() ended, and released the reply's address.
       return report_dropped(*node_, f,
                             node_->registry->find(f.head().to) ? "unknown_type" : "no_actor");

@@ -47,19 +47,23 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   object_->scope_ = &scope_;
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
-  // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
-  set_interceptor([this](auto handle_message) {
-    const handler_scope scope{*node().ports.busy_heartbeat, label_};
-    if (may_run()) handle_message();
-  });
-  set_exit_handler([this](caf::exit_msg& exit) {
-    if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
-    if (std::exchange(is_object_stopped_, true)) return;
-    announce(false);
-    scope_.begin_stop();
-    object_->stop();
-    quit_if_drained();
-  });
+  set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
+}
+
+// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
+  const handler_scope scope{*node().ports.busy_heartbeat, label_};
+  if (may_run()) handle_message();
+}
+
+// CAF handles a kill without this function.
+void actor_host::on_exit_request(caf::exit_msg& exit) {
+  if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
+  if (std::exchange(is_object_stopped_, true)) return;
+  announce(false);
+  scope_.begin_stop();
+  object_->stop();
+  quit_if_drained();
 }
 
 void actor_host::on_exit() {
@@ -84,11 +88,9 @@ caf::behavior actor_host::make_behavior() {
     announce(true);
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
-  const local_handlers handlers{[this](const actor_delivery& delivery) {
-    if (!is_object_stopped_) handle_request(delivery.request);
-  }};
-  set_direct_handlers(handlers);
-  return serve({}, handlers);
+  return serve({}, {[this](const actor_delivery& delivery) {
+                 if (!is_object_stopped_) handle_request(delivery.request);
+               }});
 }
 
 void actor_host::announce(bool is_live) {

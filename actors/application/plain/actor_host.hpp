@@ -41,6 +41,8 @@ class actor_host : public node_actor {
   /// Returns true if a stopped instance runs on until its open requests have ended.
   virtual bool drains_requests() const { return false; }
 
+  void intercept(kj::FunctionParam<void()> handle_message) final;
+  void on_exit_request(caf::exit_msg& exit);
   void handle_request(const std::shared_ptr<actor_request>& request);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();

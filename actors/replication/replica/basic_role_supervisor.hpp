@@ -55,11 +55,12 @@ class basic_role_supervisor : public node_actor, public parent_actor {
   /// Returns the supervisor's behavior, like serve(). Forwards the frames that are not in `table`
   /// and the local messages that are not in `handlers`.
   caf::behavior supervise(dispatch_table table, local_handlers handlers) {
-    (void)serve(std::move(table), {}, [this](const frame& f) { forward(local_message{f}); });
-    return {[this, handlers = std::move(handlers)](const local_message& msg) {
-      if (const auto* ended = msg.get<RoleEnded>()) return on_role_ended(*ended);
-      if (!handlers.dispatch(msg)) forward(msg);
-    }};
+    return serve(std::move(table),
+                 {[this](const RoleEnded& ended) { on_role_ended(ended); },
+                  [this, handlers = std::move(handlers)](const local_message& msg) {
+                    if (!handlers.dispatch(msg)) forward(msg);
+                  }},
+                 [this](const frame& f) { forward(local_message{f}); });
   }
 
   /// Starts the role `previous.next` and delivers the waiting messages to the role.

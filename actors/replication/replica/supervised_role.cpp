@@ -41,9 +41,8 @@ void supervised_role::hand_over(local_message ended) {
 }
 
 caf::behavior supervised_role::ending_behavior() {
-  set_direct_dispatch(false);
   return {[this](const task& completion) {
-            if (phase_ != phase::handed_over) completion();
+            if (phase_ != phase::handed_over) intercept([&] { completion(); });
           },
           [this](const frame& f) { on_late_message(local_message{f}); },
           [this](const local_message& msg) {

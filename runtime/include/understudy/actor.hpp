@@ -24,6 +24,8 @@
 #include "runtime/ports/ports.hpp"             // IWYU pragma: export
 #include "runtime/ports/random.hpp"            // IWYU pragma: export
 
+#include <kj/function.h>
+
 #include <functional>
 #include <map>
 #include <memory>
@@ -145,8 +147,8 @@ class node_actor : public loop_actor {
   /// @internal Like node_context::inspect_backlog(), until this actor terminates.
   void inspect_backlog(std::string_view what, std::function<std::size_t()> size);
 
-  /// Releases the message handlers, whose captures may form a reference cycle with this actor. An
-  /// override must call this base implementation.
+  /// Ends the pending asks and the timers, which refer to this actor. An override must call this
+  /// base implementation.
   void on_exit() override;
 
  protected:
@@ -171,18 +173,15 @@ class node_actor : public loop_actor {
   void stop_inspection(const inspectable& replica);
 
   /// Returns the standard behavior of a node actor, which runs tasks and dispatches frames by type.
-  ///
-  /// After this call, frames and tasks bypass the CAF behavior, even if the actor later calls
-  /// `become()`. Call `set_direct_dispatch(false)` to receive frames and tasks through the CAF
-  /// behavior.
   /// @param table the handlers for frames, by message type.
   /// @param handlers the handlers for other values that local actors send with `post()`.
-  /// @param fallback receives the frames whose type is not in `table`, and must not call serve().
-  ///   Without a fallback, such frames are dropped, counted, and logged with their sender.
+  /// @param fallback receives the frames whose type is not in `table`. Without a fallback, such
+  ///   frames are dropped, counted, and logged with their sender.
   caf::behavior serve(dispatch_table table, local_handlers handlers = {},
                       std::function<void(const frame&)> fallback = {});
-  /// @internal Dispatches the frame `f` through the table that was passed to serve().
-  void receive(const frame& f) final;
+  /// @internal Runs around each handler of serve() and around the stop handler. Calls
+  ///   `handle_message()`, or drops the message.
+  virtual void intercept(kj::FunctionParam<void()> handle_message);
 
  private:
   struct pending_ask {
@@ -193,6 +192,8 @@ class node_actor : public loop_actor {
   caf::error on_exception(const std::exception_ptr& thrown);
   /// Returns the reference by which timers keep this actor alive, but only until it terminates.
   std::shared_ptr<caf::actor> timer_anchor();
+  void receive(const frame& f, const dispatch_table& table,
+               const std::function<void(const frame&)>& fallback);
   actor_key next_reply_key();
   void send_request(node_id to, const frame& request, duration timeout, pending_ask pending);
   void finish_request(actor_key reply_key, const result<frame>& outcome);
@@ -200,12 +201,7 @@ class node_actor : public loop_actor {
   node_ptr node_;
   actor_key key_;
   bool stopping_ = false;
-  dispatch_table table_;
-  /// The dispatch table that the last call of serve() replaced. The table is kept alive because the
-  /// handler that called serve() may belong to it and may still be running.
-  dispatch_table previous_table_;
-  /// Receives the frames whose type has no handler in `table_`. Must not call serve().
-  std::function<void(const frame&)> fallback_;
+  const inspectable* inspected_ = nullptr;
   /// The requests of ask(), by the key under which this actor is registered for the reply.
   std::map<actor_key, pending_ask> requests_;
   actor_key last_reply_key_;

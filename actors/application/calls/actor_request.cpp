@@ -15,9 +15,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
       attempt_(attempt),
       deadline_(deadline),
       type_(type),
-      body_(body->getRoot<capnp::AnyPointer>().asReader()) {
-  owner_ = std::move(body);
-}
+      body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)} {}
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
                              frame received)
@@ -25,8 +23,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   auto opened = std::make_shared<opened_frame>(std::move(received));
   const auto request = opened->body<message::ActorRequest>();
   type_ = request.getType();
-  body_ = request.getBody();
-  owner_ = std::move(opened);
+  body_ = {request.getBody(), std::move(opened)};
 }
 
 actor_request::~actor_request() {
@@ -39,14 +36,20 @@ actor_request::~actor_request() {
                          : "the actor has dropped the request without replying"});
 }
 
-capnp::AnyPointer::Reader actor_request::start(std::function<void()> on_end) {
+request_body actor_request::start(std::function<void()> on_end) {
   on_end_ = std::move(on_end);
   phase_.store(phase::started, std::memory_order_relaxed);
-  return body_;
+  return std::move(body_);
+}
+
+bool actor_request::mark_ended(const attempt_outcome& outcome) {
+  const auto last = outcome && outcome->kind == outcome_kind::done ? phase::done : phase::failed;
+  auto seen = phase_.load();
+  return seen <= phase::started && phase_.compare_exchange_strong(seen, last);
 }
 
 void actor_request::finish(attempt_outcome&& outcome) {
-  if (phase_.exchange(phase::ended) == phase::ended) return;
+  if (!mark_ended(outcome)) return;
   const auto proxy = std::move(proxy_);
   post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome)]() mutable {
          end_actor_request(proxy, attempt, std::move(ended));
@@ -55,7 +58,7 @@ void actor_request::finish(attempt_outcome&& outcome) {
 }
 
 void actor_request::finish_on_loop(attempt_outcome&& outcome) {
-  if (phase_.exchange(phase::ended) == phase::ended) return;
+  if (!mark_ended(outcome)) return;
   end_actor_request(proxy_, attempt_, std::move(outcome));
   if (on_end_) on_end_();
 }

@@ -35,6 +35,11 @@ using attempt_outcome = std::optional<call_outcome>;
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
                        attempt_outcome&& outcome);
 
+struct request_body {
+  capnp::AnyPointer::Reader reader;
+  std::shared_ptr<void> owner;  ///< The message that contains `reader`.
+};
+
 class actor_request {
  public:
   /// Creates the request of a caller on this node.
@@ -47,22 +52,32 @@ class actor_request {
   std::uint64_t type() const { return type_; }
   /// Returns the time at which the caller stops waiting.
   time_point deadline() const { return deadline_; }
-  /// Marks the request as possibly executed, and returns its body. finish() calls `on_end`.
-  capnp::AnyPointer::Reader start(std::function<void()> on_end);
+  /// Returns the time until which the request may wait in a queue that it has entered at `since`.
+  /// As for an entity, a fifth of the time is left for the work and the reply.
+  time_point wait_limit(time_point since) const { return since + (deadline_ - since) / 5 * 4; }
+  /// Returns true if the request has not ended yet.
+  bool is_open() const { return phase_ <= phase::started; }
+  /// Returns true if the request has ended as done.
+  bool is_done() const { return phase_ == phase::done; }
+  /// Marks the request as possibly executed, and hands over its body, which a responder must not
+  /// keep in memory. finish() calls `on_end`.
+  request_body start(std::function<void()> on_end);
   /// Reports `outcome` to the proxy, unless the request has already ended. Thread-safe.
   void finish(attempt_outcome&& outcome);
   /// Like finish(), but saves a message. Call on the event loop, outside the handler.
   void finish_on_loop(attempt_outcome&& outcome);
 
  private:
-  enum class phase : unsigned char { unread, started, ended };
+  enum class phase : unsigned char { unread, started, done, failed };
+
+  /// Returns false if the request has already ended.
+  bool mark_ended(const attempt_outcome& outcome);
 
   caf::actor proxy_;
   attempt_id attempt_;
   time_point deadline_;
   std::uint64_t type_;
-  std::shared_ptr<void> owner_;  ///< The message that contains `body_`.
-  capnp::AnyPointer::Reader body_;
+  request_body body_;
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};
 };

@@ -108,7 +108,9 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                      receiver_.name + " on " + node().name + " has no handler for the request"});
-  const auto body = request->start(handler->has_responder ? track_open(request) : nullptr);
+  const auto [body, body_owner] =
+      request->start(handler->has_responder ? track_open(request) : nullptr);
+  const request_scope on_behalf{request};
   small_message_builder reply;
   invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
   const request_limits limits{.bytes_max = actor_reply_bytes_max(node())};

@@ -1,6 +1,7 @@
 #include "actors/application/plain/actor_scope.hpp"
 
 #include "actors/application/plain/job_runner.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
 #include <stdexcept>
@@ -8,27 +9,38 @@
 
 namespace understudy::detail {
 
-bool actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
-                          kj::Function<void()> on_done) {
-  if (is_closed() || jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max)
-    return false;
+void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
+                          job_callback on_end) {
+  if (is_closed()) return;
+  if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max)
+    return host_.defer([this, callback = std::make_shared<job_callback>(std::move(on_end))] {
+      (*callback)(overloaded("its queue of jobs is full"));
+    });
   const auto runner = host_.node().registry->find(job_runner_key());
   if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
   const auto id = ++last_id_;
-  jobs_.emplace(id, std::move(on_done));
+  jobs_.emplace(id, std::move(on_end));
   const auto body =
       std::make_shared<job_body>(job_body{std::move(work), stop_.get_token(), observes_stop});
+  const auto request = request_scope::current();
   post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
-                          task{[this, id, body] { finish_job(id, *body); }}});
-  return true;
+                          task{[this, id, body] { finish_job(id, *body); }},
+                          request && request->is_open() ? request : nullptr, host_.now()});
 }
 
 void actor_scope::finish_job(std::uint64_t id, const job_body& ended) {
   auto finished = jobs_.extract(id);  // Makes room for a job that the callback starts.
   if (!finished) return;
   if (ended.thrown) std::rethrow_exception(ended.thrown);
+  if (ended.is_dropped)
+    return finished.mapped()(overloaded("the job could not start in time for its caller"));
   if (!ended.has_run) throw std::runtime_error{"no thread could be started for a job"};
-  finished.mapped()();
+  finished.mapped()(std::nullopt);
+}
+
+call_outcome actor_scope::overloaded(const char* cause) const {
+  return {outcome_kind::rejected, message::Reason::OVERLOADED,
+          receiver_.name + " on " + host_.node().name + " is overloaded: " + cause};
 }
 
 void actor_scope::watch_nodes(node_watcher::callback f) {

@@ -9,6 +9,7 @@
 #include <understudy/actor.hpp>
 
 #include "runtime/caf/child_actor.hpp"
+#include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/node_watcher.hpp"
 
@@ -35,9 +36,13 @@ class actor_scope {
       : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {}
   ~actor_scope() { close(); }
 
+  /// Receives nullopt if the job has run, and otherwise its rejection.
+  using job_callback = kj::Function<void(std::optional<call_outcome>)>;
+
   // These four implement the members of `actor` with the same names.
-  bool run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
-               kj::Function<void()> on_done);
+  /// Calls `on_end` once, from a later task of the host, unless the actor ends first. The job
+  /// belongs to request_scope::current() if that request is open; see job_runner.hpp.
+  void run_job(kj::Function<void(std::stop_token)> work, bool observes_stop, job_callback on_end);
   void watch_nodes(node_watcher::callback f);
   child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers);
   void log(std::string_view text) const;
@@ -56,6 +61,7 @@ class actor_scope {
 
   bool is_closed() const { return stop_.stop_requested(); }
   void finish_job(std::uint64_t id, const job_body& ended);
+  call_outcome overloaded(const char* cause) const;
   void on_child_message(std::uint64_t id, caf::message& content);
   void on_child_end(std::uint64_t id, const std::string& failure);
 
@@ -65,8 +71,7 @@ class actor_scope {
   std::stop_source stop_;
   std::optional<time_point> stopping_since_;
   std::uint64_t last_id_ = 0;
-  /// The `on_done` of each running or waiting job.
-  std::map<std::uint64_t, kj::Function<void()>> jobs_;
+  std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
   std::map<std::uint64_t, child> children_;
   std::vector<node_watcher> node_watchers_;
 };

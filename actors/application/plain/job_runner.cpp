@@ -33,12 +33,8 @@ class job_runner final : public node_actor {
   const char* name() const override { return "job runner"; }
 
   caf::behavior make_behavior() override {
-    return serve({}, {[this](const submit_job& job) {
-                        auto& pool = pools_[job.actor];
-                        pool.waiting.push_back(job);
-                        start_waiting(pool);
-                      },
-                      [this](const drop_stopped_jobs& drop) { drop_stopped(drop); }});
+    return serve({}, {[this](const submit_job& job) { submit(job); },
+                      [this](const drop_stopped_jobs& stopped) { drop_stopped(stopped); }});
   }
 
   void on_exit() override {
@@ -51,36 +47,73 @@ class job_runner final : public node_actor {
     unsigned running = 0;
     std::deque<submit_job> waiting;
     time_point stopping_since;  ///< Of the last object that has left jobs behind.
+    std::map<std::uint64_t, duration> last_duration;  ///< By the type of the job's request.
+    bool is_sweep_scheduled = false;
   };
 
   static bool is_stopped(const submit_job& job) { return job.body->stop.stop_requested(); }
 
-  void drop_stopped(const drop_stopped_jobs& drop) {
-    auto& pool = pools_[drop.actor];
-    pool.stopping_since = drop.stopping_since;
+  void drop_stopped(const drop_stopped_jobs& stopped) {
+    auto& pool = pools_[stopped.actor];
+    pool.stopping_since = stopped.stopping_since;
     std::erase_if(pool.waiting, is_stopped);
+  }
+
+  void submit(const submit_job& job) {
+    auto& pool = pools_[job.actor];
+    if (pool.running >= job.concurrency) {
+      pool.waiting.push_back(job);
+      return schedule_sweep(pool);
+    }
+    if (job.request && job.request->is_open() && now() >= job.request->deadline()) return drop(job);
+    start(pool, job);
+  }
+
+  static bool may_wait(job_pool& pool, const submit_job& job, time_point now) {
+    const auto& request = job.request;
+    if (!request || request->is_done()) return true;
+    return request->is_open() &&
+           now + pool.last_duration[request->type()] < request->wait_limit(job.submitted_at);
+  }
+
+  static void drop(const submit_job& job) {
+    job.body->is_dropped = true;
+    post(caf::actor_cast<caf::actor>(job.owner), job.on_end);
+  }
+
+  /// Drops jobs while no slot becomes free, so that their callers get a rejection and no timeout.
+  void schedule_sweep(job_pool& pool) {
+    if (pool.waiting.empty() || std::exchange(pool.is_sweep_scheduled, true)) return;
+    after(node().timing.heartbeat, [this, &pool] {
+      pool.is_sweep_scheduled = false;
+      std::erase_if(pool.waiting, [&, time = now()](const submit_job& job) {
+        if (!may_wait(pool, job, time)) drop(job);
+        return job.body->is_dropped;
+      });
+      schedule_sweep(pool);
+    });
   }
 
   void start_waiting(job_pool& pool) {
     while (!pool.waiting.empty() && pool.running < pool.waiting.front().concurrency) {
       const auto job = std::move(pool.waiting.front());
       pool.waiting.pop_front();
-      if (is_stopped(job)) continue;
-      if (job.may_start())
-        start(pool, job);
-      else
-        post(caf::actor_cast<caf::actor>(job.owner), job.on_end);
+      may_wait(pool, job, now()) ? start(pool, job) : drop(job);
     }
   }
 
   void start(job_pool& pool, const submit_job& job) {
+    if (is_stopped(job) || !job.may_start()) return drop(job);
     ++pool.running;
     node().ports.executor->run_job(
         {.work = [body = job.body] { run_job_body(*body); },
          .actor = job.actor,
          .stop = job.body->observes_stop ? job.body->stop : std::stop_token{}},
-        handle(), task{[this, &pool, owner = job.owner, on_end = job.on_end] {
+        handle(),
+        task{[this, &pool, owner = job.owner, on_end = job.on_end,
+              type = job.request ? job.request->type() : 0, started_at = now()] {
           --pool.running;
+          pool.last_duration[type] = now() - started_at;
           post(caf::actor_cast<caf::actor>(owner), on_end);
           if (is_stopping() && is_idle()) return quit();
           start_waiting(pool);

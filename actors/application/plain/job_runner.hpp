@@ -7,6 +7,13 @@
 /// object had slots of its own, the threads would pile up. Here the old jobs keep their slots until
 /// they return, and the new object's jobs wait.
 ///
+/// A job that an open request has started is *dropped* if nobody would get its result. Dropping
+/// only the expired jobs is not enough: under overload, the oldest job would always start just
+/// before its deadline, and end after it. A job therefore waits only while it can still end before
+/// the request's wait_limit(), judged by the last job for that type of request. A job that finds a
+/// free slot starts unless its caller has left, which also corrects a wrong estimate. Once the
+/// request is done, its jobs wait without a limit, because the reply may have promised them.
+///
 /// On a graceful shutdown, all plain actors have ended before the runner, so every job has been
 /// told to stop. The runner waits for the running jobs as long as a relay waits for effects. That
 /// time counts from the stop() of their actor, because a singleton may already have waited for the
@@ -15,6 +22,8 @@
 /// Receives: submit_job and drop_stopped_jobs. Sends: each job's `on_end` to its owner.
 
 #include <understudy/actor.hpp>
+
+#include "actors/application/calls/actor_request.hpp"
 
 #include <kj/function.h>
 
@@ -33,6 +42,7 @@ struct job_body {
   std::stop_token stop;        ///< Is stopped when the owner ends.
   bool observes_stop = false;  ///< True if the user's function takes the token.
   bool has_run = false;
+  bool is_dropped = false;
   std::exception_ptr thrown = {};
 };
 
@@ -45,6 +55,8 @@ struct submit_job {
   std::function<bool()> may_start;
   caf::actor_addr owner;
   task on_end;  ///< Runs in the owner when the job has returned, or could not start.
+  std::shared_ptr<actor_request> request;  ///< The request that has started the job, or null.
+  time_point submitted_at;
 };
 
 /// Frees the waiting jobs of the plain actor `actor` that have been told to stop.

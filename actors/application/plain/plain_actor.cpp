@@ -30,7 +30,11 @@ child_actor actor::spawn_child(const child_actor::factory& spawn, caf::message_h
 
 bool actor::submit_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                        kj::Function<void()> on_done) {
-  return scope_->run_job(std::move(work), observes_stop, std::move(on_done));
+  scope_->run_job(std::move(work), observes_stop,
+                  [on_done = std::move(on_done)](const auto& rejection) mutable {
+                    if (!rejection) on_done();
+                  });
+  return true;
 }
 
 }  // namespace understudy

@@ -44,8 +44,10 @@ void call_state::complete(call_outcome result) {
     reader_.emplace(as_words(result_.reply), record_reader_options());
   is_complete_ = true;
   const auto callback = std::exchange(callback_, nullptr);
+  const auto request = request_.lock();
   lock.unlock();
   completed_.notify_all();
+  const request_scope scope{request};
   if (callback) callback();
 }
 
@@ -55,6 +57,7 @@ void call_state::set_callback(std::function<void()> callback) {
 
 bool call_state::set_callback_if_pending(std::function<void()>& callback) {
   const std::lock_guard lock{mutex_};
+  request_ = request_scope::current();
   if (!is_complete_) callback_.swap(callback);
   return !is_complete_;
 }

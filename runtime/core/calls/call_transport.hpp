@@ -20,8 +20,32 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
+
+namespace understudy {
+class actor_request;
+}
 
 namespace understudy::detail {
+
+/// Names the request to a plain actor on whose behalf this thread runs, while the object exists.
+/// The request passes from its handler to the callbacks of calls and jobs, and so to a resumed
+/// coroutine. It does not pass to timers and watches.
+class request_scope {
+ public:
+  /// `request` may be null, and must outlive this object.
+  explicit request_scope(const std::shared_ptr<actor_request>& request)
+      : outer_(std::exchange(current_, &request)) {}
+  request_scope(const request_scope&) = delete;
+  ~request_scope() { current_ = outer_; }
+
+  /// Returns the request of the innermost scope, or null.
+  static std::shared_ptr<actor_request> current() { return current_ ? *current_ : nullptr; }
+
+ private:
+  static inline thread_local const std::shared_ptr<actor_request>* current_ = nullptr;
+  const std::shared_ptr<actor_request>* outer_;
+};
 
 /// The default `fill` function of a call, which leaves the request at its default values.
 struct no_fill {
@@ -91,6 +115,7 @@ class call_state {
   std::condition_variable completed_;
   std::atomic<bool> is_complete_{false};
   std::function<void()> callback_;
+  std::weak_ptr<actor_request> request_;  ///< On whose behalf `callback_` runs.
   call_outcome result_;
   std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
 };

@@ -1,7 +1,5 @@
 #include "messages/flat_copy.hpp"
 
-#include "messages/memory.hpp"
-
 #include <array>
 #include <cstdint>
 #include <cstring>
@@ -98,10 +96,7 @@ bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
   // The header consists of a segment table with one segment, and the root pointer.
   const std::array<std::uint64_t, 2> header{(words + 1) << 32,
                                             data_words << 32 | pointer_count << 48};
-  const auto bytes = sizeof header + words * sizeof(capnp::word);
-  out.reserve(bytes);
-  advise_bulk_write(out.data(), bytes);
-  out.resize(bytes);
+  out.resize(sizeof header + words * sizeof(capnp::word));
   std::memcpy(out.data(), header.data(), sizeof header);
   std::memcpy(out.data() + sizeof header, begin, words * sizeof(capnp::word));
   return true;

@@ -1,7 +1,5 @@
 #include "messages/frame.hpp"
 
-#include "messages/memory.hpp"
-
 #include <capnp/any.h>
 #include <kj/debug.h>
 #include <kj/exception.h>
@@ -122,7 +120,7 @@ capnp::ReaderOptions reader_options(std::size_t words, const frame_limits& limit
 
 frame::block* frame::allocate(std::size_t words, bool zeroed) {
   const auto bytes = sizeof(block) + words * sizeof(capnp::word);
-  auto* memory = pool_allocate(bytes);
+  auto* memory = ::operator new(bytes);
   if (zeroed) std::memset(memory, 0, bytes);
   auto* storage = new (memory) block;
   storage->word_count = words;
@@ -131,7 +129,7 @@ frame::block* frame::allocate(std::size_t words, bool zeroed) {
 
 void frame::release(block* storage) noexcept {
   std::destroy_at(storage);
-  pool_free(storage);
+  ::operator delete(storage);
 }
 
 std::span<const std::byte> frame::payload() const {

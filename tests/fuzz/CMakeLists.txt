@@ -68,7 +68,7 @@ endfunction()
 
 fuzz_target(frames
             SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_traversal.cpp LINK us_messages
-            PRODUCT messages/frame.cpp messages/memory.cpp messages/wire.cpp
+            PRODUCT messages/frame.cpp messages/wire.cpp
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
                     messages/snapshot
             LIBRARIES -lcapnp -lkj -lxxhash)
@@ -85,7 +85,7 @@ fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_runtime
             PRODUCT runtime/service/crdt/cells.cpp runtime/service/crdt/entry.cpp runtime/service/crdt/sibling_store.cpp
                     runtime/service/crdt/records.cpp runtime/service/crdt/version_vector.cpp
-                    runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp messages/memory.cpp
+                    runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
                     runtime/storage/state/keyed_hash.cpp

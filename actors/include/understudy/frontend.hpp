@@ -4,9 +4,9 @@
 /// A `frontend` tells the framework how to start the actor. The actor is usually a CAF broker that
 /// derives from `counted_broker` and accepts connections on the sockets of `listen_on_all()`. The
 /// broker submits requests in batches through a `partitioned_client`. `is_loading()` and
-/// a `node_watcher` report the state of the local replicas and of the other nodes, and
-/// `pooled_string` is a buffer for large input. The client counts each request in the node's
-/// metrics. A frontend reports the requests that it refuses by itself to the node's `telemetry`.
+/// a `node_watcher` report the state of the local replicas and of the other nodes. The client
+/// counts each request in the node's metrics. A frontend reports the requests that it refuses by
+/// itself to the node's `telemetry`.
 ///
 /// A frontend is responsible for its own security. If the node's `access` uses TLS, the frontend
 /// passes new connections through a `tls_acceptor`. If `access.users` has users, the frontend
@@ -24,7 +24,6 @@
 #include "actors/client/service_client.hpp"                // IWYU pragma: export
 #include "actors/node/frontend.hpp"                        // IWYU pragma: export
 #include "actors/replication/replica/replica_loading.hpp"  // IWYU pragma: export
-#include "messages/memory.hpp"                             // IWYU pragma: export
 #include "runtime/caf/counted_broker.hpp"                  // IWYU pragma: export
 #include "runtime/core/net/socket.hpp"                     // IWYU pragma: export
 #include "runtime/core/net/tls_channel.hpp"                // IWYU pragma: export

@@ -1,6 +1,5 @@
 #include <understudy/record.hpp>
 
-#include "messages/memory.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 
 #include <capnp/any.h>
@@ -12,11 +11,6 @@
 namespace understudy {
 
 namespace {
-
-void reserve(std::string& empty, std::size_t bytes) {
-  empty.reserve(bytes);
-  advise_bulk_write(empty.data(), bytes);
-}
 
 std::size_t allocated_bytes(capnp::MessageBuilder& message) {
   return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
@@ -56,7 +50,7 @@ std::size_t size_in_bytes(capnp::MessageBuilder& message) {
 
 void append_bytes(std::string& to, capnp::MessageBuilder& message) {
   const auto segments = message.getSegmentsForOutput();
-  if (to.empty()) reserve(to, allocated_bytes(message));
+  if (to.empty()) to.reserve(allocated_bytes(message));
   const auto put = [&to](std::size_t number) {
     const auto as_stored = static_cast<std::uint32_t>(number);
     to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
@@ -174,7 +168,6 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
     const auto bytes = (count + 1) * sizeof(capnp::word);
     check_growth(*this, 0, count);
     charge_.add(bytes);
-    reserve(out_, bytes);
     out_.assign(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }

@@ -1,7 +1,5 @@
 #include "runtime/live/memory/allocator.hpp"
 
-#include "messages/memory.hpp"
-
 #include <malloc.h>
 
 #include <algorithm>
@@ -55,7 +53,6 @@ void reserve_retained_memory([[maybe_unused]] std::uint64_t limit) {
 }
 
 void trim_allocator() {
-  pool_trim();
 #ifdef MI_MALLOC_VERSION
   if (mi_collect != nullptr) return mi_collect(true);
 #endif

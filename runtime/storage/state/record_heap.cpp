@@ -1,7 +1,5 @@
 #include "runtime/storage/state/record_heap.hpp"
 
-#include "messages/memory.hpp"
-
 #include <algorithm>
 #include <atomic>
 #include <bit>
@@ -77,7 +75,7 @@ record_heap::~record_heap() {
 
 std::byte* record_heap::allocate(std::size_t bytes) {
   allocated_record_bytes.fetch_add(bytes, std::memory_order_relaxed);
-  if (bytes > slab_block_max) return static_cast<std::byte*>(pool_allocate(bytes));
+  if (bytes > slab_block_max) return new std::byte[bytes];
   const auto [index, block_bytes, slab_bytes] = block_class_of(bytes);
   auto& source = available_[index] != nullptr ? *available_[index] : add_slab(index, slab_bytes);
   auto* block = source.free_list;
@@ -92,7 +90,7 @@ std::byte* record_heap::allocate(std::size_t bytes) {
 
 void record_heap::deallocate(std::byte* block, std::size_t bytes) {
   allocated_record_bytes.fetch_sub(bytes, std::memory_order_relaxed);
-  if (bytes > slab_block_max) return pool_free(block);
+  if (bytes > slab_block_max) return delete[] block;
   const auto size = block_class_of(bytes);
   auto& owner = *(reinterpret_cast<slab*>(align_upward(block + 1, size.slab_bytes)) - 1);
   auto& heap = *owner.heap;

@@ -1,6 +1,6 @@
 // Counts the live bytes of `new` in the file that SOAK_LIVE_BYTES names, as one 64-bit integer.
 // The resident size cannot tell a leak from the allocator's free lists, and a release build of
-// mimalloc keeps no such count. Records, frames and C libraries bypass `new`, and are not counted.
+// mimalloc keeps no such count. Small records and C libraries bypass `new`, and are not counted.
 #include <malloc.h>
 
 #include <atomic>

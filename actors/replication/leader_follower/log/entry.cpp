@@ -3,7 +3,6 @@
 #include <understudy/record.hpp>
 
 #include "messages/frame.hpp"
-#include "messages/memory.hpp"
 #include "messages/text.hpp"
 
 #include <algorithm>
@@ -167,8 +166,8 @@ class entry_builder final : public capnp::MessageBuilder {
   }
 
  private:
-  static std::shared_ptr<capnp::word> allocate_words(std::size_t count) {
-    return {static_cast<capnp::word*>(pool_allocate(count * sizeof(capnp::word))), pool_free};
+  static std::shared_ptr<capnp::word[]> allocate_words(std::size_t count) {
+    return std::make_unique_for_overwrite<capnp::word[]>(count);
   }
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
     const auto count =
@@ -181,9 +180,9 @@ class entry_builder final : public capnp::MessageBuilder {
   }
 
   std::size_t words_hint_;
-  std::shared_ptr<capnp::word> first_segment_;
+  std::shared_ptr<capnp::word[]> first_segment_;
   /// Used only if the size hint was too small.
-  std::vector<std::shared_ptr<capnp::word>> extra_segments_;
+  std::vector<std::shared_ptr<capnp::word[]>> extra_segments_;
 };
 
 }  // namespace

@@ -1,11 +1,10 @@
 #pragma once
 /// Buffers the bytes of one client and splits them into commands, without copying the arguments.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/resp/resp_parser.hpp"
 
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -51,7 +50,7 @@ class command_reader {
 
  private:
   resp_parser parser_;
-  understudy::pooled_string input_;
+  std::string input_;
   std::size_t parsed_ = 0;  ///< The length of the parsed prefix of `input_`.
   std::vector<std::string_view> arguments_;
   bool may_have_command_ = false;

@@ -31,4 +31,4 @@ if(UNDERSTUDY_ROCKSDB)
 endif()
 
 understudy_library(simulator LINK understudy::runtime LINK_PRIVATE understudy::xxhash tomlplusplus::tomlplusplus)
-understudy_library(checkers)
+understudy_library(checkers LINK_PRIVATE fmt::fmt)

@@ -7,6 +7,7 @@
 
 #include <capnp/blob.h>
 #include <capnp/schema.h>
+#include <fmt/format.h>
 
 #include <ostream>
 #include <type_traits>
@@ -22,8 +23,7 @@ inline void PrintTo(const Text::Builder& text, std::ostream* out) {
 }
 inline void PrintTo(const Data::Reader& data, std::ostream* out) {
   *out << "0x\"";
-  for (const auto byte : data)
-    *out << "0123456789abcdef"[byte / 16] << "0123456789abcdef"[byte % 16];
+  for (const auto byte : data) *out << fmt::format("{:02x}", byte);
   *out << '"';
 }
 inline void PrintTo(const Data::Builder& data, std::ostream* out) {

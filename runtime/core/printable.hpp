@@ -1,6 +1,8 @@
 #pragma once
 /// Classifies the characters of untrusted text, and escapes the text for logs and terminals.
 
+#include <fmt/format.h>
+
 #include <cstddef>
 #include <string>
 #include <string_view>
@@ -45,7 +47,6 @@ inline bool is_utf8(std::string_view text) {
 /// control character or of an invalid sequence as \xNN. Keeps backslashes, so that a second call
 /// changes nothing.
 inline std::string printable(std::string_view text) {
-  constexpr std::string_view digits = "0123456789abcdef";
   std::string out;
   out.reserve(text.size());
   while (!text.empty()) {
@@ -57,7 +58,7 @@ inline std::string printable(std::string_view text) {
     else if (byte == '\n')
       out += "\\n";
     else
-      out += {'\\', 'x', digits[byte / 16u], digits[byte % 16u]};
+      out += fmt::format("\\x{:02x}", byte);
     text.remove_prefix(is_plain ? next.size : 1);
   }
   return out;

@@ -5,8 +5,9 @@
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <cstdio>
 
 namespace understudy {
 
@@ -22,9 +23,7 @@ std::string node_context::name_of(node_id node) const {
   if (const auto* found = current->find(node)) return found->name;
   for (const auto& name : current->removed_nodes)
     if (node_id_of(name) == node) return name;
-  char text[20];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(node.value));
-  return text;
+  return fmt::format("{:016x}", node.value);
 }
 
 bool node_context::has_node(node_id node) const {

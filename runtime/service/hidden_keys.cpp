@@ -3,6 +3,8 @@
 #include "runtime/core/records/key_range.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -89,9 +91,7 @@ std::string owner_name(std::string_view entity, std::string_view key) {
 }
 
 std::string sortable_hex(std::uint64_t number) {
-  std::string digits(16, '0');
-  for (auto i = digits.size(); i-- > 0; number >>= 4) digits[i] = "0123456789abcdef"[number & 15];
-  return digits;
+  return fmt::format("{:016x}", number);
 }
 
 }  // namespace understudy::entities

@@ -1,5 +1,7 @@
 #include "runtime/core/calls/read_policy.hpp"
 
+#include <fmt/format.h>
+
 #include <charconv>
 
 namespace understudy {
@@ -43,12 +45,8 @@ std::string to_string(const read_policy& policy) {
 std::string format_read_token(log_index index, std::string_view vector) {
   if (!index.is_none()) return to_string(index);
   if (vector.empty()) return {};
-  constexpr std::string_view digits = "0123456789abcdef";
   std::string text = "v";
-  for (const char each : vector) {
-    text += digits[static_cast<unsigned char>(each) >> 4];
-    text += digits[static_cast<unsigned char>(each) & 15];
-  }
+  for (const char each : vector) text += fmt::format("{:02x}", static_cast<unsigned char>(each));
   return text;
 }
 

@@ -1,9 +1,11 @@
 #include "runtime/core/config/ip_prefix.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <charconv>
-#include <cstdio>
 
 namespace understudy {
 
@@ -58,10 +60,7 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
 }
 
 std::string to_string(const hardware_address& address) {
-  char text[18];
-  std::snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", address[0], address[1],
-                address[2], address[3], address[4], address[5]);
-  return text;
+  return fmt::format("{:02x}", fmt::join(address, ":"));
 }
 
 }  // namespace understudy

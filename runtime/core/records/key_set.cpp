@@ -1,5 +1,7 @@
 #include "runtime/core/records/key_set.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 
@@ -11,14 +13,12 @@ void key_set::merge(key_set other) {
 }
 
 std::string escape_key(std::string_view key) {
-  constexpr std::string_view hex_digits = "0123456789abcdef";
   std::string text;
   for (const char c : key) {
-    const std::size_t byte = static_cast<unsigned char>(c);
     if (c > ' ' && c <= '~' && c != '\\')
       text += c;
     else
-      text += {'\\', 'x', hex_digits[byte / 16], hex_digits[byte % 16]};
+      text += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
   }
   return text;
 }

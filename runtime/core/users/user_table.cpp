@@ -286,10 +286,7 @@ std::string hash_secret(std::string_view secret) {
   if (SHA256(reinterpret_cast<const unsigned char*>(secret.data()), secret.size(), digest.data()) ==
       nullptr)
     throw std::runtime_error{"OpenSSL cannot compute SHA-256"};
-  std::string text{secret_hash_prefix};
-  for (const unsigned byte : digest)
-    for (const auto digit : {byte / 16, byte % 16}) text += "0123456789abcdef"[digit];
-  return text;
+  return fmt::format("{}{:02x}", secret_hash_prefix, fmt::join(digest, ""));
 }
 
 namespace {

@@ -4,13 +4,12 @@
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
 
-#include <cstdio>
+#include <fmt/format.h>
 
 namespace understudy {
 
 namespace {
 
-constexpr std::size_t id_digits = 16;
 constexpr const char* origin_path = "cluster_id/ORIGIN";
 
 }  // namespace
@@ -93,9 +92,7 @@ status store_first_view(disk& storage, cluster_identity& identity, const cluster
 }
 
 std::string format_cluster_id(cluster_id id) {
-  char text[id_digits + 1];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(id.value));
-  return text;
+  return fmt::format("{:016x}", id.value);
 }
 
 namespace rules {

@@ -2,10 +2,10 @@
 
 #include "runtime/storage/manifest.hpp"
 
+#include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 
 namespace understudy {
@@ -15,15 +15,6 @@ constexpr std::string_view suffix = ".log";
 constexpr std::size_t digits = 16;
 constexpr std::size_t zero_fill_bytes = 256u << 10;
 constexpr std::uint64_t bytes_per_sync = 1u << 20;
-
-std::string to_hexadecimal(std::uint64_t number) {
-  std::array<char, digits> text{};
-  auto end = std::to_chars(text.data(), text.data() + digits, number, 16).ptr;
-  std::string result(digits, '0');
-  auto length = static_cast<std::size_t>(end - text.data());
-  std::copy_n(text.data(), length, result.begin() + static_cast<std::ptrdiff_t>(digits - length));
-  return result;
-}
 
 /// Preallocates the byte range [from, to). Zero-filling syncs after each chunk, because one sync of
 /// a whole segment would delay the log's group commits, and therefore clients, by milliseconds.
@@ -51,7 +42,7 @@ std::optional<std::uint64_t> parse_hexadecimal(std::string_view text) {
 }
 
 std::string segment_name::text() const {
-  return to_hexadecimal(number) + "-" + to_hexadecimal(salt) + std::string{suffix};
+  return fmt::format("{:016x}-{:016x}{}", number, salt, suffix);
 }
 
 std::uint64_t segment_name::seed() const {

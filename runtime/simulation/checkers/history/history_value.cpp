@@ -1,5 +1,7 @@
 #include "runtime/simulation/checkers/history/history_value.hpp"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <cmath>
 
@@ -13,14 +15,13 @@ constexpr std::size_t quoted_bytes_max = 120;
 /// Appends `from[begin, end)` to `to`. Escapes all bytes other than printable ASCII as \xNN, so
 /// that a message stays on one line for any input.
 void append_quoted(std::string& to, const std::string& from, std::size_t begin, std::size_t end) {
-  constexpr const char* digits = "0123456789abcdef";
   for (auto i = begin; i < end; ++i) {
     const auto byte = static_cast<unsigned char>(from[i]);
     if (byte == '"' || byte == '\\') to += '\\';
     if (byte >= 0x20 && byte < 0x7f)
       to += from[i];
     else
-      (to += "\\x").append(1, digits[byte >> 4u]).append(1, digits[byte & 15u]);
+      to += fmt::format("\\x{:02x}", byte);
   }
 }
 

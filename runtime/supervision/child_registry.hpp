@@ -63,6 +63,17 @@ class child_registry {
   std::string only_child_;  ///< See show_only().
 };
 
+/// A base class of the supervised actors that answer requests. See failure_streak::reset_backoff().
+struct answering_actor {
+  /// Returns true if `child` is such an actor, and has answered a request.
+  static bool has_served(const caf::actor& child) {
+    const auto* self = dynamic_cast<answering_actor*>(caf::actor_cast<caf::abstract_actor*>(child));
+    return self != nullptr && self->has_answered;
+  }
+
+  bool has_answered = false;
+};
+
 /// A base class of the actors that run other actors, which then appear in the supervision tree.
 class parent_actor {
  public:

@@ -36,7 +36,7 @@ bool restart_window::record_restart(time_point now) {
 
 std::size_t failure_streak::record_failure(const restart_policy& policy, time_point started_at,
                                            time_point now) {
-  if (now - started_at >= policy.window) attempts_ = 0;
+  if (now - started_at >= policy.window) *this = {};
   return ++attempts_;
 }
 

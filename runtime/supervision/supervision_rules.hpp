@@ -88,9 +88,17 @@ class failure_streak {
   /// Records that a child that started at `started_at` failed at `now`. Returns the number of the
   /// next restart attempt, counted from 1.
   std::size_t record_failure(const restart_policy& policy, time_point started_at, time_point now);
+  /// Returns the delay before the restart after the last failure. See backoff().
+  duration delay(const restart_policy& policy, std::uint64_t random) const {
+    return backoff(policy, attempts_ - forgiven_, random);
+  }
+  /// Lets the delays start over, because the actor has answered a request since its restart. A rare
+  /// bad request would otherwise keep the actor down most of the time. The failures still count.
+  void reset_backoff() { forgiven_ = attempts_; }
 
  private:
   std::size_t attempts_ = 0;
+  std::size_t forgiven_ = 0;  ///< The attempts that do not lengthen the delay.
 };
 
 }  // namespace supervision

@@ -120,7 +120,7 @@ void supervisor::replace_child(std::size_t index, const std::string& reason,
   auto& entry = children_[index];
   if (shutting_down_ || entry.state != phase::running) return;
   const auto attempt = entry.streak.record_failure(policy, entry.started_at, now());
-  entry.replacement_delay = supervision::backoff(policy, attempt, node().ports.random->next());
+  entry.replacement_delay = entry.streak.delay(policy, node().ports.random->next());
   supervision::log_restart(node(),
                            {name_, entry.spec.name, reason, attempt, *entry.replacement_delay});
   entry.state = phase::stopping;
@@ -133,6 +133,7 @@ void supervisor::on_down(const caf::down_msg& down) {
   for (std::size_t index = 0; index < children_.size(); ++index) {
     auto& entry = children_[index];
     if (!entry.actor || entry.actor.address() != down.source) continue;
+    if (answering_actor::has_served(entry.actor)) entry.streak.reset_backoff();
     entry.actor = nullptr;
     registry_->clear(entry.spec.name);
     return on_child_ended(index, down.reason);
@@ -176,7 +177,7 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   }
   if (may_escalate && !window_.record_restart(now())) return escalate(index, reason);
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
-  const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());
+  const auto delay = entry.streak.delay(policy_, node().ports.random->next());
   const supervision::planned_restart next{name_, entry.spec.name,
                                           exit_reason_text(system(), reason), attempt, delay};
   supervision::log_restart(node(), next);

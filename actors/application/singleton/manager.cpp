@@ -167,6 +167,7 @@ void manager::release(bool force, completion callback) {
 
 void manager::on_down(const caf::down_msg& down) {
   if (!instance_ || down.source != instance_.address()) return;
+  if (answering_actor::has_served(instance_)) streak_.reset_backoff();
   instance_ = nullptr;
   registry_->show_only({});
   const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
@@ -192,7 +193,7 @@ void manager::on_instance_crashed(const std::string& reason) {
   const auto attempt = streak_.record_failure(instance_restarts, started_at_, now());
   const supervision::planned_restart next{
       "singleton " + singleton_.name, singleton_.name, reason, attempt,
-      supervision::backoff(instance_restarts, attempt, node().ports.random->next())};
+      streak_.delay(instance_restarts, node().ports.random->next())};
   supervision::log_restart(node(), next);
   // Suppose that a bad request arrives every 4 s, and node a has given way to node b. The notice of
   // node a expires after 10 s, before the third failure on node b.

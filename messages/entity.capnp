@@ -306,7 +306,8 @@ struct ActorRequest {
   id @1 :UInt64;             # Increases with each attempt of that start.
   slot @5 :UInt32;           # Held by one pending call at a time.
   receiverStart @6 :UInt64;  # The ActorLocation.start of the receiving proxy.
-  timeoutMillis @7 :UInt32;  # How long the caller still waits.
+  timeoutMillis @7 :UInt32;  # How long the caller still waits. A repetition may shorten the time.
+  user @8 :UInt32;           # See Request.user.
   actor @2 :Text;
   type @3 :UInt64;
   body @4 :AnyPointer;

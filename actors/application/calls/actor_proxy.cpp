@@ -57,7 +57,7 @@ class actor_proxy final : public node_actor {
                      .on_change = [this](const auto& change) { calls_->on_node_status(change); }});
     const local_handlers handlers{[this](const execute_batch& batch) { execute(batch); },
                                   [this](const instance_changed& change) { broadcast(change); },
-                                  [](const cancel_call&) {}};
+                                  [this](const cancel_call& call) { calls_->cancel(call.caller); }};
     return serve(
         dispatch_table{
             {on_frame<message::ActorRequest>(std::bind_front(&actor_proxy::on_request, this)),
@@ -134,12 +134,16 @@ class actor_proxy final : public node_actor {
         std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
     const auto deadline = now() + timeout;
     switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
-      case execution_table::attempt_state::unseen:
+      case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
         if (!request.hasBody()) return end_request(attempt, std::nullopt);
-        return post(receiver, actor_delivery{
-                                  std::make_shared<actor_request>(handle(), attempt, deadline, f)});
-      case execution_table::attempt_state::running: return;
+        auto delivered = std::make_shared<actor_request>(handle(), attempt, deadline, f);
+        if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
+        return post(receiver, actor_delivery{std::move(delivered)});
+      }
+      case execution_table::attempt_state::running:
+        if (const auto running = executions_.request_of(attempt).lock()) running->shorten(deadline);
+        return;
       case execution_table::attempt_state::replied:
         if (const auto reply = executions_.repeat_reply(attempt, now()); !reply.empty())
           (void)node().send(from.node, reply);

@@ -13,6 +13,7 @@
 #include <caf/actor.hpp>
 #include <capnp/any.h>
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -35,29 +36,32 @@ using attempt_outcome = std::optional<call_outcome>;
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
                        attempt_outcome&& outcome);
 
-struct request_body {
-  capnp::AnyPointer::Reader reader;
-  std::shared_ptr<void> owner;  ///< The message that contains `reader`.
-};
+/// The body of a request, and the message that contains it.
+using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>;
 
 class actor_request {
  public:
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
-                std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body);
+                std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
+                std::uint32_t user);
   /// Creates the request in the ActorRequest frame `received`.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline, frame received);
   ~actor_request();
 
   std::uint64_t type() const { return type_; }
+  /// Returns the request_flow::user of an outside client, or 0 for an actor.
+  std::uint32_t user() const { return user_; }
+  /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
+  std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
   time_point deadline() const { return deadline_; }
+  /// Brings the deadline forward to `limit`, because the client has disconnected.
+  void shorten(time_point limit) { deadline_ = std::min(deadline_, limit); }
   /// Returns the time until which the request may wait in a queue that it has entered at `since`.
   /// As for an entity, a fifth of the time is left for the work and the reply.
   time_point wait_limit(time_point since) const { return since + (deadline_ - since) / 5 * 4; }
-  /// Returns true if the request has not ended yet.
   bool is_open() const { return phase_ <= phase::started; }
-  /// Returns true if the request has ended as done.
   bool is_done() const { return phase_ == phase::done; }
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
   /// keep in memory. finish() calls `on_end`.
@@ -77,6 +81,8 @@ class actor_request {
   attempt_id attempt_;
   time_point deadline_;
   std::uint64_t type_;
+  std::uint32_t user_;
+  std::size_t frame_bytes_ = 0;
   request_body body_;
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};

@@ -41,6 +41,10 @@ class execution_table {
   /// Returns the state of `attempt`, which is addressed to the table `start`. The caller stops
   /// waiting at `deadline`.
   attempt_state admit(const attempt_id& attempt, std::uint64_t start, time_point deadline);
+  /// Returns the place for the request of an attempt that admit() has just found unseen or running.
+  std::weak_ptr<actor_request>& request_of(const attempt_id& attempt) {
+    return find(attempt)->request;
+  }
   /// Stores the reply to a running attempt, which was sent at `now`, if there is room.
   void complete(const attempt_id& attempt, frame reply, time_point now);
   /// Returns the reply to an attempt in the state `replied`, to be sent again. Returns an empty
@@ -57,6 +61,7 @@ class execution_table {
     time_point deadline;
     frame reply = {};
     time_point sent_at = {};
+    std::weak_ptr<actor_request> request = {};  ///< Only for the call of an outside client.
   };
   /// One start of another node's proxy.
   struct origin {

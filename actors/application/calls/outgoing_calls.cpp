@@ -2,6 +2,7 @@
 
 #include "actors/client/call_observer.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -88,6 +89,9 @@ bool outgoing_calls::exceeds_limits(const call& added) const {
 
 /// Starts an attempt if an instance is known.
 void outgoing_calls::try_send(call& waiting, time_point now) {
+  if (now >= waiting.cancelled_at)
+    return fail(waiting, message::Reason::OVERLOADED,
+                "the client closed its connection while the request was waiting");
   const auto* instance = waiting.to.instances.find(waiting.node, now);
   if (instance == nullptr || suspected_.contains(instance->node) || now >= deadline_of(waiting))
     return;
@@ -98,15 +102,18 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   waiting.sent = {++last_number_, *instance};
   if (instance->node != node().id) return transmit(waiting, now);
   // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
-  post(node().registry->find(waiting.to.key),
-       actor_delivery{std::make_shared<actor_request>(
-           proxy_.handle(), attempt_id{node().id, start_, waiting.slot, last_number_},
-           deadline_of(waiting), waiting.request.type, waiting.request.body)});
+  auto request = std::make_shared<actor_request>(
+      proxy_.handle(), attempt_id{node().id, start_, waiting.slot, last_number_},
+      std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
+      waiting.request.body, waiting.request.flow.user);
+  if (request->user() != 0) waiting.sent->local = request;
+  post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
 }
 
 void outgoing_calls::transmit(call& pending, time_point now) {
   auto& sent = *pending.sent;
-  const auto rest = std::max<duration>(deadline_of(pending) - now, {});
+  const auto rest =
+      std::max<duration>(std::min(deadline_of(pending), pending.cancelled_at) - now, {});
   const bool has_body = sent.send_count == 0 || pending.bytes <= repeated_request_bytes_max;
   const auto fill = [&](message::ActorRequest::Builder out) {
     out.setStart(start_);
@@ -115,6 +122,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setReceiverStart(sent.instance.start);
     out.setTimeoutMillis(
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
+    out.setUser(pending.request.flow.user);
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
@@ -158,6 +166,17 @@ void outgoing_calls::query(node_id other) {
 }
 
 // -- Events
+
+/// The instance's node learns of the cancellation as a shorter timeout, in each repetition.
+void outgoing_calls::cancel(std::uint64_t caller) {
+  for (auto& each : slots_) {
+    if (!each || each->request.flow.caller != caller) continue;
+    each->cancelled_at = each->started_at + wait_after_disconnect;
+    if (!each->sent) return;
+    if (each->sent->instance.node != node().id) return transmit(*each, proxy_.now());
+    if (const auto request = each->sent->local.lock()) request->shorten(each->cancelled_at);
+  }
+}
 
 void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome) {
   if (attempt.start != start_ || attempt.slot >= slots_.size()) return;

@@ -40,6 +40,8 @@ class outgoing_calls {
                  std::function<void()> on_idle);
 
   void start(const std::string& actor, execute_request&& request);
+  /// Lets no work start for the call of the outside client `caller`, which has disconnected.
+  void cancel(std::uint64_t caller);
   /// Handles the answer to an attempt. Ignores an attempt that is not pending.
   void on_answer(const attempt_id& attempt, attempt_outcome&& outcome);
   /// Handles an ActorLocation.
@@ -70,6 +72,7 @@ class outgoing_calls {
     time_point resend_at = time_point::max();
     unsigned send_count = 0;
     std::optional<time_point> replaced_at = {};  ///< When the singleton was first seen elsewhere.
+    std::weak_ptr<actor_request> local = {};  ///< Only for an outside client's call on this node.
   };
   struct call {
     call(receiver& actor, execute_request&& taken) : to(actor), request(std::move(taken)) {}
@@ -82,6 +85,7 @@ class outgoing_calls {
     backlog* queue = nullptr;
     time_point started_at;
     duration timeout{};
+    time_point cancelled_at = time_point::max();  ///< See request_run::cancelled_at.
     std::size_t bytes = 0;
     std::uint64_t withdrawal_count = 0;  ///< See user_directory::withdrawal_count().
     std::optional<attempt> sent;         ///< nullopt while the call waits for an instance.

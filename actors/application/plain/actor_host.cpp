@@ -53,7 +53,7 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
 // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   const handler_scope scope{*node().ports.busy_heartbeat, label_};
-  if (may_run()) handle_message();
+  may_run() ? handle_message() : queue_.clear();  // The message may be the scheduler's turn.
 }
 
 // CAF handles a kill without this function.
@@ -61,6 +61,7 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
   if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
   if (std::exchange(is_object_stopped_, true)) return;
   announce(false);
+  queue_.clear();
   scope_.begin_stop();
   object_->stop();
   quit_if_drained();
@@ -69,6 +70,7 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
 void actor_host::on_exit() {
   node_actor::on_exit();
   announce(false);
+  queue_.clear();
   // A responder may outlive the object, in a timer or a job.
   for (const auto& [number, each] : std::exchange(open_requests_, {}))
     if (const auto open = each.lock(); open)
@@ -89,12 +91,28 @@ caf::behavior actor_host::make_behavior() {
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
   return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped_) handle_request(delivery.request);
+                 if (!is_object_stopped_) admit(delivery.request);
                }});
 }
 
 void actor_host::announce(bool is_live) {
   post(node().registry->find(actor_proxy_key()), instance_changed{receiver_.name, epoch_, is_live});
+}
+
+void actor_host::admit(const std::shared_ptr<actor_request>& request) {
+  const auto user = request->user();
+  if (user == 0 && queued_count_ == 0) return handle_request(request);
+  const auto run = [this, request](const rejection* refusal) {
+    --queued_count_;
+    if (refusal != nullptr)
+      return request->finish(call_outcome{outcome_kind::rejected, refusal->reason, refusal->text});
+    if (may_run()) handle_request(request);  // One turn runs several handlers.
+  };
+  ++queued_count_;
+  // The calls of actors share one lane, and are never refused, so they keep their order.
+  const lane_id lane{user, key().value ^ (user == 0 ? 0 : request->type())};
+  const auto deadline = user == 0 ? time_point::max() : request->wait_limit(now());
+  queue_.submit(*this, {run, lane, deadline, request->frame_bytes()});
 }
 
 void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
@@ -132,9 +150,11 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
                         ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
                         : call_outcome::rejected(cause.reason, cause.text, cause.code));
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    has_answered = true;
     return;
   }
   budget.reset();
+  has_answered = true;
   request->finish_on_loop(std::move(outcome));
 }
 
@@ -144,6 +164,7 @@ std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request
   return [this, host = address(), number = last_open_request_] {
     post(caf::actor_cast<caf::actor>(host), task{[this, number] {
            open_requests_.erase(number);
+           has_answered = true;
            quit_if_drained();
          }});
   };

@@ -3,6 +3,10 @@
 /// instance to the actor proxy, runs the handlers of the delivered requests, and turns their
 /// exceptions into outcomes. A singleton's subclass adds the lease.
 ///
+/// The calls of outside clients wait in the node's request_scheduler. Those of actors run directly,
+/// except while the host has requests in the scheduler. The scheduler's next turn may then be a
+/// task of this host, and a backlog in the mailbox would hold up all services of the node.
+///
 /// On `user_shutdown`, the host takes no more requests, and runs the object's stop() once. However
 /// the host ends, the requests that are still open end as unknown at that moment.
 
@@ -11,6 +15,8 @@
 #include "actors/application/calls/actor_request.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/supervision/child_registry.hpp"
 
 #include <map>
 #include <memory>
@@ -18,7 +24,7 @@
 
 namespace understudy::detail {
 
-class actor_host : public node_actor {
+class actor_host : public node_actor, public answering_actor {
  public:
   /// If `transport` is not null, it replaces the cluster as the receiver of the object's calls.
   actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
@@ -43,6 +49,7 @@ class actor_host : public node_actor {
 
   void intercept(kj::FunctionParam<void()> handle_message) final;
   void on_exit_request(caf::exit_msg& exit);
+  void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
@@ -54,6 +61,8 @@ class actor_host : public node_actor {
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
   understudy::epoch epoch_;
+  request_queue queue_;
+  std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
   /// The requests whose handlers have a responder, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;

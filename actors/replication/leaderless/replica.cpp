@@ -54,7 +54,7 @@ class replica final : public node_actor {
         {[this](const execute_batch& command) { execute(command); },
          [this](const start_round& command) { core_->replication().start_round(command.round); },
          [this](const run_task& command) {
-           requests_.submit(*this, [this, command] { run(command.task); });
+           requests_.submit(*this, {[this, command](const rejection*) { run(command.task); }});
          },
          [this](const adopt_assignment& command) {
            core_->on_assignment_changed(std::exchange(group_.assignment, command.next));

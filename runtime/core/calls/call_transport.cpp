@@ -44,10 +44,9 @@ void call_state::complete(call_outcome result) {
     reader_.emplace(as_words(result_.reply), record_reader_options());
   is_complete_ = true;
   const auto callback = std::exchange(callback_, nullptr);
-  const auto request = request_.lock();
+  const request_scope on_behalf{request_.lock()};
   lock.unlock();
   completed_.notify_all();
-  const request_scope scope{request};
   if (callback) callback();
 }
 

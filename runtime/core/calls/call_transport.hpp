@@ -28,23 +28,19 @@ class actor_request;
 
 namespace understudy::detail {
 
-/// Names the request to a plain actor on whose behalf this thread runs, while the object exists.
-/// The request passes from its handler to the callbacks of calls and jobs, and so to a resumed
-/// coroutine. It does not pass to timers and watches.
-class request_scope {
- public:
-  /// `request` may be null, and must outlive this object.
-  explicit request_scope(const std::shared_ptr<actor_request>& request)
-      : outer_(std::exchange(current_, &request)) {}
-  request_scope(const request_scope&) = delete;
-  ~request_scope() { current_ = outer_; }
+/// Sets the request to a plain actor on whose behalf this thread runs, while the object exists. The
+/// request passes from its handler to the callbacks of calls and jobs, but not to timers or
+/// watches.
+struct request_scope {
+  explicit request_scope(std::shared_ptr<actor_request> own) : request(std::move(own)) {}
+  ~request_scope() { innermost = outer; }
+  static std::shared_ptr<actor_request> current() {
+    return innermost ? innermost->request : nullptr;
+  }
 
-  /// Returns the request of the innermost scope, or null.
-  static std::shared_ptr<actor_request> current() { return current_ ? *current_ : nullptr; }
-
- private:
-  static inline thread_local const std::shared_ptr<actor_request>* current_ = nullptr;
-  const std::shared_ptr<actor_request>* outer_;
+  static inline thread_local const request_scope* innermost = nullptr;
+  const std::shared_ptr<actor_request> request;
+  const request_scope* const outer = std::exchange(innermost, this);
 };
 
 /// The default `fill` function of a call, which leaves the request at its default values.

@@ -17,7 +17,7 @@ struct scheduled_task {
 
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
                        bool has_more) {
-  const auto run = [&self, scheduled] {
+  const auto run = [&self, scheduled](const rejection*) {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
     // execute() has already logged an internal error.
@@ -32,7 +32,7 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
     schedule_next_run(self, scheduled, outcome->has_more);
   };
   self.after(scheduled->definition.next_delay(has_more),
-             [&self, &queue = scheduled->queue, run] { queue.submit(self, run); });
+             [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
 }
 
 }  // namespace

@@ -26,8 +26,8 @@ void request_queue::submit(node_actor& self, const frame& batch, const sender& c
   attach(self).submit(*this, batch, client, std::move(execute));
 }
 
-void request_queue::submit(node_actor& self, std::function<void()> work) {
-  attach(self).submit(*this, std::move(work));
+void request_queue::submit(node_actor& self, single_request request) {
+  attach(self).submit(*this, std::move(request));
 }
 
 void request_queue::flush() {

@@ -2,6 +2,7 @@
 /// One actor's access to the request_scheduler of its node. An actor that executes client requests
 /// owns a request_queue, and passes each SubmitBatch through it.
 
+#include "actors/replication/replica/scheduling/fair_queue.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "actors/replication/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
@@ -19,6 +20,23 @@ struct node_context;
 /// rest of the batch is dropped without a reply, and the client retries.
 using slice_function = std::function<void(request_slice&)>;
 
+/// The total wait that a request of a closed connection is allowed. The client may have closed only
+/// its sending side, or may want no reply, so a node that keeps up must execute the request.
+inline constexpr duration wait_after_disconnect = std::chrono::milliseconds{200};
+
+/// Differs from the id of every real user, which has 32 bits.
+inline constexpr std::uint64_t background_user = UINT64_MAX;
+
+/// Work that is not part of a SubmitBatch: a periodic task, or a call to a plain actor.
+struct single_request {
+  /// Executes the request if `refusal` is null, and otherwise rejects it.
+  std::function<void(const rejection* refusal)> run;
+  lane_id lane = {background_user};
+  /// When the request of an outside client stops waiting. Without a deadline, it is never refused.
+  time_point deadline = time_point::max();
+  std::size_t bytes = 0;  ///< The memory that the request holds, unless that is counted elsewhere.
+};
+
 class request_queue {
  public:
   request_queue() = default;
@@ -29,9 +47,8 @@ class request_queue {
   /// which must own this queue. The first slice runs immediately unless the node is busy. Throws
   /// kj::Exception if the batch is malformed.
   void submit(node_actor& self, const frame& batch, const sender& client, slice_function execute);
-  /// Calls `work` in the context of `self` as background work: immediately, unless the node is
-  /// busy.
-  void submit(node_actor& self, std::function<void()> work);
+  /// Runs `request` in the context of `self`: immediately, unless the node is busy.
+  void submit(node_actor& self, single_request request);
   /// Passes all waiting requests to their functions now, in one slice per batch. Call when the
   /// actor has stopped serving and rejects requests.
   void flush();

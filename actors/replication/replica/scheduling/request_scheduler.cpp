@@ -25,13 +25,8 @@ constexpr duration scheduler_sweep_interval = 50ms;
 /// The time after a slow batch in which its retries are dropped. Such retries were sent before the
 /// client could have the replies.
 constexpr duration crossing_retry_window = 100ms;
-/// The total wait that a request of a closed connection is allowed. The client may have closed only
-/// its sending side, or may want no reply, so a node that keeps up must execute the request.
-constexpr duration wait_after_disconnect = 200ms;
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
-/// Differs from the id of every real user, which has 32 bits.
-constexpr std::uint64_t background_user = UINT64_MAX;
 
 const auto& wait_too_long = *new rejection{
     message::Reason::OVERLOADED,
@@ -175,18 +170,22 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
   schedule_turn();
 }
 
-void request_scheduler::submit(request_queue& owner, std::function<void()> work) {
+void request_scheduler::submit(request_queue& owner, single_request request) {
+  const auto& node = owner.actor_->node();
   const auto now = owner.actor_->now();
   if (may_run_at_once(now)) {
-    const auto& node = owner.actor_->node();
-    work();
+    request.run(nullptr);
     return charge(node, now);
   }
   const auto queued = std::make_shared<scheduled_batch>();
   queued->owner = &owner;
-  queued->deadline = time_point::max();
-  queued->work = std::move(work);
-  waiting_.push({background_user}, {queued, 0, 1}, now);
+  queued->deadline = request.deadline;
+  queued->waiting_count = 1;
+  queued->work = std::move(request.run);
+  const bool is_outside = request.deadline != time_point::max();
+  const bool fits = !is_outside || has_room(node, request.bytes);
+  memory_.add(queued->bytes = request.bytes);
+  admit(request.lane, {queued, 0, 1}, is_outside, fits, now);
   schedule_turn();
 }
 
@@ -225,15 +224,9 @@ time_point request_scheduler::deadline_of(const node_context& node, const schedu
 void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
                                 message::SubmitBatch::Reader header, unsigned position,
                                 time_point now) {
-  const auto& node = batch->owner->actor_->node();
   const auto requests = header.getRequests();
-  const auto bytes = batch->encoded.size();
-  const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
-  // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
-  const auto bytes_max = node.memory->is_limited() ? memory_.limit() : 2 * memory_.bound();
-  const bool is_full = memory_.bytes() >= bytes_max + reserve;
-  const duration standing_wait_max = node.timing.request_timeout / 10;
-  memory_.add(bytes);
+  const bool fits = has_room(batch->owner->actor_->node(), batch->encoded.size());
+  memory_.add(batch->bytes = batch->encoded.size());
   batch->waiting_count = requests.size() - position;
   batch->updated_at = now;
   if (batch->waiting_count == 0) return release(*batch, 0, now);
@@ -245,18 +238,32 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
     const bool is_background = first.getType() == capnp::typeId<message::OutboxRequest>();
     const lane_id lane{is_background ? background_user : first.getUser(), first.getFlow(),
                        batch->client.node.value ^ batch->client.actor.value ^ first.getLane()};
-    const auto [wait, backlog_age] = waiting_.estimate(lane, now);
-    const bool is_standing = run.caller != 0 && backlog_age > standing_wait_max;
-    if (now >= batch->deadline) {
-      refuse(std::move(run), deadline_passed);
-    } else if (is_full) {
-      refuse(std::move(run), too_many_waiting_bytes);
-    } else if (now + wait >= batch->deadline || (is_standing && wait > standing_wait_max)) {
-      run.refusal = &wait_too_long;
-      delayed_.push_back(std::move(run));
-    } else {
-      waiting_.push(lane, std::move(run), now);
-    }
+    admit(lane, std::move(run), first.getCaller() != 0, fits, now);
+  }
+}
+
+bool request_scheduler::has_room(const node_context& node, std::size_t bytes) const {
+  const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
+  // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
+  const auto bytes_max = node.memory->is_limited() ? memory_.limit() : 2 * memory_.bound();
+  return memory_.bytes() < bytes_max + reserve;
+}
+
+void request_scheduler::admit(lane_id lane, request_run run, bool is_outside, bool fits,
+                              time_point now) {
+  const auto deadline = run.batch->deadline;
+  const duration standing_wait_max = run.batch->owner->actor_->node().timing.request_timeout / 10;
+  const auto [wait, backlog_age] = waiting_.estimate(lane, now);
+  const bool is_standing = is_outside && backlog_age > standing_wait_max;
+  if (now >= deadline) {
+    refuse(std::move(run), deadline_passed);
+  } else if (!fits) {
+    refuse(std::move(run), too_many_waiting_bytes);
+  } else if (now + wait >= deadline || (is_standing && wait > standing_wait_max)) {
+    run.refusal = &wait_too_long;
+    delayed_.push_back(std::move(run));
+  } else {
+    waiting_.push(lane, std::move(run), now);
   }
 }
 
@@ -316,8 +323,10 @@ void request_scheduler::run_slice(fair_queue& source, duration length) {
   const auto& node = batch->owner->actor_->node();
   const auto started_at = node.ports.clock->now();
   if (batch->work) {
+    const auto* refusal = source.front().refusal;
     source.pop();
-    batch->work();
+    release(*batch, 1, started_at);
+    batch->work(refusal);
     return charge(node, started_at);
   }
   opened_frame opened{batch->encoded};
@@ -424,7 +433,7 @@ void request_scheduler::flush(request_queue& owner) {
 void request_scheduler::remove(request_queue& owner) {
   for (const auto& run :
        extract_if([&](const request_run& each) { return each.batch->owner == &owner; }))
-    if (!run.batch->work) release(*run.batch, run.end - run.begin, {});
+    release(*run.batch, run.end - run.begin, {});
   // A slice that has thrown leaves requests that were taken but never released.
   std::erase_if(batches_, [&](const auto& each) {
     auto& batch = *each.second;
@@ -461,7 +470,8 @@ std::vector<request_run> request_scheduler::extract_if(
 void request_scheduler::release(scheduled_batch& batch, std::size_t count, time_point now) {
   batch.waiting_count -= count;
   if (batch.waiting_count > 0) return;
-  memory_.remove(std::exchange(batch.encoded, {}).size());
+  memory_.remove(std::exchange(batch.bytes, 0));
+  batch.encoded = {};
   batch.execute = nullptr;
   batch.updated_at = now;
 }

@@ -1,6 +1,6 @@
 #pragma once
-/// Shares a node's event loop among the handlers of all its replicas, and sheds the load
-/// that the node cannot handle in time. Actors use the scheduler through a request_queue. Not
+/// Shares a node's event loop among the handlers of its replicas and plain actors, and sheds the
+/// load that the node cannot handle in time. Actors use the scheduler through a request_queue. Not
 /// thread-safe: all actors of a node run on one event loop.
 ///
 /// - Slices. While handlers leave the loop enough time, a batch is executed when it arrives, and
@@ -48,7 +48,9 @@ struct scheduled_batch {
   std::size_t waiting_count = 0;
   /// While requests wait: the arrival or the last notice to the client. Then: the batch's end.
   time_point updated_at = {};
-  std::function<void()> work = {};  ///< If set, this object is a task without a frame.
+  std::size_t bytes = 0;  ///< The memory that the batch holds while requests wait.
+  /// If set, this object is a single_request, and has no frame.
+  std::function<void(const rejection*)> work = {};
 };
 
 class request_scheduler {
@@ -58,7 +60,7 @@ class request_scheduler {
   /// See the functions of request_queue.
   void submit(request_queue& owner, const frame& encoded, const sender& client,
               slice_function execute);
-  void submit(request_queue& owner, std::function<void()> work);
+  void submit(request_queue& owner, single_request request);
   void flush(request_queue& owner);
   void remove(request_queue& owner);
   progress_mark progress(const request_queue& owner) const;
@@ -82,6 +84,8 @@ class request_scheduler {
                          message::SubmitBatch::Reader header, time_point now) const;
   void enqueue(const std::shared_ptr<scheduled_batch>& batch, message::SubmitBatch::Reader header,
                unsigned position, time_point now);
+  bool has_room(const node_context& node, std::size_t bytes) const;
+  void admit(lane_id lane, request_run run, bool is_outside, bool fits, time_point now);
   void refuse(request_run run, const rejection& reason);
 
   // Turns

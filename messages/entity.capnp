@@ -311,6 +311,8 @@ struct ActorRequest {
   actor @2 :Text;
   type @3 :UInt64;
   body @4 :AnyPointer;
+  order @9 :UInt64;          # These two fields are those of attempt_id.
+  previous @10 :UInt64;
 }
 
 struct ActorReply {

@@ -119,6 +119,9 @@ struct Request {
   # A hash of the name of the end user for whom `user` acts, or 0. See key_owner().
   temporaryKeySeconds @15 :UInt16;
   # Leader-follower only. The lifetime of idempotencyKey, or 0 for `idempotency_seconds`.
+  followers @16 :UInt16;
+  # Leader-follower only. This many of the next sequence numbers must not run before this request.
+  isOvertaken @17 :Bool;     # True in a retry if one of the followers already has an outcome.
 }
 
 struct CancelRequests {
@@ -158,6 +161,7 @@ enum Reason {
   forgotten @20;
   # With the outcome `unknown`: the service no longer has the outcome of an earlier attempt under the
   # same idempotency key. This attempt was not executed, and a further one cannot help.
+  outOfOrder @21;            # An earlier call of the same actor has failed, or a later one has run.
 }
 
 struct ReplyBatch {

@@ -96,7 +96,13 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                                                                     : timestamp);
     encode_route(out, batch.route);
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
-    for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, pending[i]);
+    auto next_ended = batch.end();
+    for (auto i = requests.size(); i-- > 0;) {
+      requests.setWithCaveats(i, pending[i]);
+      const request_sequence own{pending[i].getSequence()};
+      if (own.next() < batch.end() && !batch.is_pending(own.next())) next_ended = own.next();
+      requests[i].setIsOvertaken(next_ended.value <= own.value + pending[i].getFollowers());
+    }
   };
   auto head = batch.encoded.head();
   head.epoch = batch.pinned_epoch;

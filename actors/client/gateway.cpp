@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/client/call_observer.hpp"
+#include "actors/client/ordered_calls.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/calls/request_budget.hpp"
@@ -62,6 +63,7 @@ class gateway final : public node_actor {
     node_actor::on_exit();
     client_.reset();
     handlers_.clear();
+    ordered_.reset();
   }
 
  private:
@@ -78,32 +80,35 @@ class gateway final : public node_actor {
     return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
 
-  /// Returns true if two requests may share a SubmitBatch. A precondition applies to a single
-  /// request.
-  static bool can_share_batch(submit_options a, const submit_options& b) {
-    a.idempotency_key = b.idempotency_key;  // Each request carries its own key.
-    a.traceparent = b.traceparent;
-    return a == b && a.if_match == 0;
-  }
-
   /// Ends a graceful shutdown once all requests have their outcome. The tasks that the callbacks
   /// have posted run first.
   void quit_if_drained() {
-    if (is_stopping() && handlers_.empty()) defer([this] { quit(); });
+    if (is_stopping() && handlers_.empty() && ordered_->empty()) defer([this] { quit(); });
   }
 
   void execute(const execute_batch& batch) {
     if (is_stopping())
       return refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
+    submit_all(batch);
+  }
+
+  void submit_all(const execute_batch& batch) {
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
+      if (request.order != 0 && options_.replication == replication_pattern::leader_follower) {
+        ordered_->add(request);
+        continue;
+      }
       if (start_pagination(request)) continue;
       const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
-      if (!group.empty() && (is_large || !can_share_batch(group.front()->options, request.options)))
+      if (!group.empty() && group.back()->flow.followers == 0 &&
+          (is_large || request.flow.followers > 0 ||
+           !may_share_batch(group.front()->options, request.options)))
         submit(std::exchange(group, {}));
       group.push_back(&request);
     }
     if (!group.empty()) submit(group);
+    quit_if_drained();
   }
 
   /// Starts to execute `request` as a series of pages. Returns false if the request has no pages.
@@ -121,7 +126,7 @@ class gateway final : public node_actor {
     return true;
   }
 
-  /// Submits `requests` as one batch. See can_share_batch().
+  /// Submits `requests` as one batch. See may_share_batch().
   void submit(const std::vector<const execute_request*>& requests) {
     std::size_t words = 64;
     std::vector<request_series> series;
@@ -210,6 +215,8 @@ class gateway final : public node_actor {
   std::unordered_map<request_sequence, outcome_handler> handlers_;
   /// The outcomes that the client reported inside submit(), before returning the sequence numbers.
   std::vector<std::pair<request_sequence, call_outcome>> early_outcomes_;
+  std::optional<ordered_calls> ordered_{std::in_place, *this, options_.service,
+                                        std::bind_front(&gateway::submit_all, this)};
 };
 
 }  // namespace

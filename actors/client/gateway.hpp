@@ -39,7 +39,25 @@ struct execute_request {
   bool has_late_reply = false;  ///< True if the reply is a message::LateReply.
   /// For a plain actor on each node: the node whose actor is called. Empty for this node.
   std::string node = {};
+  /// Calls with the same value, other than 0, keep their order: see ordered_calls and call_order.
+  std::uint64_t order = 0;
+  bool is_query = false;  ///< True if the request cannot write, whatever its options say.
 };
+
+/// Returns true if the unsent calls that are ordered behind a call with `result` must not run.
+inline bool stops_later_calls(const call_outcome& result) {
+  return result.kind != outcome_kind::done && !is_handler_rejection(result.reason);
+}
+inline constexpr const char* earlier_call_failed_text =
+    "not sent, because an earlier call of this actor to the same receiver has failed";
+
+/// Returns true if two requests may share a SubmitBatch. A precondition applies to a single
+/// request.
+inline bool may_share_batch(submit_options a, const submit_options& b) {
+  a.idempotency_key = b.idempotency_key;  // Each request carries its own key.
+  a.traceparent = b.traceparent;
+  return a == b && a.if_match == 0;
+}
 
 /// Tells a gateway that the client with this request_flow::caller has disconnected.
 struct cancel_call {

@@ -1,6 +1,7 @@
 #include "actors/client/gateway_client.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace understudy {
@@ -56,9 +57,13 @@ void gateway_client::flush(const std::string& name) {
     return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests), name});
   }
   const auto end = waiting.requests.end();
+  std::set<std::uint64_t> failed;  // The calls that are ordered behind a late call end with it.
   const auto late = std::stable_partition(waiting.requests.begin(), end, [&](const auto& each) {
-    return host_.now() - waiting.since <
-           detail::timeout_or(each.options.timeout, host_.node().timing.request_timeout);
+    const bool is_late =
+        host_.now() - waiting.since >=
+        detail::timeout_or(each.options.timeout, host_.node().timing.request_timeout);
+    if (is_late && each.order != 0) failed.insert(each.order);
+    return !is_late && !failed.contains(each.order);
   });
   const std::vector<execute_request> expired{late, end};
   waiting.requests.erase(late, end);

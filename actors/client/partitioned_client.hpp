@@ -47,6 +47,8 @@ struct request_flow {
   bool joins_previous = false;
   std::uint64_t caller = 0;    ///< The id for partitioned_client::cancel(), or 0 for an actor.
   std::uint32_t end_user = 0;  ///< The result of end_user_of().
+  std::uint16_t followers = 0;
+  bool caches_reply = false;
 
   /// Returns the value of `user` for the user `name`. Never 0.
   static std::uint32_t user_of(std::string_view name) {
@@ -66,6 +68,8 @@ struct request_flow {
     request.setJoinsPrevious(joins_previous);
     request.setCaller(caller);
     request.setEndUser(end_user);
+    request.setFollowers(followers);
+    request.setCacheReply(caches_reply);
   }
 };
 

@@ -68,7 +68,7 @@ class client_actor final : public node_actor {
   caf::behavior make_behavior() override {
     const auto key = actor_key_of(name_);
     register_as(key);
-    connection_->transport.emplace(*this);
+    connection_->transport.emplace(*this, /*keeps_order=*/false);
     connection_->client =
         partitioned_client::make(shared_node(), handle(), key, options_, partitions_,
                                  [shared_connection = std::weak_ptr{connection_}](

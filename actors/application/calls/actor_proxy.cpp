@@ -128,7 +128,8 @@ class actor_proxy final : public node_actor {
     opened_frame opened{f};
     const auto request = opened.body<message::ActorRequest>();
     const auto receiver = node().registry->find(plain_actor_key(request.getActor()));
-    const attempt_id attempt{from.node, request.getStart(), request.getSlot(), request.getId()};
+    const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
+                             request.getId(), request.getOrder(), request.getPrevious()};
     const auto timeout = std::min<duration>(
         std::chrono::milliseconds{request.getTimeoutMillis()},
         std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));

@@ -27,6 +27,8 @@ struct attempt_id {
   std::uint64_t start = 0;  ///< The start of that node's actor proxy.
   std::uint32_t slot = 0;
   std::uint64_t number = 0;
+  std::uint64_t order = 0;     ///< Identifies the calling actor. 0 if the call has no order.
+  std::uint64_t previous = 0;  ///< The attempt that must start first, or 0. See call_order.
 };
 
 /// The outcome of an attempt, or nullopt if the attempt has not reached a handler and never will.
@@ -49,6 +51,7 @@ class actor_request {
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline, frame received);
   ~actor_request();
 
+  const attempt_id& attempt() const { return attempt_; }
   std::uint64_t type() const { return type_; }
   /// Returns the request_flow::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }

@@ -45,9 +45,11 @@ void outgoing_calls::start(const std::string& actor, execute_request&& request) 
   if (!to.singleton && added.node != node().id && !node().has_node(added.node))
     return fail(added, Reason::MALFORMED,
                 "the cluster has no node named \"" + added.request.node + "\"");
+  if (added.previous != nullptr && added.previous->is_refused)
+    return fail(added, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   if (exceeds_limits(added))
-    return fail(added, Reason::OVERLOADED,
-                "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
+    return refuse(added,
+                  "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
   const auto slot = added.slot;
   try_send(added, now);
   if (slots_[slot]) wake_by(deadline_of(added), now);
@@ -72,6 +74,9 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.queue = &to.backlogs[added.node];
   if (added.queue->count++ == 0) ++backlog_count_;
   added.queue->bytes += added.bytes;
+  if (added.request.order != 0)
+    added.previous = std::exchange(added.queue->last_calls[added.request.order], &added);
+  if (added.previous != nullptr) added.previous->next = &added;
   memory_.add(added.bytes);
   return added;
 }
@@ -81,13 +86,13 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
 /// share.
 bool outgoing_calls::exceeds_limits(const call& added) const {
   static const std::size_t usual_max = singleton_config{}.requests_max;
-  const auto& [count, bytes] = *added.queue;
+  const auto& [count, bytes, last_calls] = *added.queue;
   if (count > (added.to.singleton ? added.to.singleton->requests_max : usual_max)) return true;
   const auto room = memory_.limit() / 2;
   return count > 1 && memory_.bytes() > room && bytes > room / backlog_count_;
 }
 
-/// Starts an attempt if an instance is known.
+/// Starts an attempt if an instance is known, and the previous call has gone there too.
 void outgoing_calls::try_send(call& waiting, time_point now) {
   if (now >= waiting.cancelled_at)
     return fail(waiting, message::Reason::OVERLOADED,
@@ -95,15 +100,23 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   const auto* instance = waiting.to.instances.find(waiting.node, now);
   if (instance == nullptr || suspected_.contains(instance->node) || now >= deadline_of(waiting))
     return;
+  const auto* previous = waiting.previous;
+  if (waiting.is_refused ||
+      (previous && (!previous->sent || previous->sent->instance.node != instance->node)))
+    return;
   // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
   if (waiting.request.flow.caller != 0 &&
       waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
-  waiting.sent = {++last_number_, *instance};
+  waiting.sent = {++last_number_, *instance,
+                  previous && (previous->bytes > repeated_request_bytes_max ||
+                               previous->sent->is_behind_large)};
   if (instance->node != node().id) return transmit(waiting, now);
   // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
   auto request = std::make_shared<actor_request>(
-      proxy_.handle(), attempt_id{node().id, start_, waiting.slot, last_number_},
+      proxy_.handle(),
+      attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
+                 waiting.previous_attempt()},
       std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
       waiting.request.body, waiting.request.flow.user);
   if (request->user() != 0) waiting.sent->local = request;
@@ -119,6 +132,8 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setStart(start_);
     out.setId(sent.number);
     out.setSlot(pending.slot);
+    out.setOrder(pending.request.order);
+    out.setPrevious(pending.previous_attempt());
     out.setReceiverStart(sent.instance.start);
     out.setTimeoutMillis(
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
@@ -128,7 +143,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
   auto head = proxy_envelope(node());
-  head.may_overtake = has_body;  // The question must not pass the request.
+  head.may_overtake = has_body && !sent.is_behind_large;  // A question must not pass its request.
   const auto words = 24 + (has_body ? pending.request.body->sizeInWords() : 0);
   const auto error =
       node().send(sent.instance.node, make_frame<message::ActorRequest>(head, fill, words));
@@ -139,25 +154,30 @@ void outgoing_calls::transmit(call& pending, time_point now) {
   if (error == errc::none || sent.send_count > 1) return;
   pending.sent.reset();
   if (error == errc::overloaded)
-    fail(pending, message::Reason::OVERLOADED,
-         "the request is too large, or the link to its node is full");
+    refuse(pending, "the request is too large, or the link to its node is full");
+}
+
+/// Returns the slots of all calls, oldest first. The failure of one call may empty later slots.
+std::vector<std::optional<outgoing_calls::call>*> outgoing_calls::in_order() {
+  std::vector<std::optional<call>*> used;
+  for (auto& each : slots_)
+    if (each) used.push_back(&each);
+  std::ranges::sort(used, {}, [](const auto* each) { return (*each)->position; });
+  return used;
 }
 
 void outgoing_calls::send_waiting() {
-  std::vector<call*> waiting;
-  for (auto& each : slots_)
-    if (each && !each->sent) waiting.push_back(&*each);
-  std::ranges::sort(waiting, {}, &call::position);
-  for (const auto now = proxy_.now(); auto* each : waiting) try_send(*each, now);
+  for (const auto now = proxy_.now(); auto* slot : in_order())
+    if (auto& each = *slot; each && !each->sent) try_send(*each, now);
 }
 
 /// Asks `other` again for the outcomes of its attempts. Only that node can tell which of them have
 /// reached an instance that is gone, and which have reached its successor.
 void outgoing_calls::resend_to(node_id other, const receiver* only) {
   if (other == node().id) return;
-  for (const auto now = proxy_.now(); auto& each : slots_)
-    if (each && each->sent && each->sent->instance.node == other &&
-        (only == nullptr || only == &each->to))
+  for (const auto now = proxy_.now(); auto* slot : in_order())
+    if (auto& each = *slot; each && each->sent && each->sent->instance.node == other &&
+                            (only == nullptr || only == &each->to))
       transmit(*each, now);
 }
 
@@ -184,7 +204,10 @@ void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outc
   if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
   if (outcome) return finish(*pending, std::move(*outcome));
   pending->to.instances.forget(pending->sent->instance.node);
-  pending->sent.reset();
+  // No instance starts the attempts that are ordered behind this one.
+  for (auto* each = &*pending; each != nullptr && each->sent; each = each->next) each->sent.reset();
+  if (pending->follows_failure)
+    return fail(*pending, message::Reason::OUT_OF_ORDER, earlier_call_failed_text);
   if (is_stopping_) return fail(*pending, message::Reason::STOPPING, "the node is shutting down");
   try_send(*pending, proxy_.now());
 }
@@ -250,8 +273,37 @@ void outgoing_calls::fail(call& ended, message::Reason reason, const std::string
   finish(ended, {ended.sent ? outcome_kind::unknown : outcome_kind::rejected, reason, text});
 }
 
+/// Rejects a call for overload. A call with an order stays in its list until the caller's handler
+/// has returned, so that the handler's further calls are rejected too.
+void outgoing_calls::refuse(call& waiting, const std::string& text) {
+  if (waiting.request.order == 0) return fail(waiting, message::Reason::OVERLOADED, text);
+  waiting.is_refused = true;
+  proxy_.defer([this, slot = waiting.slot, position = waiting.position, text] {
+    if (slot < slots_.size() && slots_[slot] && slots_[slot]->position == position)
+      fail(*slots_[slot], message::Reason::OVERLOADED, text);
+  });
+}
+
 void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
+  call* unsent = nullptr;
+  if (ended.next != nullptr && stops_later_calls(outcome)) {
+    ended.next->follows_failure = true;
+    for (auto* each = ended.queue->last_calls[ended.request.order]; each != &ended && !each->sent;
+         each = each->previous)
+      unsent = each;
+  }
+  release(ended, std::move(outcome));
+  while (unsent != nullptr)
+    release(*std::exchange(unsent, unsent->next),
+            {outcome_kind::rejected, message::Reason::OUT_OF_ORDER, earlier_call_failed_text});
+}
+
+void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   record(ended, outcome);
+  if (ended.previous != nullptr) ended.previous->next = ended.next;
+  if (const auto order = ended.request.order; order != 0)
+    (ended.next != nullptr ? ended.next->previous : ended.queue->last_calls[order]) =
+        ended.previous;
   const auto callback = std::move(ended.request.callback);
   if (--ended.queue->count == 0) --backlog_count_;
   ended.queue->bytes -= ended.bytes;
@@ -281,7 +333,8 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
                        {{"singleton", to.name}})
         .add();
   const bool is_silent = outcome.reason == Reason::TIMED_OUT || outcome.reason == Reason::NO_LEADER;
-  if (!is_silent) node().observed->failures.record_response(to.name);
+  if (!is_silent && outcome.reason != Reason::OUT_OF_ORDER)
+    node().observed->failures.record_response(to.name);
   // The failures of an impatient client say nothing about the cluster.
   const auto usual = node().timing.request_timeout;
   if (ended.timeout < usual) return;
@@ -343,12 +396,15 @@ void outgoing_calls::tick() {
   const auto now = proxy_.now();
   wake_at_ = time_point::max();
   std::set<node_id> wanted;
-  for (auto& each : slots_)
-    if (each) check(*each, now, wanted);
+  for (auto* slot : in_order())
+    if (*slot) check(**slot, now, wanted);
   for (const auto each : wanted) query(each);
   send_waiting();
   for (auto& [name, each] : receivers_)
     std::erase_if(each.backlogs, [](const auto& entry) { return entry.second.count == 0; });
+  for (auto& [name, each] : receivers_)
+    for (auto& [at, queue] : each.backlogs)
+      std::erase_if(queue.last_calls, [](const auto& entry) { return entry.second == nullptr; });
   if (size() == 0) {
     slots_.clear();
     return free_slots_.clear();

@@ -12,6 +12,7 @@
 /// | the instance or its process is known to be gone | keeps waiting | unknown |
 /// | the node is removed | rejected, unless for a singleton | unknown |
 /// | the node is silent | keeps waiting | keeps waiting, until a singleton has moved |
+/// | an earlier call of its actor fails (call_order.hpp) | rejected | rejected if undelivered |
 ///
 /// All calls share one timer, because a timer of CAF costs more than a whole call.
 
@@ -55,10 +56,12 @@ class outgoing_calls {
   std::size_t size() const { return slots_.size() - free_slots_.size(); }
 
  private:
+  struct call;
   /// The pending calls to one actor on one node, or to one singleton.
   struct backlog {
     std::size_t count = 0;
     std::size_t bytes = 0;
+    std::map<std::uint64_t, call*> last_calls;  ///< By execute_request::order. May be null.
   };
   struct receiver : proxied_actor {
     actor_key key = plain_actor_key(name);
@@ -69,6 +72,7 @@ class outgoing_calls {
   struct attempt {
     std::uint64_t number;
     actor_location instance;
+    bool is_behind_large = false;  ///< True if the frame must not overtake large frames.
     time_point resend_at = time_point::max();
     unsigned send_count = 0;
     std::optional<time_point> replaced_at = {};  ///< When the singleton was first seen elsewhere.
@@ -89,6 +93,12 @@ class outgoing_calls {
     std::size_t bytes = 0;
     std::uint64_t withdrawal_count = 0;  ///< See user_directory::withdrawal_count().
     std::optional<attempt> sent;         ///< nullopt while the call waits for an instance.
+    /// The pending calls with the same order form a list, in which the sent calls come first.
+    call *previous = nullptr, *next = nullptr;
+    bool follows_failure = false;
+    bool is_refused = false;  ///< See refuse().
+
+    std::uint64_t previous_attempt() const { return previous ? previous->sent->number : 0; }
   };
 
   const node_context& node() const { return proxy_.node(); }
@@ -96,10 +106,13 @@ class outgoing_calls {
   bool exceeds_limits(const call& added) const;
   void try_send(call& waiting, time_point now);
   void transmit(call& pending, time_point now);
+  std::vector<std::optional<call>*> in_order();
   void send_waiting();
   void resend_to(node_id other, const receiver* only);
   void query(node_id other);
   void finish(call& ended, call_outcome&& outcome);
+  void release(call& ended, call_outcome&& outcome);
+  void refuse(call& waiting, const std::string& text);
   void fail(call& ended, message::Reason reason, const std::string& text);
   void record(const call& ended, const call_outcome& outcome);
   void check(call& pending, time_point now, std::set<node_id>& wanted);

@@ -13,6 +13,7 @@
 #include <understudy/plain_actor.hpp>
 
 #include "actors/application/calls/actor_request.hpp"
+#include "actors/application/calls/call_order.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
@@ -61,6 +62,7 @@ class actor_host : public node_actor, public answering_actor {
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
   understudy::epoch epoch_;
+  call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
   /// The requests whose handlers have a responder, until they end.

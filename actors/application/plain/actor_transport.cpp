@@ -8,6 +8,8 @@
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 
+#include <fmt/format.h>
+
 #include <stdexcept>
 
 #include "messages/entity.capnp.h"
@@ -109,15 +111,6 @@ outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   };
 }
 
-/// Passes `request` to the node's actor proxy, which may still be starting.
-void call_plain_actor(node_actor& host, const std::string& actor, execute_request&& request) {
-  if (const auto proxy = host.node().registry->find(actor_proxy_key()))
-    return start_actor_call(proxy, actor, std::move(request));
-  host.after(std::chrono::milliseconds{10}, [&host, actor, request]() mutable {
-    call_plain_actor(host, actor, std::move(request));
-  });
-}
-
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
                                                  const principal& caller) {
@@ -155,13 +148,15 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
 
 }  // namespace
 
-actor_transport::actor_transport(node_actor& host, std::function<void(detail::call_state&)> waiter)
-    : host_(host), waiter_(std::move(waiter)), gateways_(std::make_unique<gateway_client>(host)) {}
+actor_transport::actor_transport(node_actor& host, bool keeps_order)
+    : host_(host),
+      order_(keeps_order ? host.id() : 0),
+      gateways_(std::make_unique<gateway_client>(host)) {}
 
 actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
-  auto state = std::make_shared<detail::call_state>(waiter_);
+  auto state = std::make_shared<detail::call_state>();
   // If the actor terminates first, a coroutine that awaits the call must be released.
   std::shared_ptr<detail::call_state> guarded{state.get(),
                                               [state](auto*) { state->drop_callback(); }};
@@ -202,23 +197,32 @@ void actor_transport::route(detail::call_request& request,
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
-    return call_plain_actor(
-        host_, to.info->name,
-        {.type = type,
-         .body = std::move(request.body),
-         .callback = post_outcome_to(host_, std::move(callback)),
-         .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
-         .counted_as = type,
-         .node = std::move(request.to.key)});
+    execute_request call{
+        .type = type,
+        .body = std::move(request.body),
+        .callback = post_outcome_to(host_, std::move(callback)),
+        .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
+        .counted_as = type,
+        .node = std::move(request.to.key),
+        .order = order_};
+    if (const auto proxy = host_.node().registry->find(actor_proxy_key()))
+      return start_actor_call(proxy, to.info->name, std::move(call));
+    return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
   }
   if (request.resume) detail::check_request_id(*request.resume);
   const auto* handler = to.info->find(type);
-  if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
+  const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
+  request.options.read_only |= is_query;
   execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
                        std::move(callback), request.options, entity_call_type(to.info->name, type)};
   scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
+  call.is_query = is_query;
+  if (order_ != 0 && call.options.reads.allows_writes())  // Stale reads have no order.
+    call.order = actor_key_of(fmt::format("{} {} {} {}{}", order_, to.info->name,
+                                          caller.name.size(), caller.name, request.to.key))
+                     .value;
   gateways_->submit(to.service->name(), std::move(call));
 }
 

@@ -16,8 +16,9 @@ class subscription;
 
 class actor_transport final : public detail::call_transport {
  public:
-  /// `host` must own this object, and must run tasks. `waiter` implements call_result::wait().
-  explicit actor_transport(node_actor& host, std::function<void(detail::call_state&)> waiter = {});
+  /// `host` must own this object, and must run tasks. Calls keep their order only if `host` is one
+  /// caller, and not the agent of many.
+  explicit actor_transport(node_actor& host, bool keeps_order = true);
   /// Ends the watches.
   ~actor_transport() override;
 
@@ -34,7 +35,7 @@ class actor_transport final : public detail::call_transport {
   void route(detail::call_request& request, std::function<void(call_outcome)>& callback);
 
   node_actor& host_;
-  std::function<void(detail::call_state&)> waiter_;
+  std::uint64_t order_;  ///< See execute_request::order.
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
   std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();

@@ -155,7 +155,7 @@ class embedded_transport::host final : public node_actor {
 
   std::shared_ptr<embedded_transport> transport_;
   std::vector<reported_service> services_;
-  std::optional<actor_transport> calls_{std::in_place, *this};
+  std::optional<actor_transport> calls_{std::in_place, *this, /*keeps_order=*/false};
   std::size_t running_ = 0;
   numbered_outcomes outcomes_;
   std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();

@@ -56,7 +56,8 @@ std::uint64_t fingerprint_of(message::Request::Reader request) try {
 bool observes_state(const request_reply& reply) {
   return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
          reply.reason == message::Reason::INTERNAL_ERROR ||
-         reply.reason == message::Reason::PRECONDITION_FAILED || reply.is_repeated_write;
+         reply.reason == message::Reason::PRECONDITION_FAILED ||
+         reply.reason == message::Reason::OUT_OF_ORDER || reply.is_repeated_write;
 }
 
 /// Returns the reply to a request that this leader does not execute. A retry whose key may be
@@ -128,6 +129,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   // requests of earlier slices whose replies have not arrived yet.
   const auto outcome_of_expiry =
       slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
+  request_sequence last_follower, last_run;
   while (const auto next = slice.next()) {
     prefetch_records(uncommitted_, requests, next->position);
     const auto request = requests[next->position];
@@ -137,6 +139,11 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
       continue;
     }
     if (sequence < replied_below) continue;  // The client already has the reply.
+    if (sequence > last_follower) {
+      last_run = last_follower = {sequence.value + request.getFollowers()};
+      while (last_run > sequence && !uncommitted_.find_reply(session, last_run)) --last_run.value;
+    }
+    limits.has_run_follower = request.getFollowers() > 0 && last_run > sequence;
     const auto bytes_before = bytes_;
     replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
     limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
@@ -202,6 +209,14 @@ request_batch::reply_type request_batch::execute_one(session_id session,
             .text = {},
             .body = {},
             .is_final = !limits.is_pinned};
+  if (limits.has_run_follower || request.getIsOvertaken()) {  // See ordered_calls.hpp.
+    auto refused = reject(
+        session, sequence,
+        {message::Reason::OUT_OF_ORDER, "a later call of this actor has overtaken the retry"});
+    // Once the follower is committed, every later leader rejects the request too.
+    refused.is_final = limits.has_run_follower && limits.is_pinned;
+    return refused;
+  }
   if (refusal != nullptr) return reject(session, sequence, *refusal);
   if (auto cause = reject_for_marker(limits.marker_reason, request))
     return reject(session, sequence, std::move(*cause));

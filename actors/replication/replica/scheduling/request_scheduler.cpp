@@ -122,8 +122,9 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
 }
 
 bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
-  return a.getUser() == b.getUser() && a.getFlow() == b.getFlow() && a.getLane() == b.getLane() &&
-         a.getCaller() == b.getCaller();
+  return b.getSequence() - a.getSequence() - 1 < a.getFollowers() ||
+         (a.getUser() == b.getUser() && a.getFlow() == b.getFlow() && a.getLane() == b.getLane() &&
+          a.getCaller() == b.getCaller());
 }
 
 }  // namespace

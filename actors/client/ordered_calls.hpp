@@ -1,0 +1,166 @@
+#pragma once
+/// Keeps the order of an actor's calls to a leader-follower entity. Lives inside a gateway.
+///
+/// The calls with the same execute_request::order form a *lane*, which has one batch in flight.
+/// Later calls wait, and form the next batch. They are rejected if a call before them fails.
+///
+/// A batch executes in order, but its retry might not. Suppose that an actor on node a sends the
+/// calls 1 and 2. The leader b rejects 1, commits 2, and dies before it replies. Only 2 is in the
+/// log, so the next leader c would run 1 after 2. Each call therefore states how many calls follow
+/// it, and c rejects a call if one of those has run. For this, reads among writes are logged too.
+
+#include "actors/client/gateway.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+
+#include <deque>
+
+namespace understudy {
+
+class ordered_calls {
+ public:
+  /// `host` must own this object. `submit` receives the next batches of all lanes.
+  ordered_calls(node_actor& host, std::string service, std::function<void(execute_batch)> submit)
+      : host_(host), service_(std::move(service)), submit_(std::move(submit)) {}
+
+  bool empty() const { return lanes_.empty(); }
+
+  void add(const execute_request& request) {
+    auto& to = lanes_[request.order];
+    to.order = request.order;
+    const auto timeout = detail::timeout_or(request.options.timeout, usual_timeout_);
+    const auto bytes = sizeof(call) + request.body->sizeInWords() * sizeof(capnp::word);
+    to.waiting.push_back({request, host_.now() + timeout, bytes});
+    to.bytes += bytes;
+    memory_.add(bytes);
+    if (to.has_failed) return reject_from(to, to.waiting.size() - 1);
+    if (to.in_flight == 0 && to.waiting.size() == 1) return schedule(to);
+    // As in outgoing_calls, a lane that is stuck must leave room for the others.
+    if (const auto room = memory_.limit() / 2;
+        memory_.bytes() > room && to.bytes > room / lanes_.size())
+      return reject_from(to, to.waiting.size() - 1, "too many calls wait for the entity");
+    wake_by(to.waiting.back().deadline);
+  }
+
+ private:
+  /// The size of one append request of Raft, for which a leader's backlog usually has room.
+  static constexpr std::size_t batch_bytes_max = 1u << 20;
+
+  struct call : execute_request {
+    time_point deadline;
+    std::size_t bytes;
+  };
+  struct lane {
+    std::uint64_t order = 0;
+    std::deque<call> waiting;
+    std::size_t bytes = 0;  ///< The size of `waiting`.
+    std::size_t in_flight = 0;
+    bool has_failed = false;  ///< Rejects the calls that were already in the mailbox.
+  };
+
+  /// Continues with `due` after the messages that are in the mailbox now.
+  void schedule(const lane& due) {
+    due_.push_back(due.order);
+    if (due_.size() > 1) return;
+    host_.defer([this] {
+      execute_batch batches;
+      for (const auto order : std::exchange(due_, {})) {
+        auto& next = lanes_[order];
+        next.has_failed = false;
+        if (next.in_flight == 0 && !next.waiting.empty()) take_batch(next, batches.requests);
+        if (next.in_flight == 0) lanes_.erase(order);
+      }
+      submit_(std::move(batches));
+    });
+  }
+
+  /// A batch has the deadline of its first call, which may cost another call a tenth of its time.
+  bool can_follow(const call& first, const call& next) const {
+    auto own = next.options;
+    own.timeout = first.options.timeout;
+    own.reads.mode = first.options.reads.mode;
+    own.read_only = first.options.read_only;
+    const auto must_not_write = [](const call& it) { return it.options.read_only && !it.is_query; };
+    return may_share_batch(own, first.options) && must_not_write(first) == must_not_write(next) &&
+           next.deadline >= first.deadline &&
+           next.deadline - first.deadline <=
+               std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 10;
+  }
+
+  void take_batch(lane& from, std::vector<execute_request>& out) {
+    using std::chrono::milliseconds;
+    const auto& first = from.waiting.front();
+    auto shared = first.options;
+    shared.timeout = std::max(ceil<milliseconds>(first.deadline - host_.now()), milliseconds{1});
+    for (std::size_t bytes = 0; const auto& each : from.waiting) {
+      bytes += each.bytes;
+      if (&each != &first && (bytes > batch_bytes_max || !can_follow(first, each))) break;
+      shared.read_only &= each.options.read_only;
+      shared.reads.mode = std::max(shared.reads.mode, each.options.reads.mode);
+      ++from.in_flight;
+    }
+    for (auto followers = from.in_flight; followers-- > 0; from.waiting.pop_front()) {
+      auto& next = out.emplace_back(release(from, from.waiting.front()));
+      next.flow.followers = static_cast<std::uint16_t>(followers);
+      next.flow.caches_reply = next.is_query && !shared.read_only;
+      shared.idempotency_key = next.options.idempotency_key;
+      shared.traceparent = next.options.traceparent;
+      next.options = shared;
+      next.order = 0;
+      next.callback = [this, &from, is_query = next.is_query,
+                       callback = std::move(next.callback)](call_outcome result) {
+        if (is_query && result.kind == outcome_kind::unknown) result.kind = outcome_kind::rejected;
+        const bool has_failed = stops_later_calls(result);
+        callback(std::move(result));
+        if (has_failed) reject_from(from, 0);
+        if (--from.in_flight == 0) schedule(from);
+      };
+    }
+  }
+
+  execute_request release(lane& from, call& taken) {
+    from.bytes -= taken.bytes;
+    memory_.remove(taken.bytes);
+    return std::move(taken);
+  }
+
+  /// Rejects the waiting calls from `position` on. With a `cause`, the first is an overload.
+  void reject_from(lane& of, std::size_t position, const char* cause = nullptr) {
+    for (auto i = position; i < of.waiting.size(); ++i, cause = nullptr)
+      refuse_batch(host_.node(), {{release(of, of.waiting[i])}, service_},
+                   cause ? message::Reason::OVERLOADED : message::Reason::OUT_OF_ORDER,
+                   cause ? cause : earlier_call_failed_text);
+    of.waiting.resize(position);
+    if (!std::exchange(of.has_failed, true)) schedule(of);
+  }
+
+  /// All calls share one timer, which visits them at most ten times per heartbeat.
+  void wake_by(time_point due) {
+    if (due >= wake_at_) return;
+    wake_at_ = due;
+    host_.after(
+        std::max<duration>(due - host_.now(), host_.node().timing.heartbeat / 10), [this, due] {
+          if (wake_at_ != due) return;
+          wake_at_ = time_point::max();
+          auto next = wake_at_;
+          for (const auto now = host_.now(); auto& [order, each] : lanes_)
+            for (std::size_t i = 0; i < each.waiting.size(); ++i)
+              if (each.waiting[i].deadline > now)
+                next = std::min(next, each.waiting[i].deadline);
+              else
+                reject_from(each, i,
+                            "request timed out behind the actor's earlier calls to the entity");
+          wake_by(next);
+        });
+  }
+
+  node_actor& host_;
+  std::string service_;
+  std::function<void(execute_batch)> submit_;
+  std::chrono::milliseconds usual_timeout_ = host_.node().timing.request_timeout;
+  std::map<std::uint64_t, lane> lanes_;
+  std::vector<std::uint64_t> due_;
+  time_point wake_at_ = time_point::max();
+  memory_claim memory_{&host_.node(), memory_use::waiting_requests};
+};
+
+}  // namespace understudy

@@ -9,6 +9,7 @@
 #include <capnp/message.h>
 #include <capnp/schema.h>
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -16,8 +17,8 @@
 
 namespace understudy {
 
-/// The maximum size of the JSON of one server-sent event.
-constexpr std::uint32_t event_json_bytes_max = 8u << 20;
+/// The maximum size of the data of one server-sent event.
+constexpr std::uint32_t event_data_bytes_max = 8u << 20;
 
 /// One result of a watched read. All watchers of the read receive the same object.
 struct watched_value {
@@ -26,9 +27,9 @@ struct watched_value {
   bool is_stale = false;                   ///< True if the node has lost contact with the replicas.
   log_index index = {};                    ///< See outcome::index.
   std::optional<std::string> cursor = {};  ///< For a stream: the position after this reply.
-  /// Lets HTTP watchers share one encoding of the value. Accessed only in the hub's context.
-  mutable std::optional<std::string> encoded = {};
-  mutable std::string encoding_error = {};  ///< Set with `encoded` if the value fits no event.
+  /// The events that HTTP watchers share, with JSON and with Cap'n Proto, and for each the reason
+  /// if the value fits no event. Accessed only in the hub's context.
+  mutable std::array<std::string, 2> events = {}, encoding_errors = {};
 };
 
 /// One watcher of one read. The hub owns the subscription, and calls the member functions in the

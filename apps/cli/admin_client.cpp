@@ -111,23 +111,20 @@ result<http_response> call_first_reachable(const cluster_config& config,
 
 response_codes codes_in(const http_response& response) {
   capnp::MallocMessageBuilder arena;
-  auto outcome = arena.initRoot<message::HttpOutcome>();
-  if (!from_json(response.body, outcome, unknown_fields::skip)) return {};
-  return {outcome.asReader().getReason(), outcome.asReader().getCode()};
+  const auto outcome = read_json<message::HttpOutcome>(response.body, arena);
+  return {outcome.getReason(), outcome.getCode()};
 }
 
 std::string explanation_in(const http_response& response) {
   if (response.status == 401)
     return "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a user's "
            "secret";
-  capnp::MallocMessageBuilder outcome_arena, error_arena;
-  auto outcome = outcome_arena.initRoot<message::HttpOutcome>();
-  if (from_json(response.body, outcome, unknown_fields::skip) && outcome.hasText())
-    return outcome.getText().cStr();
-  auto error = error_arena.initRoot<message::HttpError>();
-  if (from_json(response.body, error, unknown_fields::skip) && error.hasError())
-    return error.getError().cStr();
-  return "the node responded with " + response.body;
+  capnp::MallocMessageBuilder arena;
+  if (const auto outcome = read_json<message::HttpOutcome>(response.body, arena); outcome.hasText())
+    return outcome.getText();
+  const auto error = read_json<message::HttpError>(response.body, arena);
+  return error.hasError() ? std::string{error.getError()}
+                          : "the node responded with " + response.body;
 }
 
 void warn_of_nodes_behind(const std::vector<std::string>& names) {

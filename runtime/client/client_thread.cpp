@@ -2,7 +2,6 @@
 
 #include "runtime/client/watch_runner.hpp"
 #include "runtime/core/calls/invocation.hpp"
-#include "runtime/core/json/json.hpp"
 #include "runtime/core/net/kj_support.hpp"
 #include "runtime/core/net/quiet_thread.hpp"
 
@@ -49,22 +48,14 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   if (!request.body) return call;
   if (request.resume) detail::check_request_id(call.resumed = *request.resume);
   call.request_name = request.type.getShortDisplayName().cStr();
-  // A node with an older schema accepts the request if the new fields are omitted. A record-level
-  // request keeps its defaults, because a node demands the fields that identify the record.
-  const auto written =
-      request.to.receiver_class != nullptr ? capnp::HasMode::NON_DEFAULT : capnp::HasMode::NON_NULL;
-  call.json =
-      to_json(request.body->getRoot<capnp::DynamicStruct>(request.type).asReader(), written);
+  call.body = to_bytes(*request.body);
   call.random_key = random_idempotency_key();
-  if (call.json.size() <= http_body_max) return call;
-  return failure{errc::invalid_input, "the request has " + std::to_string(call.json.size()) +
-                                          " bytes as JSON, but the limit is " +
+  if (call.body.size() <= http_body_max) return call;
+  return failure{errc::invalid_input, "the request has " + std::to_string(call.body.size()) +
+                                          " bytes, but the limit is " +
                                           std::to_string(http_body_max)};
 } catch (const rejected& e) {
   return failure{errc::invalid_input, e.what()};
-} catch (const kj::Exception& e) {
-  return failure{errc::invalid_input,
-                 std::string{"the request has no JSON form: "} + e.getDescription().cStr()};
 }
 
 client_thread::client_thread(cluster_access access)
@@ -102,7 +93,7 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
   };
   auto call = encode_call(request);
   if (!call) return reject(message::Reason::MALFORMED, call.error().text);
-  const auto bytes = call->json.size() + call->to.key.size();
+  const auto bytes = call->body.size() + call->to.key.size();
   const std::lock_guard lock{mutex_};  // `state` has no callback yet, so reject() runs none.
   if (is_stopping_) return reject(message::Reason::STOPPING, "the client has stopped");
   if (waiting_.size() >= waiting_calls_max || waiting_bytes_ + bytes > waiting_bytes_max)

@@ -3,29 +3,22 @@
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/read_policy.hpp"
-#include "runtime/core/json/json.hpp"
-
-#include <nlohmann/json.hpp>
+#include "runtime/core/net/capnp_body.hpp"
 
 #include <charconv>
+
+#include "messages/http.capnp.h"
 
 namespace understudy::outside {
 
 namespace {
 
-message::Reason reason_named(const std::string& name, message::Reason fallback) {
-  for (const auto each : capnp::Schema::from<message::Reason>().getEnumerants())
-    if (each.getProto().getName() == name.c_str())
-      return static_cast<message::Reason>(each.getOrdinal());
-  return fallback;
-}
-
-bool is_json(const http_response& response) {
-  return response.content_type.starts_with("application/json");
-}
-
 bool reports_absent_entity(const http_response& response) {
-  return response.status == 404 && member_of(parse_json(response.body), "exists").is_boolean();
+  capnp::MallocMessageBuilder arena{64};
+  auto body = arena.initRoot<message::MissingEntity>();
+  body.setExists(true);  // Remains if the body is another error.
+  return response.status == 404 && from_json(response.body, body, unknown_fields::skip) &&
+         !body.getExists();
 }
 
 void read_reply_headers(const http_headers& headers, call_outcome& out) {
@@ -49,30 +42,17 @@ void read_reply_headers(const http_headers& headers, call_outcome& out) {
 
 }  // namespace
 
-nlohmann::json parse_json(std::string_view text) {
-  return nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
-}
-
-const nlohmann::json& member_of(const nlohmann::json& object, const char* name) {
-  static const auto& absent = *new nlohmann::json{};
-  const auto found = object.find(name);
-  return found == object.end() ? absent : *found;
-}
-
-std::string string_of(const nlohmann::json& value) {
-  return value.is_string() ? value.get<std::string>() : "";
-}
-
-result<std::string> decode_message(std::string_view json, capnp::StructSchema schema) {
-  capnp::MallocMessageBuilder decoded{64};
-  decoded.getRoot<capnp::AnyPointer>();
-  if (json == "null") return to_bytes(decoded);
-  const auto parsed =
-      from_json(json, decoded.initRoot<capnp::DynamicStruct>(schema), unknown_fields::skip);
-  if (parsed) return to_bytes(decoded);
-  return failure{errc::invalid_input, std::string{"the node's JSON is not a valid "} +
+result<std::string> decode_message(std::optional<std::string_view> bytes,
+                                   capnp::StructSchema schema) try {
+  if (!bytes) return std::string{"\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0", 16};  // One segment of one word.
+  capnp::FlatArrayMessageReader reader{as_words(*bytes)};
+  auto copy = to_bounded_capnp(reader.getRoot<capnp::DynamicStruct>(schema), response_bytes_max);
+  if (copy) return std::move(*copy);
+  return failure{errc::invalid_input, "the reply is too large"};
+} catch (const kj::Exception& e) {
+  return failure{errc::invalid_input, std::string{"the reply is not a valid "} +
                                           schema.getShortDisplayName().cStr() + ": " +
-                                          parsed.error().text};
+                                          e.getDescription().cStr()};
 }
 
 attempt_result final_rejection(message::Reason reason, std::string text) {
@@ -81,21 +61,25 @@ attempt_result final_rejection(message::Reason reason, std::string text) {
 
 attempt_result interpret_failure(const http_response& response) {
   using message::Reason;
-  const auto body = parse_json(response.body);
+  capnp::MallocMessageBuilder arena{64}, error_arena{64};
+  const auto body = read_json<message::HttpOutcome>(response.body, arena);
+  const auto error = read_json<message::HttpError>(response.body, error_arena);
   const auto status = response.status;
-  auto text = string_of(member_of(body, "text")) + string_of(member_of(body, "error"));
-  if (!member_of(body, "outcome").is_string() && !member_of(body, "error").is_string())
+  auto text = std::string{body.getText()} + std::string{error.getError()};
+  if (!body.hasOutcome() && !error.hasError())
     return {{outcome_kind::unknown, Reason::UNREACHABLE,
              "the response with HTTP status " + std::to_string(status) +
                  " is not from a node; check the admin address"},
             true};
-  auto code = string_of(member_of(body, "code"));
+  std::string code = body.getCode();
   const auto reason_or = [&](Reason fallback) {
-    return reason_named(string_of(member_of(body, "reason")), fallback);
+    KJ_IF_MAYBE (named, capnp::Schema::from<Reason>().findEnumerantByName(body.getReason()))
+      return static_cast<Reason>(named->getOrdinal());
+    return fallback;
   };
-  if (status == 410 && string_of(member_of(body, "outcome")) == "cancelled")
+  if (status == 410 && body.getOutcome() == "cancelled")
     return {{.kind = outcome_kind::cancelled, .text = std::move(text), .code = std::move(code)}};
-  const bool is_rejected = string_of(member_of(body, "outcome")) == "rejected";
+  const bool is_rejected = body.getOutcome() == "rejected";
   // 408: the request arrived too slowly. 421: another node has the address. 429: too many requests.
   if (status == 408 || status == 421 || status == 429 || (status == 503 && is_rejected)) {
     const auto reason = reason_or(Reason::UNREACHABLE);
@@ -105,7 +89,7 @@ attempt_result interpret_failure(const http_response& response) {
   if (reason_or(Reason::NONE) == Reason::INTERNAL_ERROR)  // Every node has the same bug.
     return {{is_rejected ? outcome_kind::rejected : outcome_kind::unknown, Reason::INTERNAL_ERROR,
              std::move(text)}};
-  if ((status == 403 || status == 412) && string_of(member_of(body, "outcome")) == "unknown")
+  if ((status == 403 || status == 412) && body.getOutcome() == "unknown")
     return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}};
   if ((status >= 400 && status < 500) || (status == 507 && is_rejected))
     return {
@@ -115,12 +99,14 @@ attempt_result interpret_failure(const http_response& response) {
 }
 
 attempt_result interpret_response(const http_response& response, capnp::StructSchema reply) {
-  if (response.status == 202)
-    if (auto id = string_of(member_of(parse_json(response.body), "id")); !id.empty())
+  if (capnp::MallocMessageBuilder arena{64}; response.status == 202)
+    if (std::string id = read_json<message::AcceptedRequest>(response.body, arena).getId();
+        !id.empty())
       return {call_outcome::accepted(std::move(id))};
-  const bool has_reply = response.status == 200 && is_json(response);
+  const bool has_reply = response.status == 200 && response.content_type == capnp_content_type;
   if (!has_reply && !reports_absent_entity(response)) return interpret_failure(response);
-  auto decoded = decode_message(has_reply ? std::string_view{response.body} : "null", reply);
+  auto decoded = decode_message(
+      has_reply ? std::optional<std::string_view>{response.body} : std::nullopt, reply);
   if (!decoded)
     return {{outcome_kind::unknown, message::Reason::MALFORMED,
              "the request was executed, but " + decoded.error().text}};

@@ -6,7 +6,6 @@
 
 #include <capnp/message.h>
 #include <capnp/schema.h>
-#include <nlohmann/json_fwd.hpp>
 
 #include <optional>
 #include <string>
@@ -17,16 +16,10 @@ namespace understudy::outside {
 /// The size of the largest response body or event that the client accepts.
 constexpr std::size_t response_bytes_max = 32u << 20;
 
-/// Returns a value without members if `text` is not JSON.
-nlohmann::json parse_json(std::string_view text);
-/// Returns the member `name`, or a null value if `object` is not an object with that member.
-const nlohmann::json& member_of(const nlohmann::json& object, const char* name);
-/// Returns the string `value`, or an empty string if `value` has another type.
-std::string string_of(const nlohmann::json& value);
-
-/// Converts `json` to a stream message of the type `schema`, and skips unknown members. Converts
-/// "null" to a message with a null root.
-result<std::string> decode_message(std::string_view json, capnp::StructSchema schema);
+/// Checks the message `bytes`, and returns a copy with the fields that `schema` knows. For nullopt,
+/// which stands for an absent entity, returns a message with a null root.
+result<std::string> decode_message(std::optional<std::string_view> bytes,
+                                   capnp::StructSchema schema);
 
 /// The result of one attempt at one node.
 struct attempt_result {

@@ -1,13 +1,11 @@
 #include "runtime/client/service_directory.hpp"
 
-#include "runtime/client/responses.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/core/config/patterns.hpp"
+#include "runtime/core/net/capnp_body.hpp"
 #include "runtime/core/net/entity_path.hpp"
 #include "runtime/core/printable.hpp"
-
-#include <nlohmann/json.hpp>
 
 namespace understudy::outside {
 
@@ -15,22 +13,17 @@ namespace {
 
 constexpr std::size_t learned_nodes_max = 256;
 
-const nlohmann::json& array_at(const nlohmann::json& object, const char* name) {
-  static const auto& empty = *new auto(nlohmann::json::array());
-  const auto& value = member_of(object, name);
-  return value.is_array() ? value : empty;
-}
-
-std::set<std::string> strings_at(const nlohmann::json& object, const char* name) {
-  std::set<std::string> strings;
-  for (const auto& each : array_at(object, name)) strings.insert(string_of(each));
-  return strings;
+bool lists_request(capnp::List<capnp::Text>::Reader names, const encoded_call& call) {
+  for (const auto each : names)
+    if (each == call.request_name.c_str()) return true;
+  return false;
 }
 
 /// Adds the options of `call` to `request` and chooses the resend rule. `cannot_write` is true for
 /// the read of a state and for a const handler.
 result<routed_call> with_options(http_request request, const encoded_call& call,
                                  const std::string& replication, bool cannot_write) {
+  request.headers["Accept"] = request.headers["Content-Type"] = capnp_content_type;
   if (call.options.on_behalf_of)
     if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
       return named.error();
@@ -71,52 +64,51 @@ result<routed_call> with_options(http_request request, const encoded_call& call,
 }  // namespace
 
 std::optional<service_directory> service_directory::parse(std::string_view json) {
-  const auto root = parse_json(json);
-  if (!member_of(root, "services").is_array()) return std::nullopt;
   service_directory directory;
-  for (const auto& described : array_at(root, "services")) {
-    const auto name = string_of(member_of(described, "name"));
-    directory.services_[name] = {
-        string_of(member_of(described, "replication")), strings_at(described, "requests"),
-        string_of(member_of(described, "class")), member_of(described, "on_each_node") == true,
-        member_of(described, "any_node") == true};
-    for (const auto& entity : array_at(described, "entities")) {
-      directory.entities_[string_of(member_of(entity, "class"))] = {
-          name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
-          strings_at(entity, "requests"), strings_at(entity, "read_only")};
-    }
-  }
-  for (const auto& node : array_at(root, "nodes"))
-    if (const auto admin = parse_endpoint(string_of(member_of(node, "admin")));
-        admin && directory.nodes_.size() < learned_nodes_max)
-      directory.nodes_.push_back({*admin, string_of(member_of(node, "certificate_name")),
-                                  string_of(member_of(node, "identity"))});
-  return directory;
+  directory.arena_ = std::make_unique<capnp::MallocMessageBuilder>();
+  directory.listed_ = read_json<message::ServiceList>(json, *directory.arena_);
+  return directory.listed_.hasServices() ? std::optional{std::move(directory)} : std::nullopt;
+}
+
+std::vector<node_address> service_directory::nodes() const {
+  std::vector<node_address> nodes;
+  for (const auto node : listed_.getNodes())
+    if (const auto admin = parse_endpoint(node.getAdmin().cStr());
+        admin && nodes.size() < learned_nodes_max)
+      nodes.push_back({*admin, node.getCertificateName(), node.getIdentity()});
+  return nodes;
 }
 
 result<routed_call> service_directory::route(const encoded_call& call) const {
   const auto& [receiver_class, key] = call.to;
-  for (const auto& [name, entry] : services_)
-    if (!entry.actor_class.empty() &&
-        (receiver_class != nullptr ? receiver_class == entry.actor_class : key == name))
-      return route_to_actor(name, call);
-  return receiver_class != nullptr ? route_to_entity(call) : route_to_service(key, call);
+  for (const auto service : listed_.getServices()) {
+    if (receiver_class != nullptr ? service.getClassId() == receiver_class
+                                  : service.getName() == key.c_str())
+      return service.hasClassId() ? route_to_actor(service, call) : route_to_service(service, call);
+    for (const auto entity : service.getEntities())
+      if (receiver_class != nullptr && entity.getClassId() == receiver_class)
+        return route_to_entity(service, entity, call);
+  }
+  if (receiver_class == nullptr)
+    return failure{errc::not_found, "the cluster has no service " + key};
+  return failure{errc::not_found,
+                 "the class " + detail::class_name(receiver_class) +
+                     " is not an entity type or a plain actor of this cluster; a client outside "
+                     "the cluster must use the same class name and namespace as the cluster's "
+                     "program"};
 }
 
 result<routed_call> service_directory::apply_options(http_request request, const encoded_call& call,
-                                                     const service_entry& service,
-                                                     bool cannot_write) {
+                                                     service_entry service, bool cannot_write) {
   for (const auto& each : all_patterns())
-    if (each.name == service.replication)
+    if (each.name == service.getReplication().cStr())
       if (auto error = unsupported_option_error(each.pattern, call.options); !error.empty())
         return failure{errc::invalid_input, std::move(error)};
-  auto routed = with_options(std::move(request), call, service.replication, cannot_write);
+  auto routed = with_options(std::move(request), call, service.getReplication(), cannot_write);
   if (!routed) return routed;
   const auto& acknowledge = call.options.acknowledge;
-  const bool is_async =
-      acknowledge ? acknowledge == acknowledgement::async : !service.suits_any_node;
-  routed->suits_any_node =
-      service.suits_any_node && !is_async && call.options.reads.allows_writes();
+  const bool is_async = acknowledge ? acknowledge == acknowledgement::async : !service.getAnyNode();
+  routed->suits_any_node = service.getAnyNode() && !is_async && call.options.reads.allows_writes();
   // A request that may write cannot carry `reads`, so it asks for the majority as a write does.
   if (routed->resend == resend_rule::deduplicated && is_async &&
       call.options.reads.mode != read_policy::kind::configured) {
@@ -126,58 +118,50 @@ result<routed_call> service_directory::apply_options(http_request request, const
   return routed;
 }
 
-result<routed_call> service_directory::route_to_service(const std::string& name,
-                                                        const encoded_call& call) const {
-  const auto found = services_.find(name);
-  if (found == services_.end())
-    return failure{errc::not_found, "the cluster has no service " + name};
-  if (!found->second.requests.contains(call.request_name))
+result<routed_call> service_directory::route_to_service(service_entry service,
+                                                        const encoded_call& call) {
+  const std::string name = service.getName();
+  if (!lists_request(service.getRequests(), call))
     return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
-  return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.json},
-                       call, found->second, false);
+  return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.body},
+                       call, service, false);
 }
 
-result<routed_call> service_directory::route_to_actor(const std::string& name,
-                                                      const encoded_call& call) const {
-  const auto& actor = services_.at(name);
-  if (call.to.receiver_class == nullptr || actor.is_on_each_node == call.to.key.empty())
+result<routed_call> service_directory::route_to_actor(service_entry actor,
+                                                      const encoded_call& call) {
+  if (call.to.receiver_class == nullptr || actor.getOnEachNode() == call.to.key.empty())
     return failure{errc::invalid_input,
-                   detail::actor_address_error(name, actor.actor_class, !actor.is_on_each_node)};
+                   detail::actor_address_error(actor.getName(), actor.getClassId().cStr(),
+                                               !actor.getOnEachNode())};
   try {
     detail::check_actor_options(call.options);
   } catch (const rejected& e) {
     return failure{errc::invalid_input, e.what()};
   }
-  auto routed = route_to_service(name, call);
+  auto routed = route_to_service(actor, call);
   if (!routed) return routed;
   routed->is_for_plain_actor = true;
-  if (actor.is_on_each_node) routed->request.query.emplace("node", call.to.key);
+  if (actor.getOnEachNode()) routed->request.query.emplace("node", call.to.key);
   return routed;
 }
 
-result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
-  const auto found = entities_.find(call.to.receiver_class);
-  if (found == entities_.end())
-    return failure{errc::not_found,
-                   "the class " + detail::class_name(call.to.receiver_class) +
-                       " is not an entity type or a plain actor of this cluster; a client outside "
-                       "the cluster must use the same class name and namespace as the cluster's "
-                       "program"};
-  const auto& entity = found->second;
+result<routed_call> service_directory::route_to_entity(service_entry service, entity_entry entity,
+                                                       const encoded_call& call) {
+  const std::string name = entity.getName();
   if (call.to.key.empty())
-    return failure{errc::invalid_input, "the key of " + entity.name + " must not be empty"};
+    return failure{errc::invalid_input, "the key of " + name + " must not be empty"};
   const auto& request = call.request_name;
-  if (request.empty() && !entity.has_public_state)
+  if (request.empty() && !entity.getPublicState())
     return failure{errc::not_found,
-                   "the state of " + entity.name +
+                   "the state of " + name +
                        " is private; to publish the state, declare `static constexpr bool "
                        "public_state = true;` in the entity's class"};
-  if (!request.empty() && !entity.requests.contains(request))
+  if (!request.empty() && !lists_request(entity.getRequests(), call))
     return failure{errc::not_found,
-                   entity.name + " has no public request " + request +
+                   name + " has no public request " + request +
                        "; a client outside the cluster can send only the types in `requests`"};
   if (!call.resumed.empty()) {
-    auto fetch = make_entity_request(entity.service, entity.name, call.to.key, request);
+    auto fetch = make_entity_request(service.getName(), name, call.to.key, request);
     fetch.method = "GET";
     fetch.query.emplace("id", call.resumed);
     return with_options(std::move(fetch),
@@ -187,8 +171,8 @@ result<routed_call> service_directory::route_to_entity(const encoded_call& call)
                         "leader-follower", true);
   }
   return apply_options(
-      make_entity_request(entity.service, entity.name, call.to.key, request, call.json), call,
-      services_.at(entity.service), request.empty() || entity.read_only_requests.contains(request));
+      make_entity_request(service.getName(), name, call.to.key, request, call.body), call, service,
+      request.empty() || lists_request(entity.getReadOnly(), call));
 }
 
 }  // namespace understudy::outside

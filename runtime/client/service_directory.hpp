@@ -6,9 +6,9 @@
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/net/message.hpp"
 
-#include <map>
-#include <set>
 #include <string>
+
+#include "messages/http.capnp.h"
 
 namespace understudy::outside {
 
@@ -28,11 +28,11 @@ struct routed_call {
   bool is_for_plain_actor = false;
 };
 
-/// A call_request whose body has been converted to JSON.
+/// A call_request whose body has been serialized.
 struct encoded_call {
   detail::call_address to;
   std::string request_name = {};  ///< Empty to read the state of an entity.
-  std::string json = {};
+  std::string body = {};
   submit_options options = {};
   /// The Idempotency-Key for a leader-follower service if `options` has no key. call_runner makes
   /// it a temporary key.
@@ -40,7 +40,7 @@ struct encoded_call {
   std::string resumed = {};  ///< The id of the open request for which the call waits.
 };
 
-/// Fails if the request is invalid, or has no JSON form of an allowed size.
+/// Fails if the request is invalid or too large.
 result<encoded_call> encode_call(const detail::call_request& request);
 
 class service_directory {
@@ -52,33 +52,21 @@ class service_directory {
   result<routed_call> route(const encoded_call& call) const;
 
   /// Returns the nodes of the cluster view that have an admin address.
-  const std::vector<node_address>& nodes() const { return nodes_; }
+  std::vector<node_address> nodes() const;
 
  private:
-  struct service_entry {
-    std::string replication;
-    std::set<std::string> requests;
-    std::string actor_class;  ///< The mangled class name of a plain actor. Empty for a service.
-    bool is_on_each_node;
-    bool suits_any_node;  ///< Applies to the requests with the default levels.
-  };
-  struct entity_entry {
-    std::string service;
-    std::string name;
-    bool has_public_state;
-    std::set<std::string> requests;
-    std::set<std::string> read_only_requests;
-  };
+  using service_entry = message::ServiceList::Service::Reader;
+  using entity_entry = message::ServiceList::Entity::Reader;
 
   static result<routed_call> apply_options(http_request request, const encoded_call& call,
-                                           const service_entry& service, bool cannot_write);
-  result<routed_call> route_to_service(const std::string& name, const encoded_call& call) const;
-  result<routed_call> route_to_actor(const std::string& name, const encoded_call& call) const;
-  result<routed_call> route_to_entity(const encoded_call& call) const;
+                                           service_entry service, bool cannot_write);
+  static result<routed_call> route_to_service(service_entry service, const encoded_call& call);
+  static result<routed_call> route_to_actor(service_entry actor, const encoded_call& call);
+  static result<routed_call> route_to_entity(service_entry service, entity_entry entity,
+                                             const encoded_call& call);
 
-  std::vector<node_address> nodes_;
-  std::map<std::string, service_entry> services_;
-  std::map<std::string, entity_entry> entities_;  ///< By mangled class name.
+  std::unique_ptr<capnp::MessageBuilder> arena_;  ///< Owns `listed_`.
+  message::ServiceList::Reader listed_;
 };
 
 }  // namespace understudy::outside

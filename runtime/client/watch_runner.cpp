@@ -1,7 +1,11 @@
 #include "runtime/client/watch_runner.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/core/net/capnp_body.hpp"
 #include "runtime/core/net/tls_stream.hpp"
+
+#include <kj/encoding.h>
 
 namespace understudy::outside {
 
@@ -52,10 +56,11 @@ kj::Promise<bool> watch_runner::open_stream() {
         if (routed == nullptr) return report_if_final(std::get<attempt_result>(routing));
         if (routed->request.method == "POST") {
           routed->request.method = "GET";
-          routed->request.query.emplace("request", std::exchange(routed->request.body, {}));
+          routed->request.query.emplace(
+              "request", kj::encodeBase64(data_of(std::exchange(routed->request.body, {}))).cStr());
         }
         if (cursor_) routed->request.headers["Last-Event-ID"] = *cursor_;
-        routed->request.headers["Accept"] = "text/event-stream";
+        routed->request.headers["Accept"] += ", text/event-stream";
         return pool_.send(at_, std::move(routed->request))
             .then([this](http_response head) -> kj::Promise<bool> {
               if (head.status == 200 && head.content_type.starts_with("text/event-stream"))
@@ -92,7 +97,9 @@ bool watch_runner::handle_event(const server_event& event) {
     return report_if_final(final_rejection(message::Reason::MALFORMED, event.data));
   if (event.name == "rejected") return report_if_final(interpret_failure({422, event.data}));
   if (!event.name.empty()) return true;
-  auto decoded = decode_message(event.data, watch_->read.reply);
+  auto decoded =
+      decode_message(event.data == "null" ? std::nullopt : std::optional{from_base64(event.data)},
+                     watch_->read.reply);
   if (!decoded)
     return report_if_final(final_rejection(message::Reason::MALFORMED, decoded.error().text));
   state_ = std::move(*decoded);

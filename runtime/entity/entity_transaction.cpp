@@ -1,11 +1,11 @@
 #include "runtime/entity/entity_transaction.hpp"
 
 #include "runtime/core/records/record_kinds.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/jobs.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
-#include "runtime/service/unknown_fields.hpp"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
 #include "runtime/service/execute.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
-#include "runtime/service/unknown_fields.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <capnp/dynamic.h>

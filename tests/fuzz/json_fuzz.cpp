@@ -88,15 +88,13 @@ void check_round_trip(Everything::Reader value) {
   const auto reply = us::to_json(value);
   const auto reference = us::fuzz::parse_reference_json(reply);
   KJ_ASSERT(reference.has_value() && shows_struct(value, reference->root), reply);
-  for (const auto& text : {reply, us::to_json(value, capnp::HasMode::NON_DEFAULT)}) {
-    capnp::MallocMessageBuilder memory;
-    auto request = memory.initRoot<Everything>();
-    // A reply spells out the groups of the innermost struct, which adds one level.
-    const auto unknown =
-        reference->depth > 32 ? us::unknown_fields::skip : us::unknown_fields::reject;
-    KJ_ASSERT(!!us::from_json(text, request, unknown), text);
-    KJ_ASSERT(us::to_json(request.asReader()) == reply, text, reply);
-  }
+  capnp::MallocMessageBuilder memory;
+  auto request = memory.initRoot<Everything>();
+  // A reply spells out the groups of the innermost struct, which adds one level.
+  const auto unknown =
+      reference->depth > 32 ? us::unknown_fields::skip : us::unknown_fields::reject;
+  KJ_ASSERT(!!us::from_json(reply, request, unknown), reply);
+  KJ_ASSERT(us::to_json(request.asReader()) == reply, reply);
 }
 
 void check_as_request(std::string_view text) {

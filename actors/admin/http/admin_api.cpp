@@ -428,17 +428,17 @@ std::optional<entity_target> admin_api::find_entity(const routed_request& call) 
 }
 
 void admin_api::call_entity(routed_request& call) const {
-  if (call.request.method == "GET") call.request.body = call.text("request");
   if (auto target = find_entity(call)) execute_call(std::move(*target), call);
 }
 
-void admin_api::watch_entity(const routed_request& call) const {
+void admin_api::watch_entity(routed_request& call) const {
   const auto target = find_entity(call);
   if (!target) return;
   if (const auto refusal =
           call.access.authorize(user_role::read, {.keys = {target->key}}, call.reply))
     return call.reply.send(*refusal);
-  stream_entity(*node_, call.names[0], *target, call.text("request"), call.access, call.reply);
+  stream_entity(*node_, call.names[0], *target, call_body::take_from(call), call.access,
+                call.reply);
 }
 
 void admin_api::execute_call(const call_target& target, routed_request& call) const {
@@ -469,7 +469,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
     options->timeout = **wait;
   if (!access.restrict_to_role(*options, is_replicated(name)))
     return calls_.refuse(name, access.refuse("the role write"), call.reply);
-  calls_.execute(name, target, std::move(request.body), *options, access, call.reply,
+  calls_.execute(name, target, call_body::take_from(call), *options, access, call.reply,
                  call.text("node"));
 }
 

@@ -70,7 +70,7 @@ class admin_api {
   /// Executes a record-level request.
   void call_service(routed_request& call) const;
   void call_entity(routed_request& call) const;
-  void watch_entity(const routed_request& call) const;
+  void watch_entity(routed_request& call) const;
   /// Returns the entity that `call` addresses, or responds and returns nullopt.
   std::optional<entity_target> find_entity(const routed_request& call) const;
   /// Applies the request's options and the client's role, and submits the call.

@@ -1,6 +1,7 @@
 #pragma once
 /// Builds the JSON error and outcome responses of a node's HTTP API.
 
+#include "runtime/core/net/capnp_body.hpp"
 #include "runtime/core/net/message.hpp"
 
 #include <chrono>
@@ -27,9 +28,6 @@ inline constexpr const char* etag_header = "ETag";
 std::string format_etag(std::uint64_t digest);
 /// Parses an entity tag that format_etag() produced. Returns nullopt for any other text.
 std::optional<std::uint64_t> parse_etag(std::string_view text);
-
-/// The Content-Type of a response that is a Cap'n Proto message.
-inline constexpr const char* capnp_content_type = "application/x-capnp";
 
 /// The header with which a command names the cluster and the node that it means to reach, as
 /// CLUSTER/NODE. Another node at the same address responds with `http_misdirected_request`.

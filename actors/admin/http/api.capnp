@@ -1,48 +1,12 @@
 @0xa8f2d6c41e7b9530;
-# The bodies of the HTTP API, apart from the status (actors/admin/status/cluster_status.capnp) and the
-# small bodies of messages/http.capnp. The JSON keys are given by $Json.name.
+# The bodies of the HTTP API, apart from the status (actors/admin/status/cluster_status.capnp) and those
+# of messages/http.capnp. The JSON keys are given by $Json.name.
 
 using Cxx = import "/capnp/c++.capnp";
 using Json = import "/capnp/compat/json.capnp";
 using Http = import "/messages/http.capnp";
 using Loss = import "/messages/loss.capnp".Loss;
 $Cxx.namespace("understudy::message");
-
-struct ServiceList {         # The response to GET /api/v1/services.
-  services @0 :List(Service);
-  nodes @1 :List(Node);      # The nodes that have an admin address.
-
-  struct Service {
-    name @0 :Text;
-    classId @1 :Text $Json.name("class");  # Only for a plain actor.
-    replication @2 :Text;
-    requests @3 :List(Text);
-    entities @4 :List(Entity);
-    # True if requests with the default levels may alternate between the nodes without a weaker
-    # guarantee than one node gives.
-    anyNode @5 :Bool $Json.name("any_node");
-    onEachNode @6 :Bool $Json.name("on_each_node");  # True for a plain actor on each node.
-  }
-
-  struct Entity {
-    name @0 :Text;
-    classId @1 :Text $Json.name("class");
-    publicState @2 :Bool $Json.name("public_state");
-    requests @3 :List(Text);
-    readOnly @4 :List(Text) $Json.name("read_only");
-  }
-
-  struct Node {
-    identity @0 :Text;       # CLUSTER/NODE
-    admin @1 :Text;
-    certificateName @2 :Text $Json.name("certificate_name");
-  }
-}
-
-struct AcceptedRequest {     # The response with status 202 to a request that an entity keeps open.
-  outcome @0 :Text = "";     # Always "accepted". A default makes a field required in OpenAPI.
-  id @1 :Text = "";
-}
 
 struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.
   node @0 :Text;             # The name of the node that should become the leader.

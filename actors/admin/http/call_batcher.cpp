@@ -4,7 +4,6 @@
 #include "actors/client/gateway.hpp"
 #include "actors/client/late_reply.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/core/json/json.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
@@ -44,9 +43,9 @@ http_response unconverted_response(bool is_read_only, const std::string& cause) 
                       : unknown_response("the request was executed, but " + text);
 }
 
-/// Returns the size of the largest JSON reply. Replies are converted one at a time, and the server
-/// holds two copies of a response.
-std::size_t json_reply_bytes_max(const node_context& node) {
+/// Returns the size of the largest encoded reply. Replies are converted one at a time, and the
+/// server holds two copies of a response.
+std::size_t http_reply_bytes_max(const node_context& node) {
   if (!node.memory->is_limited()) return SIZE_MAX;
   return std::min(std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20),
                   node.memory->account()->left_for(memory_use::http_responses) / 2);
@@ -57,7 +56,7 @@ http_response cancelled_response(int status, const call_outcome& outcome) {
 }
 
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
-                          std::size_t bytes_max) {
+                          bool is_capnp, std::size_t bytes_max) {
   switch (outcome.kind) {
     case outcome_kind::rejected:
       return rejected_response(outcome.reason, outcome.text, outcome.code);
@@ -72,12 +71,14 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
               out.setError("the entity does not exist");
             }),
             "application/json", headers_of(outcome)};
-  auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
-  if (!json)
-    return unconverted_response(is_read_only, "the JSON reply would exceed its limit of " +
+  auto body = (is_capnp ? to_bounded_capnp : to_bounded_json)(
+      reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
+  if (!body)
+    return unconverted_response(is_read_only, "the reply would exceed its limit of " +
                                                   mebibytes_text(bytes_max) +
                                                   ", which follows memory_max");
-  return {.body = std::move(*json), .headers = headers_of(outcome)};
+  return {200, std::move(*body), is_capnp ? capnp_content_type : "application/json",
+          headers_of(outcome)};
 }
 
 struct parsed_call {
@@ -86,19 +87,20 @@ struct parsed_call {
   capnp::StructSchema reply;
 };
 
-result<parsed_call> parse_call(const service::request_type* type, std::string_view json,
-                               const http_access&) {
-  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
-  if (const auto parsed = request_from_json(json, *type, *body); !parsed) return parsed.error();
-  return parsed_call{type->id, std::move(body), type->reply};
-}
-
-result<parsed_call> parse_call(const entity_target& target, std::string_view json,
+result<parsed_call> parse_call(const call_target& target, const call_body& body,
                                const http_access& access) {
-  auto invoke = parse_invoke(target, json, access);
-  if (!invoke) return invoke.error();
-  return parsed_call{capnp::typeId<message::Invoke>(), std::move(*invoke),
-                     target.handler != nullptr ? target.handler->reply : target.entity->state};
+  if (const auto* entity = std::get_if<entity_target>(&target)) {
+    auto invoke = parse_invoke(*entity, body, access);
+    if (!invoke) return invoke.error();
+    return parsed_call{capnp::typeId<message::Invoke>(), std::move(*invoke),
+                       entity->handler != nullptr ? entity->handler->reply : entity->entity->state};
+  }
+  const auto& type = *std::get<0>(target);
+  auto out = std::make_shared<capnp::MallocMessageBuilder>(32);
+  const auto parsed =
+      (body.is_capnp ? request_from_capnp : request_from_json)(body.bytes, type, *out);
+  if (!parsed) return parsed.error();
+  return parsed_call{type.id, std::move(out), type.reply};
 }
 
 /// Returns the type under which the metrics count a call.
@@ -170,12 +172,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   batch(node_ptr node, std::string service)
       : node_(std::move(node)), service_(std::move(service)) {}
 
-  /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
-  void add(const call_target& target, std::string_view json, const submit_options& options,
+  /// Adds a request, or responds with an error if `body` is invalid or `access` is insufficient.
+  void add(const call_target& target, const call_body& body, const submit_options& options,
            const http_access& access, const http_reply& reply, std::uint64_t caller,
            const std::string& actor_node) {
-    auto parsed =
-        std::visit([&](const auto& each) { return parse_call(each, json, access); }, target);
+    auto parsed = parse_call(target, body, access);
     const auto counted_as = counted_type_of(target);
     const auto reject = [&](const http_response& response) {
       count_request(*node_, service_, counted_as, request_result::rejected);
@@ -183,7 +184,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     };
     if (!parsed) return reject(http_error(400, parsed.error().text));
     // A large request has waited for the worker since execute() checked its key.
-    if (has_keys_in_body(target) || json.size() > small_message_bytes_max)
+    if (has_keys_in_body(target) || body.bytes.size() > small_message_bytes_max)
       if (const auto refusal = authorize_keys(target, parsed->body.get(), options, access, reply))
         return reject(*refusal);
     if (const auto* type = std::get_if<0>(&target);
@@ -200,8 +201,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const auto flow = flow_of(target, *parsed->body, access, caller);
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
-    calls_.push_back({reply, parsed->reply, {}});
-    calls_.back().is_read_only = options.read_only;
+    calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
     // The long poll for a late reply starts after the commit.
     if (timeout > node_->timing.request_timeout && !has_late_reply) {
@@ -255,9 +255,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   struct call {
     http_reply reply;
     capnp::StructSchema schema;
-    call_outcome outcome;
-    std::optional<http_access> reader = {};  ///< Set if the client may not write.
-    bool is_read_only = false;
+    bool is_read_only;
+    bool accepts_capnp;
+    call_outcome outcome = {};
+    std::optional<http_access> reader = {};          ///< Set if the client may not write.
     std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
     std::shared_ptr<open_call> open = {};
     /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
@@ -268,7 +269,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
         return reply.send(cancelled_response(200, outcome));
       const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
       reply.send(is_refused ? reader->refuse("the role write")
-                            : response_of(outcome, schema, is_read_only, bytes_max));
+                            : response_of(outcome, schema, is_read_only, accepts_capnp, bytes_max));
     }
   };
 
@@ -325,11 +326,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       if (bytes > done.reservation->limit())
         return done.reply.send(unconverted_response(
             done.is_read_only,
-            "the JSON replies at this node would exceed their limit, which follows memory_max"));
+            "the HTTP replies at this node would exceed their limit, which follows memory_max"));
       done.reservation->set(bytes);
       return http_reply{done.reply}.convert_on_worker(
           bytes,
-          [large = std::move(done), node = node_] { large.respond(json_reply_bytes_max(*node)); });
+          [large = std::move(done), node = node_] { large.respond(http_reply_bytes_max(*node)); });
     }
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
@@ -339,7 +340,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void send_completed() {
     const auto any_reply = completed_.front().reply;
     any_reply.run_on_socket_thread(
-        [completed = std::exchange(completed_, {}), bytes_max = json_reply_bytes_max(*node_)] {
+        [completed = std::exchange(completed_, {}), bytes_max = http_reply_bytes_max(*node_)] {
           for (const auto& each : completed) each.reply.run([&] { each.respond(bytes_max); });
         });
   }
@@ -366,9 +367,8 @@ void call_batcher::refuse(const std::string& service_name, const http_response& 
 }
 
 void call_batcher::execute(const std::string& service_name, const call_target& target,
-                           std::string json, const submit_options& options,
-                           const http_access& access, const http_reply& reply,
-                           const std::string& actor_node) {
+                           call_body body, const submit_options& options, const http_access& access,
+                           const http_reply& reply, const std::string& actor_node) {
   if (!has_keys_in_body(target))
     if (const auto refusal = authorize_keys(target, nullptr, options, access, reply)) {
       count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
@@ -379,27 +379,27 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
   reply.on_disconnect([node = node_.get(), service_name, caller] {
     understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
   });
-  if (const auto bytes = json.size(); bytes > small_message_bytes_max) {
+  if (const auto bytes = body.bytes.size(); bytes > small_message_bytes_max) {
     // Unknown, because the worker may submit the request just as this time ends.
     reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
     return reply.convert_on_worker(
         bytes, [alone = std::make_shared<batch>(node_, service_name), target,
-                json = std::move(json), options, access, reply, caller, actor_node] {
+                body = std::move(body), options, access, reply, caller, actor_node] {
           if (reply.is_abandoned()) return alone->refuse_abandoned(target, reply);
-          alone->add(target, json, options, access, reply, caller, actor_node);
+          alone->add(target, body, options, access, reply, caller, actor_node);
           alone->submit();
         });
   }
   auto& open = open_batch(service_name);
   if (const auto joined = open.lock())
-    return joined->add(target, json, options, access, reply, caller, actor_node);
+    return joined->add(target, body, options, access, reply, caller, actor_node);
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {
     open.reset();
     started->submit();
   });
-  started->add(target, json, options, access, reply, caller, actor_node);
+  started->add(target, body, options, access, reply, caller, actor_node);
 }
 
 }  // namespace understudy

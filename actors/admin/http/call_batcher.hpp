@@ -1,9 +1,9 @@
 #pragma once
 /// Executes the service requests that arrive over HTTP, in batches.
 ///
-/// Each socket thread of the HTTP server converts requests from JSON, and collects those of all its
+/// Each socket thread of the HTTP server decodes requests, and collects those of all its
 /// sockets that are ready. The batch goes to the service's gateway in one message. The outcomes
-/// return to the socket thread together, which converts the replies to JSON. Each direction
+/// return to the socket thread together, which encodes the replies. Each direction
 /// therefore costs one thread wake-up per batch. Large requests and replies are converted on the
 /// worker thread, so that no conversion delays other clients.
 ///
@@ -33,11 +33,11 @@ class call_batcher {
  public:
   explicit call_batcher(node_ptr node) : node_(std::move(node)) {}
 
-  /// Executes the request `json` and responds through `reply`. Call on its socket thread.
+  /// Executes the request `body` and responds through `reply`. Call on its socket thread.
   /// The request is refused unless `access` covers the keys
   /// that the request declares. For a client that may not write, `options.read_only` must be set.
   /// `actor_node` becomes execute_request::node.
-  void execute(const std::string& service_name, const call_target& target, std::string json,
+  void execute(const std::string& service_name, const call_target& target, call_body body,
                const submit_options& options, const http_access& access, const http_reply& reply,
                const std::string& actor_node);
   /// Sends `response` to an invalid or forbidden call, and counts the call as rejected.

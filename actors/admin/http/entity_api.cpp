@@ -8,7 +8,6 @@
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/patterns.hpp"
-#include "runtime/core/json/json.hpp"
 #include "runtime/core/net/entity_path.hpp"
 #include "runtime/core/net/tls_credentials.hpp"
 #include "runtime/entity/builtin_requests.hpp"
@@ -18,12 +17,13 @@
 
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
+#include <kj/encoding.h>
 
 #include <algorithm>
 #include <atomic>
 #include <charconv>
 
-#include "actors/admin/http/api.capnp.h"
+#include "messages/http.capnp.h"
 
 namespace understudy {
 
@@ -53,11 +53,12 @@ std::string list_choices(const Range& all, NameOf name_of) {
 /// Sends the states of an entity, or the replies to a query, to one HTTP client.
 class event_stream final : public subscription {
  public:
-  event_stream(const node_context& node, const entity_target& target, http_access access,
-               http_reply reply)
+  event_stream(const node_context& node, const entity_target& target, bool is_capnp,
+               http_access access, http_reply reply)
       : registry_(node.registry),
         schema_(target.handler != nullptr ? target.handler->reply : target.entity->state),
         key_(target.key),
+        is_capnp_(is_capnp),
         access_(std::move(access)),
         reply_(std::move(reply)) {}
   ~event_stream() override {
@@ -85,7 +86,7 @@ class event_stream final : public subscription {
     // The next page would leave a gap in the stream. A browser that reconnects gets an error
     // status for the same page, and so stops.
     if (value->cursor && needs_smaller_page(*value)) {
-      end({outcome_kind::rejected, message::Reason::FAILED, value->encoding_error});
+      end({outcome_kind::rejected, message::Reason::FAILED, value->encoding_errors[is_capnp_]});
       *has_ended_ = true;
       return false;
     }
@@ -94,7 +95,7 @@ class event_stream final : public subscription {
   }
   bool needs_smaller_page(const watched_value& page) const override {
     (void)event_of(page);
-    return !page.encoding_error.empty();
+    return !page.encoding_errors[is_capnp_].empty();
   }
   void end(const call_outcome& rejection) override {
     const auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
@@ -111,8 +112,8 @@ class event_stream final : public subscription {
 
  private:
   const std::string& event_of(const watched_value& value) const {
-    if (!value.encoded) value.encoded = encode(value);
-    return *value.encoded;
+    auto& event = value.events[is_capnp_];
+    return event.empty() ? event = encode(value) : event;
   }
 
   std::string encode(const watched_value& value) const try {
@@ -121,25 +122,27 @@ class event_stream final : public subscription {
         value.cursor.value_or("").find_first_of(std::string_view{"\r\n\0", 3}) == std::string::npos,
         "the cursor has a line break");
     return (value.cursor ? "id: " + *value.cursor + "\n" : "") +
-           "data: " + (value.bytes.empty() ? "null" : bounded_json(value.bytes)) + "\n\n";
+           "data: " + (value.bytes.empty() ? "null" : data_of_event(value.bytes)) + "\n\n";
   } catch (const kj::Exception& e) {
-    value.encoding_error = std::string{"the value has no JSON form: "} + e.getDescription().cStr();
-    return "event: failure\ndata: " + to_json(value.encoding_error) + "\n\n";
+    auto& error = value.encoding_errors[is_capnp_];
+    error = std::string{"the value fits no event: "} + e.getDescription().cStr();
+    return "event: failure\ndata: " + to_json(error) + "\n\n";
   }
 
   /// Runs on the event loop, so the size is bounded.
-  std::string bounded_json(std::string_view bytes) const {
+  std::string data_of_event(std::string_view bytes) const {
     capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
-    auto json =
-        to_bounded_json(reader.getRoot<capnp::DynamicStruct>(schema_), event_json_bytes_max);
-    KJ_REQUIRE(json.has_value(),
-               "an event is limited to 8 MiB of JSON; watch a query with a smaller reply");
-    return std::move(*json);
+    const auto root = reader.getRoot<capnp::DynamicStruct>(schema_);
+    auto data = is_capnp_ ? to_bounded_capnp(root, event_data_bytes_max / 4 * 3)
+                          : to_bounded_json(root, event_data_bytes_max);
+    KJ_REQUIRE(data.has_value(), "an event is limited to 8 MiB; watch a smaller reply");
+    return is_capnp_ ? kj::encodeBase64(data_of(*data)).cStr() : std::move(*data);
   }
 
   decltype(node_context::registry) registry_;
   capnp::StructSchema schema_;
   std::string key_;
+  bool is_capnp_;
   http_access access_;
   http_reply reply_;
   bool has_started_ = false;
@@ -338,6 +341,18 @@ void change_dead_letter(const routed_request& call,
 
 }  // namespace
 
+call_body call_body::take_from(routed_request& call) {
+  auto& request = call.request;
+  call_body body{std::move(request.body),
+                 names_media_type(request, "Content-Type", capnp_content_type),
+                 names_media_type(request, "Accept", capnp_content_type)};
+  if (request.method == "POST") return body;
+  body.bytes = call.text("request");
+  body.is_capnp &= !body.bytes.empty();
+  if (body.is_capnp) body.bytes = from_base64(body.bytes);
+  return body;
+}
+
 result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request) {
   std::optional<std::chrono::seconds> wait;
   const auto prefer = request.headers.find("Prefer");
@@ -398,7 +413,7 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
 }
 
 result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
-                                                            std::string_view json,
+                                                            const call_body& body,
                                                             const http_access& access) {
   const auto* handler = target.handler;
   auto invoke = entities::make_invoke({.entity = target.entity->name,
@@ -409,8 +424,10 @@ result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target&
   if (handler == nullptr) return invoke;
   auto request =
       invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
-  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
-    return parsed.error();
+  const auto parsed =
+      body.is_capnp ? from_capnp(body.bytes, request)
+                    : from_json(body.bytes.empty() ? "{}" : std::string_view{body.bytes}, request);
+  if (!parsed) return parsed.error();
   if (!target.cursor) return invoke;
   KJ_IF_MAYBE (field, handler->request.findFieldByName("cursor"))
     if (field->getType().isText()) {
@@ -436,13 +453,14 @@ http_response accepted_response(const std::string& service, const entity_target&
 }
 
 void stream_entity(const node_context& node, const std::string& service,
-                   const entity_target& target, std::string_view json, const http_access& access,
+                   const entity_target& target, const call_body& body, const http_access& access,
                    const http_reply& reply) {
   const auto hub = node.registry->find(watch_hub_key());
   if (!hub) return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
-  const auto invoke = parse_invoke(target, json, access);
+  const auto invoke = parse_invoke(target, body, access);
   if (!invoke) return reply.send(http_error(400, invoke.error().text));
-  const auto stream = std::make_shared<event_stream>(node, target, access, reply);
+  const auto stream =
+      std::make_shared<event_stream>(node, target, body.accepts_capnp, access, reply);
   if (target.handler == nullptr)
     stream->start();
   else

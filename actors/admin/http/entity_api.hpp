@@ -24,6 +24,16 @@ struct entity_target {
   std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
 };
 
+/// The encoded request of a call or a watch, and the encoding that its client wants for replies.
+struct call_body {
+  /// Moves the body out of `call`. A GET has the parameter `request` instead.
+  static call_body take_from(routed_request& call);
+
+  std::string bytes;
+  bool is_capnp;
+  bool accepts_capnp;
+};
+
 /// Returns the time of the header `Prefer: wait=N`, or nullopt without one. Fails if the time
 /// exceeds the longest timeout of a call.
 result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request);
@@ -34,20 +44,20 @@ result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_req
 result<entity_target> resolve_entity(const service& owner, const std::string& name,
                                      std::string_view rest, const http_request& request);
 
-/// Returns the Invoke of `target` with the request `json`. An empty text stands for a request whose
+/// Returns the Invoke of `target` with the request `body`. Empty JSON stands for a request whose
 /// fields have their default values.
 result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
-                                                            std::string_view json,
+                                                            const call_body& body,
                                                             const http_access& access);
 
 /// Returns the response with status 202 for the open request `id`.
 http_response accepted_response(const std::string& service, const entity_target& target,
                                 const std::string& id);
 
-/// Responds with the states of an entity, or the replies to the query `json`, as server-sent
+/// Responds with the states of an entity, or the replies to the query `body`, as server-sent
 /// events, until the client disconnects or loses the right to read the entity.
 void stream_entity(const node_context& node, const std::string& service,
-                   const entity_target& target, std::string_view json, const http_access& access,
+                   const entity_target& target, const call_body& body, const http_access& access,
                    const http_reply& reply);
 
 /// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public

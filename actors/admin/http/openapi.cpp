@@ -1,12 +1,12 @@
 #include "actors/admin/http/openapi.hpp"
 
 #include "runtime/core/json/json_format.hpp"
+#include "runtime/core/net/capnp_body.hpp"
 
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
 
-#include "actors/admin/http/api.capnp.h"
 #include "actors/admin/status/entities/operator_api.capnp.h"
 #include "messages/http.capnp.h"
 
@@ -28,7 +28,7 @@ constexpr std::string_view openapi_frame = R"json({
       "acknowledge": {"in": "query", "description": "Which replicas must store the write: async, quorum or all."},
       "reads": {"in": "query", "description": "How current the reads are: default, local, a staleness bound such as 50ms, linearizable (leader-follower only), quorum (not leader-leader) or all (leaderless only)."},
       "after": {"in": "query", "description": "The Understudy-Index of a write that the request must see."},
-      "request": {"in": "query", "description": "The request as JSON."},
+      "request": {"in": "query", "description": "The request as JSON, or in Base64 with Content-Type: application/x-capnp."},
       "cursor": {"in": "query", "description": "The cursor of the previous page."},
       "id": {"in": "query", "required": true, "description": "The id of an accepted request."},
       "prefix": {"in": "query", "description": "Selects the keys with this prefix."},
@@ -230,7 +230,8 @@ class openapi_writer {
 
   void add_entity(const std::string& path, const detail::receiver_info& entity) {
     add_operation(path, "get", capnp::Schema::from<message::KeyList>(),
-                  {"prefix", "cursor", "limit"});
+                  {"prefix", "cursor", "limit"})["responses"]["200"]["content"]
+        .erase(capnp_content_type);
     if (entity.public_state)
       add_watch(add_operation(path + "/{key}", "get", entity.state, {"key", "reads", "after"}));
     for (const auto& each : entity.handlers) {
@@ -256,11 +257,11 @@ class openapi_writer {
       auto& cancel = add_operation(call, "delete", each.reply, with_caller({"id", "Prefer"}));
       cancel["description"] = "Cancels an open request, and waits like a GET. Safe to repeat.";
       cancel["responses"]["202"] = post["responses"]["202"];
-      cancel["responses"]["200"] = {
-          {"description", "The reply, or the outcome `cancelled` if there is no reply."},
-          {"content", json_content({{"anyOf",
-                                     {schemas_.refer_to(each.reply, false),
-                                      reply_schema<message::HttpOutcome>()}}})}};
+      auto& last = cancel["responses"]["200"];
+      last["description"] = "The reply, or the outcome `cancelled` if there is no reply.";
+      last["content"].update(json_content(
+          {{"anyOf",
+            {schemas_.refer_to(each.reply, false), reply_schema<message::HttpOutcome>()}}}));
     }
   }
 
@@ -277,6 +278,7 @@ class openapi_writer {
     auto& operation = add_operation(path, "post", reply, parameters);
     operation["requestBody"] = {{"required", true},
                                 {"content", json_content(schemas_.refer_to(request, true))}};
+    operation["requestBody"]["content"][capnp_content_type] = openapi_node::object();
     return operation;
   }
 
@@ -297,6 +299,7 @@ class openapi_writer {
       operation["parameters"].push_back(openapi_reference("parameters", each));
     operation["responses"]["200"] = {{"description", "The reply."},
                                      {"content", json_content(schemas_.refer_to(reply, false))}};
+    operation["responses"]["200"]["content"][capnp_content_type] = openapi_node::object();
     for (const auto& [status, response] : document_["components"]["responses"].items())
       operation["responses"][status] = openapi_reference("responses", status);
     return operation;

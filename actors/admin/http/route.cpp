@@ -46,7 +46,7 @@ bool matches_path(std::string_view pattern, const http_request& request,
 bool is_selected_by(const route& row, const http_request& request) {
   if (row.has(route::by_first_parameter))
     return request.query.contains(std::string{row.parameters.front().name});
-  return !row.has(route::event_stream) || accepts_event_stream(request);
+  return !row.has(route::event_stream) || names_media_type(request, "Accept", "text/event-stream");
 }
 
 http_response no_route_response(const std::vector<route>& routes, const http_request& request) {

@@ -3,9 +3,9 @@
 #include <understudy/entity.hpp>
 
 #include "actors/application/entity/attempt_trace.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
-#include "runtime/service/unknown_fields.hpp"
 
 #include <algorithm>
 #include <cmath>

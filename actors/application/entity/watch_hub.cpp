@@ -39,7 +39,7 @@ constexpr unsigned ticks_per_keep_alive = 5;
 /// The values of Invoke.pageBytesMax for the second and the last attempt at a page. A byte of text
 /// or data takes up to six bytes of JSON, so a small page fits into an event even if it ends with a
 /// row of 1 MiB.
-constexpr std::uint32_t small_page_bytes = event_json_bytes_max / 6 - (1u << 20);
+constexpr std::uint32_t small_page_bytes = event_data_bytes_max / 6 - (1u << 20);
 constexpr std::uint32_t single_row_page_bytes = 1;
 
 duration times(duration unit, std::size_t count) {
@@ -379,7 +379,8 @@ class watch_hub final : public node_actor {
         watched_value{.bytes = std::move(result.reply), .index = result.index});
     const auto notified = is_done ? publish(read, value) : on_failure(read, result);
     // JSON can be far larger than the reply.
-    const auto bytes = std::max(value->bytes.size(), value->encoded ? value->encoded->size() : 0);
+    const auto bytes =
+        std::max(value->bytes.size(), value->events[0].size() + value->events[1].size());
 
     // If another node has served the read, the local commit hook may never report a change.
     read.is_remote = record.local_read_count() == read.local_reads;

@@ -18,8 +18,6 @@
 
 namespace understudy {
 
-/// Like the public to_json(). With HasMode::NON_DEFAULT, omits the fields that have their defaults.
-std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written);
 /// Encodes a struct like to_json(), but stops and returns nullopt as soon as the result exceeds
 /// `bytes_max`. JSON can be 48 times as large as the struct.
 std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
@@ -50,8 +48,18 @@ enum class unknown_fields { reject, skip };
 /// Like the public from_json(), which uses `reject`.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown);
 
-/// Parses a request of `type` into the root of `out`, like from_json(). Also fails if `text` omits
-/// a field that determines the record key of the request.
+/// Returns the document in the response body `text`, or an empty Reader if there is none.
+template <class Document>
+typename Document::Reader read_json(std::string_view text, capnp::MessageBuilder& arena) {
+  auto out = arena.initRoot<Document>();
+  return from_json(text, out, unknown_fields::skip) ? out.asReader() : typename Document::Reader{};
+}
+
+/// Fails unless each field that determines the record key of `request` is given. Propagates an
+/// exception that the service's key function throws for `request`.
+status check_key_fields(const service::request_type& type, capnp::AnyPointer::Reader request,
+                        const std::function<bool(const capnp::StructSchema::Field&)>& is_given);
+/// Parses a request of `type` into the root of `out`, with from_json() and check_key_fields().
 status request_from_json(std::string_view text, const service::request_type& type,
                          capnp::MessageBuilder& out);
 

@@ -19,13 +19,8 @@ namespace understudy {
 namespace {
 
 using json_format::data_encoding;
+using json_format::request_depth_max;
 using schema_field = capnp::StructSchema::Field;
-
-/// Leaves room for the messages that wrap a request, below Cap'n Proto's limit of 64 levels.
-constexpr std::size_t request_depth_max = 32;
-/// The two bytes {} become a struct of any size. Every other value takes at most 16 bytes more than
-/// its JSON text.
-constexpr std::size_t request_struct_bytes_max = 8u << 20;
 
 struct integer_range {
   std::int64_t min;
@@ -205,10 +200,9 @@ class json_decoder {
 
   /// Counts `count` structs against the limit, before they are allocated.
   bool charge(capnp::StructSchema schema, std::size_t count) {
-    const auto layout = schema.getProto().getStruct();
-    struct_bytes_ += count * sizeof(capnp::word) *
-                     (std::size_t{layout.getDataWordCount()} + layout.getPointerCount());
-    if (unknown_ == unknown_fields::skip || struct_bytes_ <= request_struct_bytes_max) return true;
+    struct_bytes_ += count * sizeof(capnp::word) * json_format::words_of(schema);
+    if (unknown_ == unknown_fields::skip || struct_bytes_ <= json_format::request_struct_bytes_max)
+      return true;
     return fail("the objects of the request exceed the limit of 8 MiB as Cap'n Proto structs");
   }
 
@@ -347,16 +341,16 @@ std::optional<capnp::DynamicValue::Reader> probe_value(capnp::Type type) {
   return std::nullopt;
 }
 
-/// Fails if `document` omits a field that determines the record key of `request`, which was decoded
-/// from `document`. Propagates an exception that the service's key function throws for `request`.
-status check_key_fields(const json_document& document, const service::request_type& type,
-                        capnp::AnyPointer::Reader request) {
+}  // namespace
+
+status check_key_fields(const service::request_type& type, capnp::AnyPointer::Reader request,
+                        const std::function<bool(const schema_field&)>& is_given) {
   if (!type.keys_of) return done{};
   const auto keys = type.keys_of(request).keys;
   for (const auto field : type.request.getNonUnionFields()) {
     const auto name = json_format::name_of(field);
     const auto probe = probe_value(field.getType());
-    if (!probe || has_member(document, name)) continue;
+    if (!probe || is_given(field)) continue;
     capnp::MallocMessageBuilder other;
     other.setRoot(request);
     other.getRoot<capnp::DynamicStruct>(type.request).set(field, *probe);
@@ -372,8 +366,6 @@ status check_key_fields(const json_document& document, const service::request_ty
   }
   return done{};
 }
-
-}  // namespace
 
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown) {
   const auto document = json_document::parse(
@@ -393,7 +385,9 @@ status request_from_json(std::string_view text, const service::request_type& typ
   const auto root = out.initRoot<capnp::DynamicStruct>(type.request);
   if (auto decoded = json_decoder{*document, unknown_fields::reject}.decode(root); !decoded)
     return decoded;
-  return check_key_fields(*document, type, out.getRoot<capnp::AnyPointer>().asReader());
+  return check_key_fields(type, out.getRoot<capnp::AnyPointer>(), [&](const auto& field) {
+    return has_member(*document, json_format::name_of(field));
+  });
 }
 
 }  // namespace understudy

@@ -49,8 +49,8 @@ void append_string(std::string_view text, std::string& out, std::size_t bytes_ma
 
 class json_encoder {
  public:
-  json_encoder(capnp::HasMode written, std::size_t bytes_max, bool is_document = false)
-      : written_(written), bytes_max_(bytes_max), is_document_(is_document) {}
+  explicit json_encoder(std::size_t bytes_max, bool is_document = false)
+      : bytes_max_(bytes_max), is_document_(is_document) {}
 
   std::string encode(capnp::DynamicStruct::Reader value) && {
     write_struct(value, 1);
@@ -66,26 +66,16 @@ class json_encoder {
     out_ += '{';
     for (const auto each : value.getSchema().getNonUnionFields())
       if (is_shown(value, each)) write_field(value, each, depth);
-    KJ_IF_MAYBE (member, value.which())
-      if (written_ == capnp::HasMode::NON_NULL || selects_member(*member) ||
-          is_shown(value, *member))
-        write_field(value, *member, depth);
+    KJ_IF_MAYBE (member, value.which()) write_field(value, *member, depth);
     out_ += '}';
-  }
-
-  /// Returns true for a member of a union that is not the union's default.
-  static bool selects_member(const field& member) {
-    return json_format::is_union_member(member) && member.getProto().getDiscriminantValue() != 0;
   }
 
   /// A null pointer is shown if the schema gives a default, because a Reader returns the default.
   bool is_shown(capnp::DynamicStruct::Reader parent, const field& each) const {
-    return parent.has(each, written_) || (written_ == capnp::HasMode::NON_NULL &&
-                                          each.getProto().getSlot().getHadExplicitDefault());
+    return parent.has(each) || each.getProto().getSlot().getHadExplicitDefault();
   }
 
   void write_field(capnp::DynamicStruct::Reader parent, const field& each, std::size_t depth) {
-    const auto start = out_.size();
     if (out_.back() != '{') out_ += ',';
     append_string(json_format::name_of(each), out_);
     out_ += ':';
@@ -96,9 +86,6 @@ class json_encoder {
       out_ += parent.get(each).as<capnp::Text>().cStr();
     else
       write_value(parent.get(each), json_format::encoding_of(each), depth);
-    if (written_ == capnp::HasMode::NON_DEFAULT && each.getProto().isGroup() &&
-        !selects_member(each) && out_.ends_with("{}"))
-      out_.resize(start);
   }
 
   void write_value(const capnp::DynamicValue::Reader& value, data_encoding encoding,
@@ -179,7 +166,6 @@ class json_encoder {
     if (out_.size() > bytes_max_) throw json_too_large{};
   }
 
-  capnp::HasMode written_;
   std::size_t bytes_max_;
   bool is_document_;  ///< See to_json_document().
   std::string out_;
@@ -187,23 +173,19 @@ class json_encoder {
 
 }  // namespace
 
-std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written) {
-  return json_encoder{written, SIZE_MAX}.encode(value);
-}
-
 std::string to_json(capnp::DynamicStruct::Reader value) {
-  return to_json(value, capnp::HasMode::NON_NULL);
+  return json_encoder{SIZE_MAX}.encode(value);
 }
 
 std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
                                            std::size_t bytes_max) try {
-  return json_encoder{capnp::HasMode::NON_NULL, bytes_max}.encode(value);
+  return json_encoder{bytes_max}.encode(value);
 } catch (const json_too_large&) {
   return std::nullopt;
 }
 
 std::string to_json_document(capnp::DynamicStruct::Reader value) {
-  return json_encoder{capnp::HasMode::NON_NULL, SIZE_MAX, true}.encode(value);
+  return json_encoder{SIZE_MAX, true}.encode(value);
 }
 
 std::string to_json(std::string_view text) {

@@ -14,6 +14,16 @@ namespace understudy::json_format {
 constexpr std::int64_t number_max = (std::int64_t{1} << 53) - 1;
 /// The deepest nesting of arrays and objects. Bounds the recursion of the encoder and the decoder.
 constexpr std::size_t depth_max = 128;
+/// Leaves room for the messages that wrap a request, below Cap'n Proto's limit of 64 levels.
+constexpr std::size_t request_depth_max = 32;
+/// The two bytes {} become a struct of any size. Every other value takes at most 16 bytes more than
+/// its JSON text.
+constexpr std::size_t request_struct_bytes_max = 8u << 20;
+
+inline std::size_t words_of(capnp::StructSchema schema) {
+  const auto layout = schema.getProto().getStruct();
+  return std::size_t{layout.getDataWordCount()} + layout.getPointerCount();
+}
 
 /// Returns the JSON name of a field or an enumerant, which $Json.name can change.
 template <class Member>

@@ -28,17 +28,17 @@ inline status name_caller(http_request& request, const principal& caller) {
   return done{};
 }
 
-/// Returns the POST request that sends `request_name` with the body `json` to an entity. If
+/// Returns the POST request that sends `request_name` with `body` to an entity. If
 /// `request_name` is empty, returns the GET request that reads the entity.
 inline http_request make_entity_request(const std::string& service, const std::string& entity,
                                         const std::string& key,
                                         const std::string& request_name = {},
-                                        std::string json = {}) {
+                                        std::string body = {}) {
   const bool fits_path = !key.empty() && key != "." && key != ".." &&
                          key.find_first_of(std::string{"/\0", 2}) == std::string::npos;
   http_request request{request_name.empty() ? "GET" : "POST",
                        "/api/v1/services/" + service + "/" + entity + "/" + (fits_path ? key : "-"),
-                       std::move(json)};
+                       std::move(body)};
   if (!request_name.empty()) request.path += "/" + request_name;
   if (!fits_path) request.query.emplace("key", key);
   return request;

@@ -36,7 +36,8 @@ kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& ho
     headers.add(kj::heapString(name.c_str()), kj::mv(text));
   }
   headers.set(kj::HttpHeaderId::HOST, kj::heapString(host.c_str()));
-  if (request.method == "POST") headers.set(kj::HttpHeaderId::CONTENT_TYPE, "application/json");
+  if (request.method == "POST" && !request.headers.contains("Content-Type"))
+    headers.set(kj::HttpHeaderId::CONTENT_TYPE, "application/json");
   return headers;
 }
 

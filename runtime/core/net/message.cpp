@@ -103,10 +103,10 @@ bool is_service_request(const http_request& request) {
   return path.starts_with(prefix) && path.find('/', prefix.size()) != std::string_view::npos;
 }
 
-bool accepts_event_stream(const http_request& request) {
-  const auto accept = request.headers.find("Accept");
-  return accept != request.headers.end() &&
-         accept->second.find("text/event-stream") != std::string::npos;
+bool names_media_type(const http_request& request, const char* header, std::string_view type) {
+  const auto found = request.headers.find(header);
+  return found != request.headers.end() &&
+         !std::ranges::search(found->second, type, {}, lower).empty();
 }
 
 http_headers login_challenge() {

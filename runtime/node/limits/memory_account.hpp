@@ -30,7 +30,7 @@ enum class memory_use {
   http_logins,          ///< Connections that must still log in.
   http_bodies,          ///< Request bodies, until the response.
   http_responses,       ///< Unsent responses and events.
-  json_replies,         ///< Replies that wait for their conversion to JSON.
+  json_replies,         ///< Replies that wait to be encoded for HTTP.
   frontend_handshakes,  ///< Like `http_handshakes`, for a frontend such as the Redis port.
   frontend_logins,      ///< Like `http_logins`.
   frontend_buffers,     ///< The input, output and sessions of a frontend's clients.

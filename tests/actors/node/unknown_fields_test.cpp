@@ -2,9 +2,9 @@
 #include <understudy/plain_actor.hpp>
 #include <understudy/testing.hpp>
 
-#include "runtime/core/json/json.hpp"
+#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/service/unknown_fields.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 
 #include <gmock/gmock.h>
@@ -94,13 +94,14 @@ TEST(UnknownFields, AreNotFoundInAnOlderRequest) {
             "");
 }
 
-TEST(UnknownFields, AtTheirDefaultsCanBeOmittedFromJson) {
-  capnp::MallocMessageBuilder newer;
-  newer.initRoot<New>().initItem().setId(1);
-  const auto json = us::to_json(newer.getRoot<New>().asReader(), capnp::HasMode::NON_DEFAULT);
-  capnp::MallocMessageBuilder older;
-  ASSERT_TRUE(us::from_json(json, older.initRoot<Old>())) << json;
-  EXPECT_EQ(older.getRoot<Old>().getItem().getId(), 1);
+TEST(UnknownFields, PassTheHttpApiOnlyAtTheirDefaults) {
+  capnp::MallocMessageBuilder newer, older;
+  auto request = newer.initRoot<New>();
+  request.initLabels(2)[1].setText("b");
+  ASSERT_TRUE(us::from_capnp(us::to_bytes(newer), older.initRoot<Old>()));
+  EXPECT_STREQ(older.getRoot<Old>().getLabels()[1].cStr(), "b");
+  request.getLabels()[1].setHidden(true);
+  EXPECT_FALSE(us::from_capnp(us::to_bytes(newer), older.initRoot<Old>()));
 }
 
 /// A cluster whose nodes start with version 1.

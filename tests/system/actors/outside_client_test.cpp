@@ -2,7 +2,9 @@
 // for the responses that a real node does not give on demand.
 #include <understudy/client.hpp>
 
+#include "messages/text.hpp"
 #include "runtime/client/responses.hpp"
+#include "runtime/core/net/capnp_body.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "tests/support/scoped_variable.hpp"
@@ -11,6 +13,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <kj/encoding.h>
 
 #include <atomic>
 #include <csignal>
@@ -97,7 +100,8 @@ struct reports {
 };
 
 /// Answers one request per connection with the next of `responses`, then closes the connection. An
-/// empty response closes the connection without an answer.
+/// empty response closes the connection without an answer. The body of an Add ends with a zero
+/// word.
 class scripted_server {
  public:
   explicit scripted_server(std::vector<std::string> responses) {
@@ -114,7 +118,9 @@ class scripted_server {
         if (peer.get() < 0) break;
         auto& request = received_.emplace_back();
         for (std::string part; !(part = receive_raw(peer)).empty();)
-          if ((request += part).ends_with(request.starts_with("GET") ? "\r\n\r\n" : "}")) break;
+          if ((request += part)
+                  .ends_with(request.starts_with("GET") ? "\r\n\r\n" : std::string(8, '\0')))
+            break;
         send_raw(peer, response);
       }
     });
@@ -138,6 +144,12 @@ class scripted_server {
 
 std::string json_response(int status, const std::string& body) {
   return serialize_http(http_response{status, body});
+}
+
+http_response count_response(std::int64_t value, http_headers headers = {}) {
+  capnp::MallocMessageBuilder arena;
+  arena.initRoot<tally::Count>().setValue(value);
+  return {200, to_bytes(arena), capnp_content_type, std::move(headers)};
 }
 
 std::string directory_response(const std::string& replication) {
@@ -296,7 +308,7 @@ struct counting_node {
                                 R"("replication":"leader-follower","any_node":true}]})"});
       ++calls;
       const auto* reason = next_rejection.exchange(nullptr);
-      reply.send(reason ? http_failure(503, "rejected", reason, "") : http_response{200, "{}"});
+      reply.send(reason ? http_failure(503, "rejected", reason, "") : count_response(0));
     });
   }
   std::string address() const { return "127.0.0.1:" + std::to_string(server->port()); }
@@ -498,7 +510,7 @@ TEST_F(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
 
 TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
   const auto busy = json_response(503, R"({"outcome":"rejected","reason":"overloaded","text":""})");
-  const auto reply = json_response(200, R"({"value":5,"newField":[1]})");
+  const auto reply = serialize_http(count_response(5));
   for (const auto* replication : {"none", "leaderless"})
     for (const auto& doubt :
          {std::string{}, reply.substr(0, reply.size() - 3), json_response(502, "Bad Gateway")}) {
@@ -508,9 +520,21 @@ TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
     }
 }
 
+TEST_F(OutsideClient, SendsCapnProtoAndChecksTheReply) {
+  auto reply = count_response(5);
+  reply.body[8] = 40;  // The root now points beyond the message.
+  scripted_server server{{directory_response("leader-follower"), serialize_http(reply)}};
+  const auto result = add_at(server);
+  EXPECT_EQ(result.outcome(), outcome_kind::unknown);
+  EXPECT_THAT(result.error_message(), HasSubstr("the reply is not a valid Count"));
+  EXPECT_THAT(
+      server.requests().back(),
+      testing::AllOf(HasSubstr("Content-Type: application/x-capnp"), Not(HasSubstr("json"))));
+}
+
 TEST_F(OutsideClient, RefusesTheOptionsThatAPatternCannotKeep) {
   const auto error = [](const char* replication, const submit_options& options) {
-    scripted_server server{{directory_response(replication), json_response(200, "{}")}};
+    scripted_server server{{directory_response(replication), serialize_http(count_response(0))}};
     return add_at(server, options).error_message();
   };
   EXPECT_THAT(error("none", {.idempotency_key = 7}), HasSubstr("is not replicated"));
@@ -523,8 +547,8 @@ TEST_F(OutsideClient, RefusesTheOptionsThatAPatternCannotKeep) {
 
 TEST_F(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {
   const http_headers headers{{"Understudy-Index", "12"}, {"Understudy-Age-Ms", "30"}};
-  scripted_server server{{directory_response("leader-follower"),
-                          serialize_http(http_response{.body = "{}", .headers = headers})}};
+  scripted_server server{
+      {directory_response("leader-follower"), serialize_http(count_response(0, headers))}};
   const auto result = add_at(server, {.reads = {.mode = read_policy::kind::bounded,
                                                 .staleness = 50ms,
                                                 .min_index = log_index{9}}});
@@ -539,13 +563,15 @@ TEST_F(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
       std::string{
           R"({"services":[{"name":"kv","entities":[{"name":"c","public_state":true,"class":")"} +
           typeid(tally::counter).name() + "\"}]}]}");
-  const auto stream = [](const char* events) {
+  const auto stream = [](const std::string& events) {
     return serialize_http(http_response{200, events, "text/event-stream"});
   };
-  scripted_server first{
-      {directory,
-       stream("data: {\"value\":1}\n\nevent: stale\ndata: {}\n\ndata: {\"value\":2}\n\n")}};
-  scripted_server second{{stream("data: {\"value\":3}\n\n")}};
+  const auto event = [](std::int64_t value) {
+    return "data: " + std::string{kj::encodeBase64(data_of(count_response(value).body)).cStr()} +
+           "\n\n";
+  };
+  scripted_server first{{directory, stream(event(1) + "event: stale\ndata: {}\n\n" + event(2))}};
+  scripted_server second{{stream(event(3))}};
   reports seen;
   auto outside = client::from_addresses({first.address, second.address}, {.timeout = 1h});
   outside.watch(visits, seen.watcher());

@@ -53,6 +53,7 @@ def test_document(cluster):
     path = "/api/v1/services/orders/product/{key}/Restock"
     status, error = cluster.request("a", "POST", path.format(key="tea"), {}, {"Content-Encoding": "gzip"})
     check((status, is_valid(error, document["paths"][path]["post"]["responses"]["default"])), (415, True), "an error of HTTP")
+    assert "application/x-capnp" in document["paths"][path]["post"]["requestBody"]["content"], "Cap'n Proto is not described"
     assert not any("Reserve" in path or "partners" in path for path in document["paths"]), "a private message is described"
 
 

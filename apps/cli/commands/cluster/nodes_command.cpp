@@ -287,9 +287,8 @@ int control_moves(const cluster_config& config, const std::string& action) {
   if (!response) return report_failure(no_node_responds(response.error()).text);
   if ((*response).status != 200) return report_failure(explanation_in(*response));
   capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::NodeCommandReply>();
-  if (from_json((*response).body, reply, unknown_fields::skip))
-    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  const auto reply = read_json<message::NodeCommandReply>((*response).body, arena);
+  warn_of_nodes_behind(read_names(reply.getBehind()));
   if (action == "resume")
     print_line("the moves continue; follow them with: nodes list");
   else

@@ -229,7 +229,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
       reject(431, "the path has more than 1,024 encoded slashes");
     std::string{}.swap(target_);
     is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
-               accepts_event_stream(request);
+               names_media_type(request, "Accept", "text/event-stream");
   }
 
   std::size_t on_body_impl(text data, error_code&) override {

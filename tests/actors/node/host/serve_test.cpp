@@ -3,6 +3,7 @@
 #include <understudy/client.hpp>
 #include <understudy/embedded.hpp>
 
+#include "messages/text.hpp"
 #include "runtime/core/net/message.hpp"
 #include "runtime/live/net/free_ports.hpp"
 #include "tests/actors/application/entity/flows.hpp"
@@ -11,6 +12,7 @@
 #include "tests/support/waiting.hpp"
 
 #include <gmock/gmock.h>
+#include <kj/encoding.h>
 
 #include <future>
 
@@ -97,6 +99,17 @@ class served_node {
 
 constexpr const char* patient = "[timing]\nrequest_timeout_ms = 60000";
 const headers event_stream{{"Accept", "text/event-stream"}};
+const headers capnp_body{{"Content-Type", "application/x-capnp"}};
+const headers capnp_reply{{"Accept", "application/x-capnp"}};
+
+std::string item_message(std::uint64_t value) {
+  capnp::MallocMessageBuilder arena;
+  arena.initRoot<Item>().setValue(value);
+  return us::to_bytes(arena);
+}
+std::string base64_of(const std::string& bytes) {
+  return kj::encodeBase64(us::data_of(bytes)).cStr();
+}
 
 us::served_request get(const std::string& path, headers added = {}) {
   return {"GET", "/api/v1/services/flows/" + path, std::move(added)};
@@ -191,6 +204,12 @@ TEST_P(HttpCases, HaveTheSameStatusBodyAndHeaders) {
       {post("till/k/Work"), 500, "internal error"},
       {post("till/k/Item", R"({"valu":1})"), 400, "valu"},
       {post("till/k/Item", "{"), 400, "error"},
+      {post("till/k/Item", item_message(13), capnp_body), 422, "13 is unlucky"},
+      {post("till/k/Item", "", capnp_body), 400, "one unpacked Cap'n Proto message"},
+      {post("till/k/Item", R"({"value":4})", capnp_body), 400, "Cap'n Proto message"},
+      {get("till/k/Page?request=%25", capnp_body), 400, "Cap'n Proto message"},
+      {get("till/k/Page", capnp_body), 200, R"("text":"k for)"},
+      {get("till/absent", capnp_reply), 404, R"("exists":false)"},
       {post("till/k/Item?dry_run=true"), 400, "unknown parameter"},
       {post("till/k/Item?reads=local"), 400, "notReadOnly"},
       {post("till/k/Item", "{}", {{"idempotency-key", ""}}), 400, "must not be empty"},
@@ -234,6 +253,22 @@ TEST_P(HttpCases, ConvertNumbersAndLargeMessages) {
   EXPECT_EQ(send(post(path + "/Item", large)).body, R"({"value":"9007199254740996"})");
   EXPECT_EQ(send(post(path + "/Fill", R"({"count":100000})")).status, 200);
   EXPECT_GT(send(get(path)).body.size(), 100'000u);
+}
+
+TEST_P(HttpCases, ChooseTheEncodingsOfRequestsRepliesAndEventsSeparately) {
+  const auto path = "till/" + own("binary");
+  const auto json_events = open_stream(get(path, event_stream));
+  const auto capnp_events =
+      open_stream(get(path, {{"Accept", "text/event-stream, Application/X-Capnp"}}));
+  EXPECT_THAT(read_until(capnp_events, "data: null\n\n"), HasSubstr("data: null\n\n"));
+  EXPECT_EQ(send(post(path + "/Item", item_message(4), capnp_body)).body, R"({"value":4})");
+  const auto reply = send(post(path + "/Item", R"({"value":1})", capnp_reply));
+  ASSERT_EQ(reply.content_type, "application/x-capnp");
+  ASSERT_EQ(reply.body, item_message(5));
+  EXPECT_EQ(send(get(path, capnp_reply)).body, item_message(5));
+  const auto last = "data: " + base64_of(item_message(5)) + "\n\n";
+  EXPECT_THAT(read_until(capnp_events, last), HasSubstr(last));
+  EXPECT_THAT(read_until(json_events, "5}\n\n"), HasSubstr("data: {\"value\":5}\n\n"));
 }
 
 TEST_P(HttpCases, ExecuteOneIdempotencyKeyOnceAcrossAllWays) {

@@ -1,6 +1,7 @@
 // Unit tests for the conversion between JSON and Cap'n Proto messages: exact 64-bit integers,
 // binary data, escapes and error messages.
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/net/capnp_body.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>
@@ -208,7 +209,13 @@ TEST(Json, WritesWhatItHasRead) {
     parsed p{"{" + member + "}"};
     ASSERT_TRUE(p.outcome) << p.error();
     EXPECT_THAT(understudy::to_json(p.value()), testing::HasSubstr(member));
-    EXPECT_EQ(understudy::to_json(p.value(), capnp::HasMode::NON_DEFAULT), "{" + member + "}");
+    if (member == R"("color":7)") continue;  // A request has no unknown enumerant.
+    capnp::MallocMessageBuilder arena;
+    auto copy = arena.initRoot<Everything>();
+    ASSERT_TRUE(understudy::from_capnp(*understudy::to_bounded_capnp(p.value(), 4096), copy));
+    EXPECT_TRUE(capnp::canonicalize(copy.asReader()).asBytes() ==
+                capnp::canonicalize(p.value()).asBytes())
+        << member;
   }
 }
 

@@ -1,4 +1,4 @@
-#include "runtime/service/unknown_fields.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 
 #include <algorithm>
 #include <cstdint>

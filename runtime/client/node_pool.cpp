@@ -192,21 +192,9 @@ kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& r
   if (!node.identity.empty()) request.headers["Understudy-Node"] = node.identity;
   if (const auto& login = access_.credentials.authorization(); !login.empty())
     request.headers["Authorization"] = login;
-  auto started =
-      at.link->http->request(request.method == "POST" ? kj::HttpMethod::POST : kj::HttpMethod::GET,
-                             encode_target(request).c_str(),
-                             kj_headers_of(request, to_string(node.admin)), request.body.size());
+  auto response = send_http_request(*at.link->http, request, to_string(node.admin), at.body);
   at.is_sent = true;
-  // A failed write is ignored, because a node may reject a request before reading the body.
-  auto writing = request.body.empty()
-                     ? kj::Promise<void>{kj::READY_NOW}
-                     : started.body->write(request.body.data(), request.body.size());
-  return started.response
-      .then([&at](kj::HttpClient::Response head) {
-        at.body = kj::mv(head.body);
-        return make_response_head(head.statusCode, *head.headers);
-      })
-      .attach(writing.attach(kj::mv(started.body)).eagerlyEvaluate([](kj::Exception&&) {}));
+  return response;
 }
 
 kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head) {

@@ -71,7 +71,7 @@ void live_node::stop() {
     links_ = nullptr;
   }
   if (heartbeat_) heartbeat_->stop();  // After the link broker, which calls the heartbeat.
-  dialer_.reset();
+  io_.reset();
   // Release the executor and the disk explicitly, because a pending timer may keep the node's
   // context alive for a while.
   if (executor_) executor_->finish();
@@ -109,8 +109,9 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->listeners = std::move(*listeners);
   setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
-  dialer_ = std::make_unique<dialer>(local_addresses_of(setup->listeners));
-  setup->threads = dialer_.get();
+  setup->dialing.local = local_addresses_of(setup->listeners);
+  io_ = std::make_unique<io_thread>();
+  setup->io = io_.get();
   auto& backend = system_.actors().middleman().backend();
   caf::actor_config config{&backend};
   links_ = system_.actors().spawn_class<link_broker, caf::no_spawn_options>(config, setup);

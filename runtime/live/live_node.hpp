@@ -20,7 +20,7 @@
 namespace understudy {
 
 class certificate_monitor;
-class dialer;
+class io_thread;
 class live_disk;
 class live_executor;
 class live_busy_heartbeat;
@@ -75,7 +75,7 @@ class live_node {
   std::shared_ptr<live_busy_heartbeat> heartbeat_;
   std::unique_ptr<certificate_monitor> certificate_monitor_;
   caf::actor links_;
-  std::unique_ptr<dialer> dialer_;
+  std::unique_ptr<io_thread> io_;
   std::jthread users_reloader_;
   std::jthread watchdog_;
 };

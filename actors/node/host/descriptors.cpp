@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <sys/eventfd.h>
 #include <sys/signalfd.h>
-#include <sys/timerfd.h>
 #include <system_error>
 #include <unistd.h>
 
@@ -55,13 +54,6 @@ void add_unless_handled(sigset_t& set, int number) {
   sigaction(number, &current, nullptr);
 }
 
-void set_timer(int fd, std::chrono::milliseconds delay) {
-  itimerspec when{};
-  when.it_value.tv_sec = delay.count() / 1000;
-  when.it_value.tv_nsec = delay.count() % 1000 * 1'000'000;
-  timerfd_settime(fd, 0, &when, nullptr);
-}
-
 }  // namespace
 
 signal_queue::signal_queue(std::initializer_list<int> extra_signals)
@@ -94,8 +86,11 @@ std::optional<received_signal> signal_queue::next() {
   const bool by_terminal =
       info.ssi_code == SI_KERNEL || info.ssi_pid == static_cast<std::uint32_t>(getsid(0));
   const bool closed = number == SIGHUP && by_terminal && had_terminal_ && !has_terminal();
-  return received_signal{number, closed || number == SIGTERM || number == SIGINT ||
-                                     number == SIGQUIT || number == SIGPWR};
+  if (!closed && number != SIGTERM && number != SIGINT && number != SIGQUIT && number != SIGPWR)
+    return received_signal{number, false};
+  const auto now = std::chrono::steady_clock::now();
+  if (!first_shutdown_at_) first_shutdown_at_ = now;
+  return received_signal{number, true, now - *first_shutdown_at_ >= std::chrono::milliseconds{500}};
 }
 
 std::string signal_text(int signal) {
@@ -106,35 +101,15 @@ std::string ignored_signal_text(int signal) {
   return signal_text(signal) + " is ignored: a node reads its configuration when it starts";
 }
 
-timer::timer()
-    : fd_(checked_fd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK), "timerfd")) {}
-
-void timer::arm(std::chrono::milliseconds delay) {
-  set_timer(fd_.get(), std::max(delay, std::chrono::milliseconds{1}));
-}
-
-void timer::disarm() {
-  set_timer(fd_.get(), std::chrono::milliseconds{0});
-}
-
-bool timer::expired() {
-  std::uint64_t count = 0;
-  return read(fd_.get(), &count, sizeof count) == static_cast<ssize_t>(sizeof count);
-}
-
 wakeup::wakeup() : fd_(checked_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {}
 
 void wakeup::notify() const {
-  std::uint64_t one = 1;
-  // The write fails only if the eventfd is already readable.
-  [[maybe_unused]] auto written = write(fd_.get(), &one, sizeof one);
+  (void)eventfd_write(fd_.get(), 1);
 }
 
-std::pair<owned_socket, owned_socket> make_pipe() {
-  int ends[2] = {-1, -1};
-  if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
-    throw std::system_error{errno, std::generic_category(), "pipe"};
-  return {owned_socket{ends[0]}, owned_socket{ends[1]}};
+void wakeup::clear() const {
+  eventfd_t count = 0;
+  (void)eventfd_read(fd_.get(), &count);
 }
 
 }  // namespace understudy

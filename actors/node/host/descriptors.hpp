@@ -1,5 +1,5 @@
 #pragma once
-/// RAII wrappers for the file descriptors that expose signals and timers to poll(). Only the
+/// RAII wrappers for the file descriptors that deliver signals and wakeups. Only the
 /// threads that start and stop nodes use these classes; actors do not.
 ///
 /// Functions that create a descriptor throw std::system_error on failure.
@@ -11,7 +11,6 @@
 #include <initializer_list>
 #include <optional>
 #include <string>
-#include <utility>
 
 namespace understudy {
 
@@ -20,6 +19,9 @@ struct received_signal {
   /// True for SIGTERM, SIGINT, SIGQUIT, SIGPWR, and a SIGHUP from a closed terminal. Nodes ignore
   /// all other signals, so that a SIGHUP from log rotation does not stop the service.
   bool requests_shutdown;
+  /// True for a further request to shut down, at least 500 ms after the first. Process managers and
+  /// `timeout` send the same signal twice in quick succession, which is not deliberate.
+  bool is_repeated = false;
 };
 
 /// Receives the signals that would otherwise terminate the process, through a signalfd. The
@@ -41,6 +43,7 @@ class signal_queue {
  private:
   owned_socket fd_;
   bool had_terminal_;
+  std::optional<std::chrono::steady_clock::time_point> first_shutdown_at_;
 };
 
 /// Formats a signal number, for example as "signal 1 (Hangup)".
@@ -48,37 +51,16 @@ std::string signal_text(int signal);
 /// Returns the log message for a signal that a node ignores.
 std::string ignored_signal_text(int signal);
 
-/// The minimum delay after which a second shutdown signal counts as deliberate. Process managers
-/// and `timeout` send the same signal twice in quick succession.
-constexpr std::chrono::milliseconds second_signal_delay{500};
-
-/// A one-shot timer whose descriptor becomes readable on expiry.
-class timer {
- public:
-  timer();
-  int fd() const { return fd_.get(); }
-  void arm(std::chrono::milliseconds delay);
-  void disarm();
-  /// Returns true if the timer has expired since the previous call.
-  bool expired();
-
- private:
-  owned_socket fd_;
-};
-
-/// An eventfd that lets any thread wake up a poll() call. The descriptor stays readable after
-/// notify().
+/// An eventfd that any thread can make readable, until clear().
 class wakeup {
  public:
   wakeup();
   int fd() const { return fd_.get(); }
   void notify() const;
+  void clear() const;
 
  private:
   owned_socket fd_;
 };
-
-/// Creates a non-blocking, close-on-exec pipe. Returns the read end and the write end.
-std::pair<owned_socket, owned_socket> make_pipe();
 
 }  // namespace understudy

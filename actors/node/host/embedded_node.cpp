@@ -4,6 +4,7 @@
 
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/entity_setup.hpp"
+#include "actors/node/host/descriptors.hpp"
 #include "actors/node/host/embedded_transport.hpp"
 #include "actors/node/host/join_procedure.hpp"
 #include "actors/node/host/node_configuration.hpp"
@@ -13,7 +14,6 @@
 #include "runtime/core/net/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/local_http_server.hpp"
-#include "runtime/live/net/join/frame_stream.hpp"
 
 #include <openssl/crypto.h>
 
@@ -158,7 +158,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   int request_descriptor() const override { return is_stopping_ ? -1 : stop_requested_.fd(); }
   bool take_stop_request(const event_logger&) override {
-    return is_cancelled(request_descriptor()) && !std::exchange(is_stopping_, true);
+    return is_readable_within({}, request_descriptor()) && !std::exchange(is_stopping_, true);
   }
   void on_up() override {
     const std::lock_guard lock{mutex_};

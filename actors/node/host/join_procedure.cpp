@@ -8,7 +8,6 @@
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
-#include "runtime/live/net/join/frame_stream.hpp"
 #include "runtime/live/net/join/join_client.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
@@ -78,13 +77,14 @@ class join_procedure {
   result<cluster_config> run(std::chrono::seconds timeout, const warning_sink& warn) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     // A timeout of 0 means one complete attempt with each seed.
-    if (timeout.count() > 0) cancel_ = start_timer(timeout);
+    if (timeout.count() > 0) cancel_at_ = deadline;
     failure best;
     for (bool is_first = true;; is_first = false) {
       for (const auto& seed : own_.seeds) {
         auto joined = join_through(seed);
         if (joined || joined.error().code != errc::unreachable) return joined;
-        if (is_cancelled(cancel_.get())) return best.text.empty() ? timed_out(seed) : best;
+        if (std::chrono::steady_clock::now() >= cancel_at_)
+          return best.text.empty() ? timed_out(seed) : best;
         // The reply of a node explains more than a refused connection.
         if (best.text.empty() || has_reached_node_) best = joined.error();
         if (is_first && &seed != &own_.seeds.back())
@@ -160,7 +160,7 @@ class join_procedure {
   }
 
   result<cluster_config> join_through(const endpoint& seed) {
-    const auto preview = preview_join(seed, request_, cancel_.get());
+    const auto preview = preview_join(seed, request_, cancel_at_);
     has_reached_node_ = static_cast<bool>(preview);
     auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
     if (!config) return config;
@@ -175,7 +175,7 @@ class join_procedure {
     request_.room = {
         rules::memory_room({.limit = node_memory_limit(node.memory_max, available_memory(), 1)}),
         {storage_.space(), disk_limit::log_reserve_of(*config)}};
-    const auto joined = commit_join(seed, request_, cancel_.get());
+    const auto joined = commit_join(seed, request_, cancel_at_);
     if (!joined) return joined.error();
     status stored = claim_directory(storage_, config->name, node.name);
     if (stored && !request_.token_secret.empty())
@@ -191,7 +191,7 @@ class join_procedure {
   live_disk& storage_;
   std::string key_;
   join_request request_;
-  owned_socket cancel_;            ///< Becomes readable at the end of the timeout.
+  std::chrono::steady_clock::time_point cancel_at_ = std::chrono::steady_clock::time_point::max();
   bool has_reached_node_ = false;  ///< True if the last seed has answered the preview.
 };
 

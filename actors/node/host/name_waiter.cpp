@@ -2,7 +2,7 @@
 
 #include "actors/admin/http/admin_responses.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/live/net/io_loop.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 
@@ -60,9 +60,12 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
 }
 
 status name_waiter::check(const awaited_name& name) const {
-  const auto resolved =
-      resolve_addresses(name.address, name.label, shutdown_.owner().request_descriptor());
-  if (!resolved) return resolved.error();
+  const auto resolved = run_with_io_loop([&](io_loop& io) {
+    const int stop_request = shutdown_.owner().request_descriptor();
+    io.interrupt_at(io.when_readable(stop_request), silent_name_server_text);
+    return io.wait(look_up(name.address));
+  });
+  if (!resolved) return unresolved_address(name.address, name.label, resolved.error());
   if (!name.is_local) return done{};
   if (const auto warning = loopback_warning(name.label, name.address, *resolved))
     log_->write(severity::warning, "listens_on_loopback", {{"reason", *warning}});

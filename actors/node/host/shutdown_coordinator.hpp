@@ -12,7 +12,9 @@
 #include <caf/actor.hpp>
 
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <vector>
 
 namespace understudy {
@@ -30,31 +32,38 @@ class shutdown_coordinator {
   /// Registers a node and the root supervisor of the node's actors.
   void add(node_ptr node, const caf::actor& root);
   /// Returns a thread-safe function that stops the nodes, and makes wait() return start_again_code.
-  std::function<void()> restart_trigger() const {
-    return [requested = restart_requested_] { requested->notify(); };
-  }
-  /// Blocks until all nodes have exited. If the callback `is_starting` is set, calls the callback
-  /// every 10 ms until the callback returns false. Returns the process exit code: 0 after a
-  /// graceful shutdown, otherwise 1.
-  int wait(const std::function<bool()>& is_starting = {});
+  std::function<void()> restart_trigger() const;
+  /// Blocks until all nodes have exited. Calls `is_starting` every 10 ms until it returns false.
+  /// Returns the process exit code: 0 after a graceful shutdown, otherwise 1.
+  int wait(const std::function<bool()>& is_starting);
 
  private:
-  struct watched_node;
+  struct watched_node {
+    node_ptr node;
+    caf::actor root;  ///< May be the only strong reference to the actor.
+  };
+  /// What the actors' thread has reported.
+  struct reports {
+    std::map<std::size_t, std::string> exits;  ///< The exit reasons by position in `nodes_`.
+    bool wants_restart = false;
+  };
+  struct mailbox {
+    std::mutex mutex;
+    reports content;
+    wakeup changed;
+  };
 
-  void take_stop_request();
-  void on_timer();
-  void stop_all(caf::exit_reason reason);
-  bool all_exited();
+  /// Waits up to `limit` for a report or a request of the owner, and updates the last two members.
+  void await_news(std::chrono::milliseconds limit);
+  void report_failure();
+  /// Sends the nodes an exit message. Returns false if they have not exited in time.
+  bool stop_all(caf::exit_reason reason);
 
   node_owner& owner_;
-  timer timer_;
-  std::vector<std::shared_ptr<watched_node>> nodes_;
-  std::shared_ptr<wakeup> restart_requested_ = std::make_shared<wakeup>();
-  bool restarting_ = false;
+  std::vector<watched_node> nodes_;
+  std::shared_ptr<mailbox> mailbox_ = std::make_shared<mailbox>();
+  reports seen_;
   bool is_stop_requested_ = false;
-  bool stopping_ = false;
-  bool killing_ = false;
-  bool failed_ = false;
 };
 
 }  // namespace understudy

@@ -19,9 +19,9 @@ namespace understudy {
 
 namespace {
 
-/// Stops the nodes on a shutdown signal, such as SIGINT or SIGTERM. A second signal ends the
-/// process immediately, unless it arrives within second_signal_delay of the first. Construct the
-/// owner before any thread starts, because the constructor blocks the process's signals.
+/// Stops the nodes on a shutdown signal, such as SIGINT or SIGTERM. A repeated signal ends the
+/// process immediately. Construct the owner before any thread starts, because the constructor
+/// blocks the process's signals.
 class process_owner final : public node_owner {
  public:
   /// `ready_fd` is run_options::ready_fd. If a launcher has passed that descriptor, a second signal
@@ -39,7 +39,6 @@ class process_owner final : public node_owner {
  private:
   service_notifier notifier_;
   signal_queue signals_;
-  timer second_signal_timer_;  ///< Started by the first shutdown signal.
   int ready_fd_;
   bool is_signalled_ = false;
 };
@@ -49,10 +48,10 @@ bool process_owner::take_stop_request(const event_logger& log) {
   while (const auto received = signals_.next())
     if (!received->requests_shutdown)
       log(ignored_signal_text(received->number));
-    else if (!std::exchange(is_signalled_, true))
-      second_signal_timer_.arm(second_signal_delay);
-    else if (ready_fd_ < 0 && second_signal_timer_.expired())
+    else if (received->is_repeated && ready_fd_ < 0)
       std::_Exit(exit_failed);
+    else
+      is_signalled_ = true;
   return is_signalled_ && !was_signalled;
 }
 

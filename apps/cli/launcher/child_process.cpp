@@ -16,6 +16,14 @@ namespace {
 constexpr int child_ready_fd = 3;
 constexpr std::size_t read_chunk_bytes = 16384;
 
+/// Creates a non-blocking, close-on-exec pipe. Returns the read end and the write end.
+std::pair<owned_socket, owned_socket> make_pipe() {
+  int ends[2] = {-1, -1};
+  if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
+    throw std::system_error{errno, std::generic_category(), "pipe"};
+  return {owned_socket{ends[0]}, owned_socket{ends[1]}};
+}
+
 [[noreturn]] void fail_in_child(const char* step) {
   const char* reason = std::strerror(errno);
   for (const char* text : {step, ": ", reason, "\n"})
@@ -69,18 +77,12 @@ bool child_process::read_output(std::string& out) {
   out.resize(size + read_chunk_bytes);
   auto bytes_read = read(output_.get(), out.data() + size, read_chunk_bytes);
   out.resize(size + static_cast<std::size_t>(bytes_read > 0 ? bytes_read : 0));
-  if (bytes_read > 0) return true;
-  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return true;
-  output_ = {};
-  return false;
+  return bytes_read > 0 || (bytes_read < 0 && errno == EAGAIN);
 }
 
 bool child_process::read_ready() {
   char byte = 0;
-  auto bytes_read = read(ready_.get(), &byte, 1);
-  if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR)) return false;
-  ready_ = {};
-  return bytes_read == 1;
+  return read(ready_.get(), &byte, 1) == 1;
 }
 
 void child_process::signal(int number) const {

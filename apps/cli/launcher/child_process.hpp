@@ -23,13 +23,11 @@ class child_process {
   static child_process start(const std::vector<std::string>& arguments);
 
   child_process() = default;
-  bool is_running() const { return pid_ > 0; }
-  pid_t pid() const { return pid_; }
   int output_fd() const { return output_.get(); }
   int ready_fd() const { return ready_.get(); }
 
   /// Appends the available output of the child to `out`. Returns false at the end of the output or
-  /// on a read error.
+  /// on a read error. Does not block.
   bool read_output(std::string& out);
   /// Reads the readiness pipe. Returns true if the child has reported that it is ready.
   bool read_ready();

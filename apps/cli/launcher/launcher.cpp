@@ -2,18 +2,21 @@
 
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/launcher/child_process.hpp"
+#include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/live/net/io_loop.hpp"
+#include "runtime/live/output/line_output.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <csignal>
+#include <list>
 #include <sys/wait.h>
-#include <system_error>
-#include <unistd.h>
 
 namespace understudy {
 
@@ -60,7 +63,179 @@ bool is_former_member(const std::string& data) {
   return !member && member.error().code == errc::wrong_owner;
 }
 
+class launcher {
+ public:
+  launcher(io_loop& io, const launch_plan& plan) : io_(io), plan_(plan) {}
+
+  int run(signal_queue& signals) {
+    for (const auto& line : plan_.banner) print_line(line);
+    for (const auto& node : plan_.nodes) children_.push_back({node});
+    for (auto& c : children_)
+      if (!c.node.waits_for_first) start(c);
+    while (!all_exited()) {
+      io_.wait(io_.when_readable(signals.fd()));
+      while (const auto received = signals.next()) on_signal(*received);
+    }
+    return exit_code_;
+  }
+
+ private:
+  enum class phase { waiting, running, backing_off, exited };
+  struct child {
+    const launch_plan::node& node;
+    phase state = phase::waiting;
+    bool was_ready = false;
+    unsigned failures = 0;  ///< The number of consecutive failures of this child process.
+    child_process process = {};
+    line_splitter lines = {};
+    kj::Promise<void> output = nullptr;     ///< Reads from `process`.
+    kj::Promise<void> readiness = nullptr;  ///< Likewise.
+    kj::Promise<void> alarm = nullptr;      ///< Resets `failures`, restarts the child, or kills it.
+  };
+
+  /// Runs `task` until the returned promise is replaced. An exception ends the launcher.
+  kj::Promise<void> in_background(kj::Promise<void> task) {
+    return task.eagerlyEvaluate([this](kj::Exception&& error) { io_.spawn(kj::mv(error)); });
+  }
+  void set_alarm(child& c, milliseconds delay, std::function<void()> action) {
+    c.alarm = in_background(io_.after(delay).then(std::move(action)));
+  }
+
+  void print_line(const std::string& text) { output_.write(line_output::stream::out, text + '\n'); }
+  void print_output(const child& c, const std::string& line) {
+    print_line(plan_.prefixes_output ? c.node.name + " | " + line : line);
+  }
+
+  /// Prints the complete lines of one read. Returns false at the end of the output.
+  bool forward_lines(child& c) {
+    const bool has_more = c.process.read_output(c.lines.buffer());
+    while (const auto line = c.lines.next()) print_output(c, *line);
+    return has_more;
+  }
+
+  kj::Promise<void> forward_output(child& c) {
+    return io_.when_readable(c.process.output_fd()).then([this, &c]() -> kj::Promise<void> {
+      return forward_lines(c) ? forward_output(c) : kj::READY_NOW;
+    });
+  }
+
+  void start(child& c) {
+    c.process = child_process::start(c.node.arguments);
+    c.state = phase::running;
+    c.output = in_background(forward_output(c));
+    c.readiness = in_background(io_.when_readable(c.process.ready_fd()).then([this, &c] {
+      forward_lines(c);  // The child's earlier output comes first.
+      if (c.process.read_ready()) on_ready(c);
+    }));
+  }
+
+  void on_ready(child& c) {
+    if (!stopping_) set_alarm(c, backoff_reset_after, [&c] { c.failures = 0; });
+    end_start(c);
+  }
+
+  /// Starts the nodes that have waited for `c`, and reports readiness if `c` was the last node.
+  void end_start(child& c) {
+    if (std::exchange(c.was_ready, true)) return;
+    for (auto& other : children_)
+      if (other.state == phase::waiting && &c == &children_.front()) start(other);
+    if (!std::ranges::all_of(children_, &child::was_ready)) return;
+    if (!plan_.dashboard_url.empty()) print_line("dashboard: " + plan_.dashboard_url);
+    print_line("every node is up");
+    if (!stopping_) notifier_.report_ready();
+  }
+
+  /// Handles what a child that has exited has left in its pipes, and closes them.
+  void drain(child& c) {
+    while (is_readable_within({}, c.process.output_fd()) && forward_lines(c)) continue;
+    if (const auto rest = c.lines.take_remainder(); !rest.empty()) print_output(c, rest);
+    if (c.process.read_ready()) on_ready(c);
+    c.output = nullptr;
+    c.readiness = nullptr;
+    c.alarm = nullptr;
+    c.process = {};
+  }
+
+  void on_child_exit(child& c, int status) {
+    drain(c);
+    c.state = phase::exited;
+    if (stopping_) return stop_next();
+    const auto& name = c.node.name;
+    if (is_former_member(c.node.data)) {
+      print_line(name + " is no longer a member of the cluster, and is not restarted");
+      if (!all_exited()) return end_start(c);
+      exit_code_ = exit_failed;
+      return;
+    }
+    if (!c.was_ready && WIFEXITED(status)) {
+      print_line(fmt::format("{} cannot start ({}); stopping", name, describe_exit(status)));
+      return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
+    }
+    const auto delay = backoff(c.failures++);
+    print_line(fmt::format("{} exited with {}; restarting in {} ms", name, describe_exit(status),
+                           delay.count()));
+    c.state = phase::backing_off;
+    set_alarm(c, delay, [this, &c] { start(c); });
+  }
+
+  void on_signal(const received_signal& received) {
+    if (received.number == SIGCHLD) {
+      for (auto& c : children_)
+        if (const auto status = c.process.reap()) on_child_exit(c, *status);
+    } else if (!received.requests_shutdown) {
+      print_line(signal_text(received.number) + " is ignored");
+    } else if (!stopping_) {
+      print_line("stopping");
+      stop(exit_ok);
+    } else if (received.is_repeated) {
+      for (auto& c : children_) c.process.signal(SIGKILL);
+    }
+  }
+
+  void stop(int code) {
+    notifier_.report_stopping();
+    stopping_ = true;
+    exit_code_ = code;
+    for (auto& c : children_) {
+      c.alarm = nullptr;
+      if (c.state != phase::running) c.state = phase::exited;
+    }
+    stop_next();
+  }
+
+  void stop_next() {
+    const auto last =
+        std::ranges::find(children_.rbegin(), children_.rend(), phase::running, &child::state);
+    if (last == children_.rend()) return;
+    last->process.signal(SIGTERM);
+    set_alarm(*last, kill_timeout, [&process = last->process] { process.signal(SIGKILL); });
+  }
+
+  bool all_exited() const {
+    return std::ranges::all_of(children_, [](const child& c) { return c.state == phase::exited; });
+  }
+
+  io_loop& io_;
+  const launch_plan& plan_;
+  service_notifier notifier_;
+  /// Queues the output, so that a slow terminal or pipe blocks neither the launcher nor a child.
+  line_output output_{
+      [](std::uint64_t count) { return fmt::format("({} lines were dropped)\n", count); }};
+  std::list<child> children_;
+  bool stopping_ = false;
+  int exit_code_ = exit_ok;
+};
+
 }  // namespace
+
+// KJ's own capture of signals would not do: it reserves SIGUSR1, and reaps every child process.
+int launch(const launch_plan& plan) {
+  signal_queue signals{SIGCHLD};
+  const auto code = run_with_io_loop([&](io_loop& io) -> result<int> {
+    return launcher{io, plan}.run(signals);
+  });
+  return code ? *code : report_failure(code.error().text);
+}
 
 int run_cluster(const cluster_config& config, const logging_options& log) {
   if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
@@ -74,183 +249,7 @@ int run_cluster(const cluster_config& config, const logging_options& log) {
   }
   if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
     plan.dashboard_url = dashboard_url(*nodes.front(), config.uses_tls());
-  return launcher{std::move(plan)}.run();
-}
-
-launcher::launcher(launch_plan plan)
-    : signals_{SIGCHLD},
-      output_{[](std::uint64_t count) { return fmt::format("({} lines were dropped)\n", count); }},
-      dashboard_url_(std::move(plan.dashboard_url)),
-      prefixes_output_(plan.prefixes_output) {
-  for (auto& node : plan.nodes) {
-    auto& c = children_.emplace_back();
-    c.node = std::move(node.name);
-    c.arguments = std::move(node.arguments);
-    c.data = std::move(node.data);
-    if (node.waits_for_first) c.state = phase::waiting;
-  }
-  for (auto& line : plan.banner) print_line(std::move(line));
-}
-
-void launcher::print_line(std::string text) {
-  output_.write(line_output::stream::out, std::move(text) + '\n');
-}
-
-void launcher::print_output(const child& c, const std::string& line) {
-  print_line(prefixes_output_ ? c.node + " | " + line : line);
-}
-
-int launcher::run() {
-  for (auto& c : children_)
-    if (c.state != phase::waiting) start(c);
-  while (!all_exited()) {
-    auto ready = poll_set();
-    if (poll(ready.data(), ready.size(), -1) < 0 && errno != EINTR)
-      throw std::system_error{errno, std::generic_category(), "poll"};
-    handle_events(ready);
-  }
-  return exit_code_;
-}
-
-void launcher::start(child& c) {
-  c.process = child_process::start(c.arguments);
-  c.state = phase::starting;
-}
-
-void launcher::on_ready(child& c) {
-  c.state = phase::up;
-  if (!stopping_) c.alarm.arm(backoff_reset_after);
-  end_start(c);
-}
-
-void launcher::end_start(child& c) {
-  c.was_ready = true;
-  for (auto& other : children_)
-    if (other.state == phase::waiting && &c == &children_.front()) start(other);
-  if (ready_announced_ || !std::ranges::all_of(children_, &child::was_ready)) return;
-  ready_announced_ = true;
-  if (!dashboard_url_.empty()) print_line("dashboard: " + dashboard_url_);
-  print_line("every node is up");
-  if (!stopping_) notifier_.report_ready();
-}
-
-void launcher::on_alarm(child& c) {
-  if (stopping_) return c.process.signal(SIGKILL);
-  if (c.state == phase::up) c.failures = 0;
-  if (c.state == phase::backing_off) start(c);
-}
-
-void launcher::on_child_exit(child& c, int status) {
-  drain(c);
-  c.alarm.disarm();
-  c.process = {};
-  c.state = phase::exited;
-  if (stopping_) return stop_next();
-  if (is_former_member(c.data)) {
-    print_line(c.node + " is no longer a member of the cluster, and is not restarted");
-    if (!all_exited()) return end_start(c);
-    exit_code_ = exit_failed;
-    return;
-  }
-  if (!c.was_ready && WIFEXITED(status)) {
-    print_line(fmt::format("{} cannot start ({}); stopping", c.node, describe_exit(status)));
-    return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
-  }
-  schedule_restart(c, status);
-}
-
-void launcher::schedule_restart(child& c, int status) {
-  auto delay = backoff(c.failures++);
-  print_line(fmt::format("{} exited with {}; restarting in {} ms", c.node, describe_exit(status),
-                         delay.count()));
-  c.state = phase::backing_off;
-  c.alarm.arm(delay);
-}
-
-void launcher::on_signal(const received_signal& received) {
-  if (received.number == SIGCHLD) return reap_children();
-  if (!received.requests_shutdown) return print_line(signal_text(received.number) + " is ignored");
-  if (!stopping_) {
-    print_line("stopping");
-    second_signal_timer_.arm(second_signal_delay);
-    return stop(exit_ok);
-  }
-  if (!second_signal_timer_.expired()) return;
-  for (auto& c : children_) c.process.signal(SIGKILL);
-}
-
-void launcher::stop(int code) {
-  notifier_.report_stopping();
-  stopping_ = true;
-  exit_code_ = code;
-  for (auto& c : children_)
-    if (c.state == phase::backing_off || c.state == phase::waiting) {
-      c.alarm.disarm();
-      c.state = phase::exited;
-    }
-  stop_next();
-}
-
-void launcher::stop_next() {
-  for (auto c = children_.rbegin(); c != children_.rend(); ++c) {
-    if (!c->process.is_running()) continue;
-    c->process.signal(SIGTERM);
-    c->alarm.arm(kill_timeout);
-    return;
-  }
-}
-
-bool launcher::all_exited() const {
-  return std::ranges::all_of(children_, [](const child& c) { return c.state == phase::exited; });
-}
-
-void launcher::forward_lines(child& c) {
-  while (auto line = c.lines.next()) print_output(c, *line);
-}
-
-// Forwards the remaining output of a child that has exited.
-void launcher::drain(child& c) {
-  while (c.process.output_fd() >= 0) {
-    auto size = c.lines.buffer().size();
-    if (!c.process.read_output(c.lines.buffer()) || c.lines.buffer().size() == size) break;
-    forward_lines(c);
-  }
-  forward_lines(c);
-  if (auto rest = c.lines.take_remainder(); !rest.empty()) print_output(c, rest);
-  if (c.process.ready_fd() >= 0 && c.process.read_ready()) on_ready(c);
-}
-
-void launcher::reap_children() {
-  for (auto& c : children_)
-    if (auto status = c.process.reap()) on_child_exit(c, *status);
-}
-
-// Returns the signal descriptor, followed by three descriptors per child. poll()
-// ignores negative descriptors.
-std::vector<pollfd> launcher::poll_set() {
-  std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0}};
-  for (auto& c : children_) {
-    fds.push_back({c.process.output_fd(), POLLIN, 0});
-    fds.push_back({c.process.ready_fd(), POLLIN, 0});
-    fds.push_back({c.alarm.fd(), POLLIN, 0});
-  }
-  return fds;
-}
-
-void launcher::handle_events(const std::vector<pollfd>& ready) {
-  for (std::size_t i = 0; i < children_.size(); ++i) {
-    auto& c = children_[i];
-    // Print the child's earlier output before handling the readiness notification.
-    if (ready[1 + 3 * i].revents != 0 || ready[2 + 3 * i].revents != 0) {
-      c.process.read_output(c.lines.buffer());
-      forward_lines(c);
-    }
-    if (ready[2 + 3 * i].revents != 0 && c.process.read_ready()) on_ready(c);
-    if (ready[3 + 3 * i].revents != 0 && c.alarm.expired()) on_alarm(c);
-  }
-  // Handle signals last, because reaping a child invalidates the child's descriptors in `ready`.
-  if (ready[0].revents != 0)
-    while (auto received = signals_.next()) on_signal(*received);
+  return launch(plan);
 }
 
 }  // namespace understudy

@@ -91,7 +91,7 @@ int run_processes(const process_settings& first, const run_options& options,
   }
   for (std::size_t index = 0; index < plan.nodes.size(); ++index)
     plan.nodes[index].arguments.push_back("--process=" + std::to_string(index));
-  return launcher{std::move(plan)}.run();
+  return launch(plan);
 }
 
 }  // namespace understudy

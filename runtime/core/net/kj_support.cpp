@@ -51,4 +51,23 @@ http_response make_response_head(unsigned status, const kj::HttpHeaders& headers
   return {static_cast<int>(status), "", type.cStr(), std::move(copy)};
 }
 
+kj::Promise<http_response> send_http_request(kj::HttpClient& client, const http_request& request,
+                                             const std::string& host,
+                                             kj::Own<kj::AsyncInputStream>& body) {
+  const auto method = kj::tryParseHttpMethod(request.method.c_str()).orDefault(kj::HttpMethod::GET);
+  auto started = client.request(method, encode_target(request).c_str(),
+                                kj_headers_of(request, host), request.body.size());
+  // A failed write is ignored, because a server may reject a request before reading the body.
+  auto writing = kj::evalNow([&]() -> kj::Promise<void> {
+    if (request.body.empty()) return kj::READY_NOW;
+    return started.body->write(request.body.data(), request.body.size());
+  });
+  return started.response
+      .then([&body](kj::HttpClient::Response head) {
+        body = kj::mv(head.body);
+        return make_response_head(head.statusCode, *head.headers);
+      })
+      .attach(writing.attach(kj::mv(started.body)).eagerlyEvaluate([](kj::Exception&&) {}));
+}
+
 }  // namespace understudy

@@ -4,10 +4,16 @@
 
 #include "runtime/core/net/message.hpp"
 
+#include <kj/memory.h>
+
 namespace kj {
 struct AsyncIoContext;
+class AsyncInputStream;
+class HttpClient;
 class HttpHeaders;
 class HttpHeaderTable;
+template <class T>
+class Promise;
 }  // namespace kj
 
 namespace understudy {
@@ -25,5 +31,12 @@ kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& ho
 
 /// Builds a response that has no body yet. The values of a repeated header are joined with a comma.
 http_response make_response_head(unsigned status, const kj::HttpHeaders& headers);
+
+/// Sends `request`, which must outlive the promise. Resolves to the response without its body, and
+/// sets `body` to the stream of the body. Throws only if nothing has been written, as when the
+/// server has closed the idle connection.
+kj::Promise<http_response> send_http_request(kj::HttpClient& client, const http_request& request,
+                                             const std::string& host,
+                                             kj::Own<kj::AsyncInputStream>& body);
 
 }  // namespace understudy

@@ -7,16 +7,12 @@
 
 #include <algorithm>
 #include <arpa/inet.h>
-#include <csignal>
 #include <cstring>
-#include <future>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <system_error>
-#include <thread>
 #include <unistd.h>
 
 namespace understudy {
@@ -80,8 +76,8 @@ bool means_not_local(int bind_error) {
 
 result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::string& label,
                                           bool stream) {
-  auto resolved = resolve_addresses(address, label);
-  if (!resolved) return resolved.error();
+  auto resolved = resolve_host(address);
+  if (!resolved) return unresolved_address(address, label, resolved.error());
   std::vector<owned_socket> sockets;
   int error = 0;
   for (auto& each : *resolved) {
@@ -95,23 +91,6 @@ result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::st
   }
   if (sockets.empty()) return listen_error(address, label, error);
   return sockets;
-}
-
-result<std::vector<resolved_address>> call_getaddrinfo(const endpoint& address) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const auto error =
-      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
-  if (error != 0) return failure{errc::unreachable, ::gai_strerror(error)};
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner{found, ::freeaddrinfo};
-  std::vector<resolved_address> addresses;
-  for (const auto* each = found; each != nullptr; each = each->ai_next) {
-    resolved_address next{.size = each->ai_addrlen};
-    std::memcpy(&next.storage, each->ai_addr, next.size);
-    if (std::ranges::find(addresses, next) == addresses.end()) addresses.push_back(unmapped(next));
-  }
-  return addresses;
 }
 
 }  // namespace
@@ -153,38 +132,27 @@ resolved_address unmapped(const resolved_address& address) {
   return converted;
 }
 
-// Nothing interrupts getaddrinfo(), which can wait for minutes if the name server is silent. A
-// lookup that may be cancelled therefore runs on a thread that nobody waits for.
-result<std::vector<resolved_address>> resolve_host(const endpoint& address, int cancel) {
-  if (cancel < 0 || !has_host_name(address)) return call_getaddrinfo(address);
-  const auto finished = std::make_shared<owned_socket>(::eventfd(0, EFD_CLOEXEC));
-  if (!*finished) return posix_failure("create", "an eventfd", errno);
-  std::packaged_task lookup{[address] { return call_getaddrinfo(address); }};
-  auto outcome = lookup.get_future();
-  try {
-    std::thread{[job = std::move(lookup), finished]() mutable {
-      // The thread may be older than the node's signal queue, and must not take its signals.
-      sigset_t all;
-      ::sigfillset(&all);
-      ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
-      job();
-      (void)::eventfd_write(finished->get(), 1);
-    }}.detach();
-  } catch (const std::system_error& e) {
-    return posix_failure("start", "a thread", e.code().value());
+result<std::vector<resolved_address>> resolve_host(const endpoint& address) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const auto error =
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  if (error != 0) return failure{errc::unreachable, ::gai_strerror(error)};
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner{found, ::freeaddrinfo};
+  std::vector<resolved_address> addresses;
+  for (const auto* each = found; each != nullptr; each = each->ai_next) {
+    resolved_address next{.size = each->ai_addrlen};
+    std::memcpy(&next.storage, each->ai_addr, next.size);
+    if (std::ranges::find(addresses, next) == addresses.end()) addresses.push_back(unmapped(next));
   }
-  pollfd watched[2] = {{finished->get(), POLLIN, 0}, {cancel, POLLIN, 0}};
-  (void)retry_interrupted([&] { return ::poll(watched, 2, -1); });
-  if (watched[0].revents == 0) return failure{errc::unreachable, "no answer from the name server"};
-  return outcome.get();
+  return addresses;
 }
 
-result<std::vector<resolved_address>> resolve_addresses(const endpoint& address,
-                                                        const std::string& label, int cancel) {
-  auto resolved = resolve_host(address, cancel);
-  if (resolved) return resolved;
-  return failure{errc::invalid_config, label + " " + to_string(address) +
-                                           " cannot be resolved: " + resolved.error().text};
+failure unresolved_address(const endpoint& address, const std::string& label,
+                           const failure& cause) {
+  return {errc::invalid_config,
+          label + " " + to_string(address) + " cannot be resolved: " + cause.text};
 }
 
 bool is_local_address(const resolved_address& address) {
@@ -209,10 +177,15 @@ result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
   return bind_to(address, label, /*stream=*/false);
 }
 
-bool is_connected_to_itself(int descriptor) {
-  resolved_address local, remote;
-  return ::getsockname(descriptor, local.get(), &local.size) == 0 &&
-         ::getpeername(descriptor, remote.get(), &remote.size) == 0 && local == remote;
+bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other) {
+  pollfd watched[2] = {{descriptor, POLLIN, 0}, {other, POLLIN, 0}};
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  const auto wait = [&] {
+    const auto rest =
+        std::chrono::ceil<decltype(limit)>(deadline - std::chrono::steady_clock::now());
+    return ::poll(watched, 2, limit.count() < 0 ? -1 : std::max(static_cast<int>(rest.count()), 0));
+  };
+  return retry_interrupted(wait) > 0;
 }
 
 bool send_without_waiting(int descriptor, std::string_view bytes) {

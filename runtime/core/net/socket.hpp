@@ -5,6 +5,7 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
+#include <chrono>
 #include <memory>
 #include <string>
 #include <sys/socket.h>
@@ -56,13 +57,11 @@ bool operator==(const resolved_address& x, const resolved_address& y);
 resolved_address unmapped(const resolved_address& address);
 
 /// Returns the distinct IP addresses of a host, at least one. Blocks while a host name is looked
-/// up, but fails as soon as the descriptor `cancel` is readable. The error text is the resolver's
-/// reason, and does not repeat the host.
-result<std::vector<resolved_address>> resolve_host(const endpoint& address, int cancel = -1);
-/// Like resolve_host(), but the error text names the address by `label`, as in "admin
-/// host.example:8101 cannot be resolved: ...".
-result<std::vector<resolved_address>> resolve_addresses(const endpoint& address,
-                                                        const std::string& label, int cancel = -1);
+/// up. The error text is the resolver's reason, and does not repeat the host.
+result<std::vector<resolved_address>> resolve_host(const endpoint& address);
+/// Adds the address and its `label` to an error of resolve_host(), as in "admin host.example:8101
+/// cannot be resolved: ...".
+failure unresolved_address(const endpoint& address, const std::string& label, const failure& cause);
 /// Returns false if no socket can be bound to the IP address, because the address belongs to
 /// another machine or because its IP version is disabled.
 bool is_local_address(const resolved_address& address);
@@ -78,9 +77,9 @@ result<owned_socket> listen_on(const endpoint& address, const std::string& label
 /// Opens blocking UDP sockets that are bound to `address`. Otherwise behaves like listen_on_all().
 result<std::vector<owned_socket>> bind_datagrams(const endpoint& address, const std::string& label);
 
-/// Returns true if a TCP socket is connected to itself. That happens if nothing listens on a local
-/// port and the kernel picks the same port as the source port (TCP simultaneous open).
-bool is_connected_to_itself(int descriptor);
+/// Blocks until `descriptor` or `other` is readable, and returns false if that takes longer than
+/// `limit`. A negative limit means none, and a negative descriptor is never readable.
+bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other = -1);
 
 /// Sends a few bytes on a connected socket whose buffer is known to have room. Returns false if the
 /// socket did not accept all bytes.

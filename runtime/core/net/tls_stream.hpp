@@ -1,5 +1,5 @@
 #pragma once
-/// Adapts a tls_channel to KJ's streams, for the HTTP clients.
+/// Adapts a tls_channel to KJ's streams, for the HTTP client and for joins.
 
 #include "runtime/core/net/tls_channel.hpp"
 
@@ -17,7 +17,7 @@ kj::Exception tls_exception(const std::string& reason,
 bool is_tls_exception(const kj::Exception& error);
 
 /// A stream that encrypts another stream. The end of the socket counts as the end of the stream
-/// even without close_notify, because HTTP detects a truncated message by its length.
+/// even without close_notify, because the length of a message reveals a truncation.
 class tls_stream final : public kj::AsyncIoStream {
  public:
   /// `hello` holds the bytes that `channel` has already produced for the socket.

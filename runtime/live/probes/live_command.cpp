@@ -10,7 +10,6 @@
 #include <csignal>
 #include <cstring>
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -76,10 +75,8 @@ command_result run_command(const command_line& line) {
   // If stderr is blocked or closed, discard the program's output so that the program can still run.
   const auto program = start(line.arguments, line.environment, !is_stderr_writable());
   if (!program.error.empty()) return {false, program.error};
-  pollfd watched{program.pidfd.get(), POLLIN, 0};
   const auto outlasts = [&](std::chrono::milliseconds time) {
-    return retry_interrupted([&] { return ::poll(&watched, 1, static_cast<int>(time.count())); }) ==
-           0;
+    return !is_readable_within(time, program.pidfd.get());
   };
   const bool timed_out = outlasts(line.timeout);
   if (timed_out) ::kill(-program.pid, SIGKILL);

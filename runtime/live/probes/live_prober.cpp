@@ -1,144 +1,127 @@
 #include "runtime/live/probes/live_prober.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/caf/task.hpp"
-#include "runtime/live/probes/probe_job.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/net/posix_error.hpp"
+#include "runtime/live/net/links/dialer.hpp"
+#include "runtime/live/probes/live_command.hpp"
 
-#include <algorithm>
-#include <list>
-#include <mutex>
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <system_error>
-#include <unistd.h>
-#include <vector>
+#include <kj/compat/http.h>
+
+#include <cctype>
+#include <csignal>
+#include <sys/wait.h>
 
 namespace understudy {
 
 namespace {
 
-using steady_time = std::chrono::steady_clock::time_point;
+probe_result unhealthy(std::string reason) {
+  return {false, std::move(reason)};
+}
 
-struct pending_probe {
-  probe_request request;
-  std::chrono::milliseconds timeout;
-  steady_time deadline;
-  caf::actor receiver;
-  std::function<void(const probe_result&)> on_done;
+/// Reads the response only up to its status code. The headers must not matter, because a check is
+/// often answered by a script that prints little more than a status line.
+kj::Promise<probe_result> probe_http(kj::AsyncIoStream& stream, const probe_request& probe) {
+  const auto host = probe.host.empty() ? to_string(probe.address) : probe.host;
+  const http_request get{
+      "GET", "", "", {}, {{"User-Agent", "understudy"}, {"Connection", "close"}}};
+  auto request = kj_headers_of(get, host).serializeRequest(kj::HttpMethod::GET, probe.path.c_str());
+  constexpr auto size = std::string_view{"HTTP/1.1 200"}.size();
+  auto head = kj::str(kj::repeat(' ', size), "\r\n\r\n");
+  return stream.write(request.begin(), request.size())
+      .attach(kj::mv(request))
+      .then([&stream, into = head.begin()] { return stream.read(into, size); })
+      .then([&probe, head = kj::mv(head)]() mutable {
+        const auto parsed = kj::HttpHeaders{kj_header_table()}.tryParseResponse(head);
+        if (!parsed.is<kj::HttpHeaders::Response>()) return unhealthy("invalid HTTP response");
+        const auto code = static_cast<int>(parsed.get<kj::HttpHeaders::Response>().statusCode);
+        if (code >= probe.status_min && code <= probe.status_max) return probe_result{true, {}};
+        return unhealthy("status " + std::to_string(code));
+      });
+}
 
-  void complete(probe_result result) {
-    if (receiver)
-      post(receiver,
-           task{[on_done = std::move(on_done), result = std::move(result)] { on_done(result); }});
-    receiver = nullptr;
+kj::Promise<probe_result> probe_port(io_loop& io, const probe_request& probe) {
+  const auto address = has_host_name(probe.address) ? failure{} : resolve_host(probe.address);
+  if (!address) return unhealthy(probe.address.host + " is not an IP address");
+  return connect_socket(io, (*address).front())
+      .then([&io, &probe](connected_socket made) -> kj::Promise<probe_result> {
+        if (!made.socket) {
+          auto reason = std::generic_category().message(made.error);
+          reason[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(reason[0])));
+          return unhealthy(reason);
+        }
+        // Thousands of probes in TIME_WAIT would fill the kernel's connection table.
+        reset_at_close(made.socket);
+        if (probe.kind == probe_kind::tcp) return probe_result{true, {}};
+        auto stream = io.stream_of(std::move(made.socket));
+        return probe_http(*stream, probe).attach(kj::mv(stream));
+      });
+}
+
+/// The process group of a command probe. The destructor kills and reaps the command.
+struct probe_process {
+  started_command command;
+
+  /// The group's id cannot be reused before waitpid() has reaped the command.
+  void kill() const {
+    if (command.pid > 0) (void)::kill(-command.pid, SIGKILL);
   }
+  /// Kills what is left of the group, and returns the command's status. Blocks until it has exited.
+  int reap() {
+    kill();
+    int status = 0;
+    if (const auto pid = std::exchange(command.pid, -1); pid > 0)
+      retry_interrupted([&] { return ::waitpid(pid, &status, 0); });
+    return status;
+  }
+  ~probe_process() { reap(); }
 };
 
-struct active_probe {
-  pending_probe pending;
-  std::unique_ptr<probe_job> job;
-  bool finished = false;
-};
+kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
+                                        probe_process& process) {
+  if (probe.command.empty())
+    return unhealthy("the node's own configuration file has no command for this check");
+  auto started = start_without_output(probe.command, probe.environment);
+  if (!started.error.empty()) return unhealthy(started.error);
+  process.command = std::move(started);
+  if (!process.command.pidfd) return unhealthy("cannot monitor the command: pidfd_open failed");
+  return io.when_readable(process.command.pidfd.get()).then([&process] {
+    const auto outcome = result_of(process.reap());
+    return probe_result{outcome.succeeded, outcome.reason};
+  });
+}
+
+kj::Promise<probe_result> start_probe(io_loop& io, const probe_request& probe,
+                                      probe_process& process) {
+  const auto start = [&] {
+    return probe.kind == probe_kind::command ? probe_command(io, probe, process)
+                                             : probe_port(io, probe);
+  };
+  return kj::evalNow(start).catch_([](kj::Exception&& error) {
+    return unhealthy(error.getType() == kj::Exception::Type::DISCONNECTED
+                         ? "connection closed before the HTTP status line"
+                         : error.getDescription().cStr());
+  });
+}
 
 }  // namespace
 
-struct live_prober::impl {
-  std::mutex mutex;
-  std::vector<pending_probe> waiting;
-  bool stopping = false;
-  owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
-
-  std::list<active_probe> running;  ///< Used only by the prober thread.
-  std::vector<pollfd> poll_set;
-
-  void wake() const { (void)::eventfd_write(wakeup.get(), 1); }
-
-  // Starts the queued probes. Returns false if the prober is stopping.
-  bool start_pending() {
-    eventfd_t wakeups = 0;
-    (void)::eventfd_read(wakeup.get(), &wakeups);
-    std::vector<pending_probe> batch;
-    {
-      std::lock_guard lock{mutex};
-      if (stopping) return false;
-      batch.swap(waiting);
-    }
-    for (auto& each : batch) {
-      auto started = start_probe(each.request);
-      if (started.job)
-        running.push_back({std::move(each), std::move(started.job)});
-      else
-        each.complete(std::move(started.result));
-    }
-    return true;
-  }
-
-  int poll_timeout_ms() const {
-    auto first = steady_time::max();
-    for (const auto& each : running)
-      if (each.pending.receiver) first = std::min(first, each.pending.deadline);
-    if (first == steady_time::max()) return -1;
-    const auto remaining =
-        std::chrono::ceil<std::chrono::milliseconds>(first - std::chrono::steady_clock::now());
-    return static_cast<int>(std::clamp<std::int64_t>(remaining.count(), 0, 3'600'000));
-  }
-
-  void wait() {
-    poll_set.assign(1, {wakeup.get(), POLLIN, 0});
-    for (const auto& each : running)
-      poll_set.push_back({each.job->descriptor(), each.job->events(), 0});
-    if (::poll(poll_set.data(), poll_set.size(), poll_timeout_ms()) < 0)
-      for (auto& each : poll_set) each.revents = 0;
-  }
-
-  void handle_events() {
-    const auto now = std::chrono::steady_clock::now();
-    auto it = running.begin();
-    for (std::size_t i = 1; i < poll_set.size(); ++i, ++it) {
-      if (poll_set[i].revents != 0)
-        if (auto result = it->job->on_ready()) {
-          it->finished = true;
-          it->pending.complete(std::move(*result));
-        }
-      if (it->finished || !it->pending.receiver || now < it->pending.deadline) continue;
-      it->pending.complete(
-          {false, "no response within " + std::to_string(it->pending.timeout.count()) + " ms"});
-      it->finished = it->job->cancel();
-    }
-    running.remove_if([](const active_probe& each) { return each.finished; });
-  }
-
-  void run_loop() {
-    while (start_pending()) {
-      wait();
-      handle_events();
-    }
-    running.clear();
-  }
-};
-
-live_prober::live_prober() : impl_(std::make_shared<impl>()) {
-  if (!impl_->wakeup) throw std::system_error{errno, std::generic_category(), "eventfd"};
-  thread_ = std::thread{[state = impl_] { state->run_loop(); }};
-}
-
-live_prober::~live_prober() {
-  {
-    std::lock_guard lock{impl_->mutex};
-    impl_->stopping = true;
-  }
-  impl_->wake();
-  thread_.join();
-}
-
 void live_prober::run(const probe_request& request, std::chrono::milliseconds timeout,
                       caf::actor receiver, std::function<void(const probe_result&)> on_done) {
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
-  {
-    std::lock_guard lock{impl_->mutex};
-    impl_->waiting.push_back({request, timeout, deadline, std::move(receiver), std::move(on_done)});
-  }
-  impl_->wake();
+  thread_.start([request, timeout, receiver, report = std::move(on_done),
+                 process = std::make_shared<probe_process>()](io_loop& io) mutable {
+    return io.within(timeout, start_probe(io, request, *process))
+        .then([&](std::optional<probe_result> outcome) -> kj::Promise<void> {
+          const auto late = "no response within " + std::to_string(timeout.count()) + " ms";
+          post(receiver,
+               task{std::bind_front(std::move(report), outcome.value_or(unhealthy(late)))});
+          if (outcome || !process->command.pidfd) return kj::READY_NOW;
+          // A command that waits for a dead file server dies late, and must not block the thread.
+          process->kill();
+          return io.when_readable(process->command.pidfd.get());
+        });
+  });
 }
 
 }  // namespace understudy

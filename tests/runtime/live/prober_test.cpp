@@ -92,6 +92,7 @@ TEST_F(Prober, TcpProbeSucceedsOnlyIfThePortIsOpen) {
 TEST_F(Prober, HttpProbeChecksTheStatusCode) {
   for (const auto& [response_text, reason] : std::map<std::string, std::string>{
            {"HTTP/1.1 204 No Content\r\n\r\n", ""},
+           {"HTTP/1.1 200 OK\n", ""},
            {"HTTP/1.0 503 Service Unavailable\r\n\r\n", "status 503"},
            {"SSH-2.0-OpenSSH_9.2\r\n", "invalid HTTP response"},
            {"HTTP/1.1", "connection closed before the HTTP status line"}}) {
@@ -106,8 +107,9 @@ TEST_F(Prober, HttpProbeChecksTheStatusCode) {
     server.thread.join();
     EXPECT_EQ(got.healthy, reason.empty()) << response_text;
     EXPECT_EQ(got.reason, reason) << response_text;
-    EXPECT_THAT(server.received,
-                testing::StartsWith("GET /up HTTP/1.1\r\nHost: www.example.test\r\n"));
+    EXPECT_THAT(
+        server.received,
+        testing::StartsWith("GET /up HTTP/1.1\r\nConnection: close\r\nHost: www.example.test\r\n"));
   }
 }
 
@@ -119,6 +121,17 @@ TEST_F(Prober, FailsAProbeAtTheTimeout) {
   const auto got = run_probe(request, 30ms);
   EXPECT_FALSE(got.healthy);
   EXPECT_EQ(got.reason, "no response within 30 ms");
+}
+
+TEST_F(Prober, HungProbesDelayNeitherAnotherProbeNorTheShutdown) {
+  fixed_response_server silent{""};
+  probe_request request;
+  request.kind = probe_kind::http;
+  request.address = silent.where;
+  for (const auto& hung : {request, command("sleep 100000")})
+    prober->run(hung, 100'000s, receiver, [](const probe_result&) { ADD_FAILURE(); });
+  EXPECT_TRUE(run_probe(command("exit 0")).healthy);
+  prober.reset();
 }
 
 TEST_F(Prober, CommandProbeChecksTheExitCode) {
@@ -147,11 +160,6 @@ TEST_F(Prober, KillsATimedOutCommandAndItsChildren) {
   writes = owned_socket{};
   char byte = 0;
   EXPECT_EQ(::read(reads.get(), &byte, 1), 0);  // EOF means that both processes have exited
-}
-
-TEST_F(Prober, ShutsDownWhileCommandsAreRunning) {
-  prober->run(command("sleep 1000"), 1000s, receiver, [](const probe_result&) {});
-  prober.reset();
 }
 
 TEST_F(Prober, RunsManyProbesConcurrently) {

@@ -16,7 +16,7 @@ namespace understudy {
 /// connecting may take at most one second. Fails with `unreachable` if the request was certainly
 /// not sent, and with `io_failed` if the request may have been sent but no response arrived.
 /// With TLS, the server's certificate must contain `server_name`, by default the host of `address`.
-result<http_response> http_call(const endpoint& address, const http_request& request,
+result<http_response> http_call(const endpoint& address, http_request request,
                                 std::chrono::milliseconds timeout,
                                 const client_credentials& credentials = {},
                                 const std::string& server_name = {});

@@ -11,8 +11,6 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
-#include <sys/timerfd.h>
-
 namespace understudy {
 
 namespace {
@@ -50,8 +48,8 @@ frame make_join_request(const join_request& request, std::optional<std::uint64_t
 }
 
 /// Authenticates the seed. With a token, the check must precede the first use of the secret.
-status secure_join(frame_stream& stream, const join_request& request) {
-  auto secured = stream.secure_as_client(request.credentials, tls_purpose::join);
+status secure_join(io_loop& io, frame_stream& stream, const join_request& request) {
+  auto secured = io.wait(stream.secure_as_client(request.credentials, tls_purpose::join));
   if (stream.tls()->peer_sent_cleartext())
     return failure{errc::invalid_config,
                    "the cluster does not use TLS; join without a token and without --tls"};
@@ -93,13 +91,11 @@ result<joined_cluster> read_join_reply(const frame& f) {
   }
 }
 
-result<joined_cluster> exchange_join(frame_stream& stream, const join_request& request,
+result<joined_cluster> exchange_join(io_loop& io, frame_stream& stream, const join_request& request,
                                      std::optional<std::uint64_t> probe_nonce) {
   if (request.credentials)
-    if (const auto secured = secure_join(stream, request); !secured) return secured.error();
-  // If the write fails, the reply or the TLS alert has the better explanation.
-  (void)stream.send(make_join_request(request, probe_nonce));
-  const auto reply = stream.receive(frame_limits{}.bytes_max);
+    if (const auto secured = secure_join(io, stream, request); !secured) return secured.error();
+  const auto reply = io.wait(stream.exchange(make_join_request(request, probe_nonce)));
   if (!reply && reply.error().code == errc::unreachable)
     return failure{errc::unreachable,
                    reply.error().text +
@@ -112,83 +108,102 @@ result<joined_cluster> exchange_join(frame_stream& stream, const join_request& r
                                            "; join through a node that has such a certificate"};
 }
 
-result<joined_cluster> ask_to_join(const endpoint& seed, const join_request& request,
-                                   std::optional<std::uint64_t> probe_nonce, int cancel) {
+result<joined_cluster> ask_to_join(io_loop& io, const endpoint& seed, const join_request& request,
+                                   std::optional<std::uint64_t> probe_nonce) {
   dial_options options;
   if (!request.listen.host.empty())
-    if (const auto own = resolve_host(request.listen, cancel))
+    if (const auto own = io.wait(look_up(request.listen)))
       std::ranges::copy_if(*own, std::back_inserter(options.local), is_local_address);
-  auto dialed = connect_to(seed, cancel, options);
+  auto dialed = io.wait(connect_to(io, seed, options));
   if (!dialed.socket)
     return failure{
         errc::unreachable,
         dialed.error + "; pass the `address` of a node that runs with `run --node` to --join"};
-  frame_stream stream{std::move(dialed.socket),
-                      probe_nonce ? join_reply_timeout : preview_reply_timeout, cancel};
-  auto joined = exchange_join(stream, request, probe_nonce);
+  frame_stream stream{io, std::move(dialed.socket),
+                      probe_nonce ? join_reply_timeout : preview_reply_timeout,
+                      frame_limits{}.bytes_max};
+  auto joined = exchange_join(io, stream, request, probe_nonce);
   if (joined) return joined;
   return failure{joined.error().code, to_string(seed) + ": " + joined.error().text};
 }
 
-/// Replies to each JoinProbe with `nonce`, until `cancel` is readable.
-void answer_join_probes(const std::vector<owned_socket>& listeners, node_id self,
-                        std::uint64_t nonce, int cancel) {
-  while (!is_cancelled(cancel)) {
-    auto socket = accept_within(listeners, 1s, cancel);
-    if (!socket) continue;
-    frame_stream stream{std::move(socket), 1s, cancel};
-    const auto probe = stream.receive(hello_bytes_max);
-    if (probe && (*probe).type() == capnp::typeId<message::JoinProbe>())
-      (void)stream.send(make_frame<message::JoinProbe>(
-          {0, {self, {}}, {}, {}}, [nonce](auto reply) { reply.setNonce(nonce); }));
-  }
+/// Resolves to the next connection to one of `listeners`, which gets one second for a small frame.
+kj::Promise<kj::Own<frame_stream>> accept_stream(io_loop& io,
+                                                 const std::vector<owned_socket>& listeners) {
+  kj::Promise<int> ready = kj::NEVER_DONE;
+  for (const auto& each : listeners)
+    ready = ready.exclusiveJoin(io.when_readable(each.get()).then([&] { return each.get(); }));
+  return ready.then([&](int listener) -> kj::Promise<kj::Own<frame_stream>> {
+    owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+    if (!socket) return accept_stream(io, listeners);
+    return kj::heap<frame_stream>(io, std::move(socket), 1s, hello_bytes_max);
+  });
 }
 
-/// Returns the Hello of a node that has a committed view and dials `node`, or nullopt.
-std::optional<hello> await_member(const std::string& cluster, const node_config& node,
-                                  const tls_credentials_ptr& credentials, int cancel) {
+/// Sends `reply` for each JoinProbe. Never resolves.
+kj::Promise<void> answer_join_probes(io_loop& io, const std::vector<owned_socket>& listeners,
+                                     const frame& reply) {
+  const auto answer = [&](kj::Own<frame_stream> stream) {
+    return stream->receive()
+        .then([&reply, &seed = *stream](result<frame> probe) -> kj::Promise<status> {
+          if (probe && probe->type() == capnp::typeId<message::JoinProbe>())
+            return seed.send(reply);
+          return status{done{}};
+        })
+        .attach(kj::mv(stream));
+  };
+  return accept_stream(io, listeners).then(answer).then([&](status) {
+    return answer_join_probes(io, listeners, reply);
+  });
+}
+
+/// Returns the Hello of a node that has a committed view and dials `node`, or else a failure.
+result<hello> await_member(io_loop& io, const std::string& cluster, const node_config& node,
+                           const tls_credentials_ptr& credentials) {
   const auto listeners = listen_on_all(listen_endpoint(node), "address");
+  if (!listeners) return listeners.error();
   const auto deadline = std::chrono::steady_clock::now() + grown_cluster_wait;
-  while (listeners && !is_cancelled(cancel) && std::chrono::steady_clock::now() < deadline) {
-    auto socket = accept_within(*listeners, 100ms, cancel);
-    if (!socket) continue;
-    frame_stream stream{std::move(socket), 1s, cancel};
-    if (credentials &&
-        (!stream.secure_as_server(credentials) || !is_node_of_cluster(*stream.tls(), cluster)))
+  for (auto rest = deadline - std::chrono::steady_clock::now(); rest > 0s;
+       rest = deadline - std::chrono::steady_clock::now()) {
+    auto accepted = io.wait(io.within(rest, accept_stream(io, *listeners)));
+    if (!accepted) break;
+    auto& stream = **accepted;
+    if (credentials && (!io.wait(stream.secure_as_server(credentials)) ||
+                        !is_node_of_cluster(*stream.tls(), cluster)))
       continue;
-    const auto first = stream.receive(hello_bytes_max);
+    const auto first = io.wait(stream.receive());
     auto received = first ? read_hello(*first) : std::nullopt;
     if (received && received->cluster == cluster && received->expected_node == node.name &&
         received->view_version != 0)
-      return received;
+      return *received;
   }
-  return std::nullopt;
+  return failure{};
 }
 
 }  // namespace
 
-owned_socket start_timer(std::chrono::seconds delay) {
-  owned_socket timer{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
-  const itimerspec once{{0, 0}, {static_cast<time_t>(delay.count()), 0}};
-  ::timerfd_settime(timer.get(), 0, &once, nullptr);
-  return timer;
+result<joined_cluster> preview_join(const endpoint& seed, const join_request& request,
+                                    std::chrono::steady_clock::time_point deadline) {
+  return run_with_io_loop([&](io_loop& io) {
+    io.interrupt_at(io.at(deadline), silent_peer_text);
+    return ask_to_join(io, seed, request, std::nullopt);
+  });
 }
 
-result<joined_cluster> preview_join(const endpoint& seed, const join_request& request, int cancel) {
-  return ask_to_join(seed, request, std::nullopt, cancel);
-}
-
-result<joined_cluster> commit_join(const endpoint& seed, const join_request& request, int cancel) {
+result<joined_cluster> commit_join(const endpoint& seed, const join_request& request,
+                                   std::chrono::steady_clock::time_point deadline) {
   const auto listeners = listen_on_all(request.listen, "address");
   if (!listeners)
     return failure{has_host_name(request.listen) ? errc::unreachable : errc::invalid_config,
                    listeners.error().text};
   const auto nonce = live_random{}.next();
-  dialer responder;
-  if (!responder.run(
-          [&](int stop) { answer_join_probes(*listeners, request.node.id, nonce, stop); }))
-    return failure{errc::unreachable, "cannot start a thread; raise the limit on processes"};
-  return ask_to_join(seed, request, nonce, cancel);
+  const auto reply = make_frame<message::JoinProbe>({0, {request.node.id, {}}, {}, {}},
+                                                    [nonce](auto body) { body.setNonce(nonce); });
+  return run_with_io_loop([&](io_loop& io) {
+    io.interrupt_at(io.at(deadline), silent_peer_text);
+    io.spawn(answer_join_probes(io, *listeners, reply));
+    return ask_to_join(io, seed, request, nonce);
+  });
 }
 
 status store_membership(live_disk& storage, const std::string& name,
@@ -215,7 +230,7 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request 
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {
     if (own_id.is_none() || std::chrono::steady_clock::now() >= deadline) break;
-    auto current = preview_join(seed, request, start_timer(1s).get());
+    auto current = preview_join(seed, request, std::chrono::steady_clock::now() + 1s);
     if (!current || current->id != own_id) continue;
     // A node that was removed or replaced learns of that over its links.
     const bool is_usable =
@@ -232,7 +247,7 @@ std::optional<cluster_view> find_view(join_request request, const std::vector<en
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {
     if (std::chrono::steady_clock::now() >= deadline) break;
-    auto found = preview_join(seed, request, start_timer(1s).get());
+    auto found = preview_join(seed, request, std::chrono::steady_clock::now() + 1s);
     const auto* own = found ? found->view.find(request.node.id) : nullptr;
     // With another address, the seed may belong to another cluster of the same name.
     if (own != nullptr && own->address == request.node.address) return std::move(found->view);
@@ -252,10 +267,19 @@ status find_grown_cluster(const cluster_config& config, const node_config& node,
     request.credentials = (*opened)->current();
   }
   request.known = std::make_shared<const cluster_view>();
-  const auto member = await_member(config.name, node, request.credentials, cancel);
+  const auto until_cancelled = [cancel](const auto& step) {
+    return run_with_io_loop([&](io_loop& io) {
+      io.interrupt_at(io.when_readable(cancel), silent_peer_text);
+      return step(io);
+    });
+  };
+  auto member = until_cancelled(
+      [&](io_loop& io) { return await_member(io, config.name, node, request.credentials); });
   if (!member) return done{};
   const auto address = parse_endpoint(member->address);
-  const auto found = address ? preview_join(*address, request, cancel) : address.error();
+  const auto found = until_cancelled([&](io_loop& io) {
+    return address ? ask_to_join(io, *address, request, std::nullopt) : address.error();
+  });
   if (!found)
     return failure{errc::unreachable,
                    "the data directory is empty, but node " + member->node +

@@ -44,15 +44,12 @@ struct joined_cluster {
   std::string certificates;  ///< See sign_request(). Empty unless the node joins with a token.
 };
 
-/// Returns a descriptor for the parameter `cancel`, which becomes readable after `delay`.
-owned_socket start_timer(std::chrono::seconds delay);
-
 /// Fetches the committed view from the node at `seed`, and changes nothing.
 result<joined_cluster> preview_join(const endpoint& seed, const join_request& request,
-                                    int cancel = -1);
+                                    std::chrono::steady_clock::time_point deadline);
 /// Makes the node a member of the cluster of the node at `seed`.
 result<joined_cluster> commit_join(const endpoint& seed, const join_request& request,
-                                   int cancel = -1);
+                                   std::chrono::steady_clock::time_point deadline);
 
 /// Claims `storage` for the node `name`, and stores the cluster id and then the view. The node then
 /// starts like a node that has lost its replicas.

@@ -16,7 +16,6 @@
 #include "runtime/node/telemetry/audit.hpp"
 
 #include <algorithm>
-#include <future>
 
 namespace understudy {
 
@@ -43,20 +42,19 @@ failure refuse_join(std::string reason) {
   return {errc::invalid_config, std::move(reason)};
 }
 
-/// Sends a command to the controller, and blocks until the reply arrives.
-result<granted_join> call_controller(
-    const node_context& self, const std::function<void(message::ClusterCommand::Builder)>& fill,
-    int cancel) {
-  const auto outcome = std::make_shared<std::promise<result<granted_join>>>();
-  auto finished = outcome->get_future();
+using join_decision = kj::Promise<result<granted_join>>;
+
+/// Sends a command to the controller, whose reply arrives on the actors' thread.
+join_decision call_controller(const node_context& self,
+                              const std::function<void(message::ClusterCommand::Builder)>& fill) {
+  auto call = kj::newPromiseAndCrossThreadFulfiller<result<granted_join>>();
+  const auto outcome = std::make_shared<decltype(call.fulfiller)>(kj::mv(call.fulfiller));
   send_cluster_command(self, fill, [outcome](result<message::ClusterCommandReply::Reader> reply) {
     auto view = reply ? decode_view(text_of(reply->getView())) : reply.error();
-    if (!view) return outcome->set_value(view.error());
-    outcome->set_value(granted_join{std::move(*view), reply->getText()});
+    if (!view) return (*outcome)->fulfill(view.error());
+    (*outcome)->fulfill(granted_join{std::move(*view), reply->getText()});
   });
-  while (finished.wait_for(std::chrono::milliseconds{100}) != std::future_status::ready)
-    if (is_cancelled(cancel)) return failure{errc::unreachable, "the node is stopping"};
-  return finished.get();
+  return kj::mv(call.promise);
 }
 
 /// Checks a request without TLS, which proves nothing but its origin.
@@ -114,29 +112,36 @@ bool has_member_key(const cluster_view& view, const std::string& name, const joi
 }
 
 /// Checks that the process which has sent `request` listens at the address in `request`.
-status dial_back(const node_context& self, message::JoinRequest::Reader request,
-                 const dial_options& options, int cancel) {
+kj::Promise<status> dial_back(io_loop& io, const node_context& self,
+                              message::JoinRequest::Reader request, const dial_options& options) {
   const auto address = parse_endpoint(request.getJoin().getNode().getAddress().cStr());
-  if (!address) return refuse_join(address.error().text);
-  auto dialed = connect_to(*address, cancel, options);
-  if (dialed.socket) {
-    frame_stream stream{std::move(dialed.socket), std::chrono::seconds{3}, cancel};
-    (void)stream.send(make_frame<message::JoinProbe>({0, {self.id, {}}, {}, {}}, [](auto) {}));
-    if (const auto reply = stream.receive(hello_bytes_max);
-        reply && (*reply).type() == capnp::typeId<message::JoinProbe>() &&
+  if (!address) return status{refuse_join(address.error().text)};
+  const auto unreached = [&self, address](const std::string& reason) -> status {
+    // The DNS record of a new container may need some time to appear.
+    return failure{has_host_name(*address) ? errc::unreachable : errc::invalid_config,
+                   "node " + self.name + " cannot reach the new node (" + reason +
+                       "); pass an --address that the other nodes can reach, or open the port"};
+  };
+  const auto check_nonce = [=](result<frame> reply) -> status {
+    if (reply && reply->type() == capnp::typeId<message::JoinProbe>() &&
         opened_frame{*reply}.body<message::JoinProbe>().getNonce() == request.getProbeNonce())
       return done{};
-    dialed.error = to_string(*address) + ": another process answers";
-  }
-  // The DNS record of a new container may need some time to appear.
-  return failure{has_host_name(*address) ? errc::unreachable : errc::invalid_config,
-                 "node " + self.name + " cannot reach the new node (" + dialed.error +
-                     "); pass an --address that the other nodes can reach, or open the port"};
+    return unreached(to_string(*address) + ": another process answers");
+  };
+  return connect_to(io, *address, options)
+      .then([=, &io, &self](dial_outcome dialed) -> kj::Promise<status> {
+        if (!dialed.socket) return unreached(dialed.error);
+        auto stream = kj::heap<frame_stream>(io, std::move(dialed.socket), std::chrono::seconds{3},
+                                             hello_bytes_max);
+        const auto probe = make_frame<message::JoinProbe>({0, {self.id, {}}, {}, {}}, [](auto) {});
+        return stream->exchange(probe).attach(kj::mv(stream)).then(check_nonce);
+      });
 }
 
-result<granted_join> decide_join(const node_context& self, message::JoinRequest::Reader request,
-                                 const join_origin& origin, const dial_options& options,
-                                 int cancel) {
+/// Returns nullopt if only the controller can decide the request.
+std::optional<result<granted_join>> decide_locally(const node_context& self,
+                                                   message::JoinRequest::Reader request,
+                                                   const join_origin& origin) {
   const auto join = request.getJoin();
   if (const std::string expected = request.getCluster();
       !expected.empty() && expected != self.cluster)
@@ -161,25 +166,35 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
             " has no cluster yet; if init is to create one, start this node without --join"};
   // A new token may be missing in this node's view.
   if (!known && !join.hasTokenSecret()) return known.error();
+  return std::nullopt;
+}
+
+join_decision commit_at_controller(const node_context& self, message::JoinRequest::Reader request,
+                                   const join_origin& origin) {
+  return call_controller(self, [&](message::ClusterCommand::Builder command) {
+    command.setJoin(request.getJoin());
+    const auto keys =
+        origin.key_hash.empty() ? std::vector<std::string>{} : std::vector{origin.key_hash};
+    write_names(keys, command.getJoin().getNode().initFileKeys(static_cast<unsigned>(keys.size())));
+  });
+}
+
+join_decision decide_join(io_loop& io, const node_context& self,
+                          message::JoinRequest::Reader request, const join_origin& origin,
+                          const dial_options& options) {
+  if (auto decided = decide_locally(self, request, origin)) return std::move(*decided);
   // Ask first, so that a cluster without a controller is not left with a join of unknown outcome.
-  auto current = call_controller(
-      self, [](auto command) { command.setDescribe(); }, cancel);
-  if (!current) return current;
-  if (const auto valid = authenticate_join(self, current->view, request, origin); !valid)
-    return valid.error();
-  if (request.getIsPreview()) return current;
-  if (const auto reached = dial_back(self, request, options, cancel); !reached)
-    return reached.error();
-  return call_controller(
-      self,
-      [&](message::ClusterCommand::Builder command) {
-        command.setJoin(join);
-        const auto keys =
-            origin.key_hash.empty() ? std::vector<std::string>{} : std::vector{origin.key_hash};
-        write_names(keys,
-                    command.getJoin().getNode().initFileKeys(static_cast<unsigned>(keys.size())));
-      },
-      cancel);
+  return call_controller(self, [](auto command) { command.setDescribe(); })
+      .then([&, request](result<granted_join> current) -> join_decision {
+        if (!current) return current;
+        if (const auto valid = authenticate_join(self, current->view, request, origin); !valid)
+          return result<granted_join>{valid.error()};
+        if (request.getIsPreview()) return current;
+        return dial_back(io, self, request, options).then([&, request](status reached) {
+          return reached ? commit_at_controller(self, request, origin)
+                         : join_decision{reached.error()};
+        });
+      });
 }
 
 frame make_join_reply(const node_context& self, const result<granted_join>& outcome) {
@@ -215,36 +230,48 @@ void audit_join(const node_context& self, message::ClusterCommand::Join::Reader 
 
 /// Audits a join that has ended with `error`. Anybody can cause these lines, so they are limited.
 void audit_failed_join(const node_context& self, message::JoinRequest::Reader request,
-                       const join_origin& origin, const failure& error, join_audit_limit& limit) {
+                       const join_origin& origin, const failure& error, log_limiter& limit) {
   const bool is_refused = is_command_rejection(error);
   if (request.getIsPreview() && (request.getIsMember() || !is_refused)) return;
-  const std::lock_guard lock{limit.mutex};
-  if (limit.lines.should_log(host_of(origin.address) + " " + error.text, self.ports.clock->now()))
+  if (limit.should_log(host_of(origin.address) + " " + error.text, self.ports.clock->now()))
     audit_join(self, request.getJoin(), *self.view(), origin,
                is_refused ? audit_record::outcome::failed : audit_record::outcome::unknown);
 }
 
-frame answer_join(const node_context& self, const frame& request, const join_origin& origin,
-                  join_audit_limit& limit, const dial_options& options, int cancel) {
-  try {
-    opened_frame opened{request};
-    const auto body = opened.body<message::JoinRequest>();
-    const auto outcome = decide_join(self, body, origin, options, cancel);
-    if (outcome && !body.getIsPreview())
-      self.ports.log->write(severity::event, std::string{body.getJoin().getNode().getName()} +
-                                                 " has joined from " + origin.address +
-                                                 " through " + self.name);
-    if (outcome && !body.getIsPreview())
-      audit_join(self, body.getJoin(), (*outcome).view, origin, audit_record::outcome::ok);
-    if (!outcome) audit_failed_join(self, body, origin, outcome.error(), limit);
-    if (!outcome && !body.getIsMember())
-      self.metrics
-          ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
-          .add();
-    return make_join_reply(self, outcome);
-  } catch (const kj::Exception&) {
-    return make_join_reply(self, refuse_join("the join request is malformed"));
+/// Writes the log line, the audit line and the metric of a decided request.
+void record_join(const node_context& self, message::JoinRequest::Reader request,
+                 const join_origin& origin, const result<granted_join>& outcome,
+                 log_limiter& limit) {
+  if (outcome && !request.getIsPreview()) {
+    self.ports.log->write(severity::event, std::string{request.getJoin().getNode().getName()} +
+                                               " has joined from " + origin.address + " through " +
+                                               self.name);
+    audit_join(self, request.getJoin(), (*outcome).view, origin, audit_record::outcome::ok);
   }
+  if (!outcome) audit_failed_join(self, request, origin, outcome.error(), limit);
+  if (!outcome && !request.getIsMember())
+    self.metrics
+        ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
+        .add();
+}
+
+/// The arguments must outlive the promise.
+kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const frame& request,
+                               const join_origin& origin, log_limiter& limit,
+                               const dial_options& options) {
+  const auto decide = [&] {
+    auto opened = kj::heap<opened_frame>(request);
+    const auto body = opened->body<message::JoinRequest>();
+    return decide_join(io, self, body, origin, options)
+        .then([&, body](result<granted_join> outcome) {
+          record_join(self, body, origin, outcome, limit);
+          return make_join_reply(self, outcome);
+        })
+        .attach(kj::mv(opened));
+  };
+  return kj::evalNow(decide).catch_([&](kj::Exception&&) {
+    return make_join_reply(self, refuse_join("the join request is malformed"));
+  });
 }
 
 }  // namespace
@@ -259,17 +286,19 @@ void join_server::serve(const link_connection_ptr& connection, const frame& requ
     origin.issued_ms = connection->tls->peer_issued_ms();
   }
   const std::weak_ptr<link_connection> weak = connection;
-  const auto job = [node = node_, running = running_, limit = audit_limit_, request, origin, weak,
-                    broker, options = dial_options{threads_.local()}](int cancel) {
-    auto reply = answer_join(*node, request, origin, *limit, options, cancel);
-    --*running;
-    post(broker, join_answered{weak, std::move(reply)});
-  };
-  if (++*running_ <= concurrent_joins_max && threads_.run(job)) return;
-  --*running_;
-  const failure busy{errc::unreachable,
-                     "node " + node_->name + " is busy with other joins; repeat the command"};
-  post(broker, join_answered{weak, make_join_reply(*node_, busy)});
+  if (*running_ >= concurrent_joins_max) {
+    const failure busy{errc::unreachable,
+                       "node " + node_->name + " is busy with other joins; repeat the command"};
+    return post(broker, join_answered{weak, make_join_reply(*node_, busy)});
+  }
+  ++*running_;
+  thread_.start([node = node_, running = running_, limit = audit_limit_, options = options_,
+                 request, origin, weak, broker](io_loop& io) {
+    return answer_join(io, *node, request, origin, *limit, options).then([&](frame reply) {
+      --*running;
+      post(broker, join_answered{weak, std::move(reply)});
+    });
+  });
 }
 
 }  // namespace understudy

@@ -6,8 +6,8 @@
 /// node's name. Without TLS, the cluster must be `insecure`, or else the request must come from
 /// loopback to a cluster without logins.
 ///
-/// Bounds: a request has at most 4 KiB, and at most 8 requests are in progress, each on a thread of
-/// the dialer. Only an authentic request learns the view or makes the server dial an address.
+/// Bounds: a request has at most 4 KiB, and at most 8 requests are in progress. Only an authentic
+/// request learns the view or makes the server dial an address.
 
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/net/links/link_connection.hpp"
@@ -18,7 +18,6 @@
 
 #include <atomic>
 #include <memory>
-#include <mutex>
 
 namespace understudy {
 
@@ -28,27 +27,24 @@ struct join_answered {
   frame reply;
 };
 
-/// Limits the audit lines of failed joins, for all threads of one server.
-struct join_audit_limit {
-  std::mutex mutex;
-  log_limiter lines;
-};
-
 /// Belongs to the link broker. Not thread-safe.
 class join_server {
  public:
-  /// `threads` must outlive the server.
-  join_server(node_ptr node, dialer& threads) : node_(std::move(node)), threads_(threads) {}
+  /// `thread` runs the requests, and must outlive the server.
+  join_server(node_ptr node, io_thread& thread, dial_options options)
+      : node_(std::move(node)), thread_(thread), options_(std::move(options)) {}
 
   /// Handles the JoinRequest `request`, and later posts one join_answered to `broker`.
   void serve(const link_connection_ptr& connection, const frame& request, const caf::actor& broker);
 
  private:
   node_ptr node_;
-  dialer& threads_;
-  /// The number of requests in progress, which the threads decrease.
+  io_thread& thread_;
+  dial_options options_;
+  /// The number of requests in progress, which `thread_` decreases.
   std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
-  std::shared_ptr<join_audit_limit> audit_limit_ = std::make_shared<join_audit_limit>();
+  /// Limits the audit lines of failed joins. Only `thread_` uses the limiter.
+  std::shared_ptr<log_limiter> audit_limit_ = std::make_shared<log_limiter>();
 };
 
 }  // namespace understudy

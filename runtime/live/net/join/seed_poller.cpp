@@ -24,18 +24,24 @@ bool is_trusted_seed(const node_context& self, const tls_channel& tls) {
          });
 }
 
-seed_answered ask_seed(const node_context& self, const endpoint& address, const endpoint& seed,
-                       const dial_options& options, int cancel) {
+/// Resolves to the reply of a trusted seed to `hello`.
+kj::Promise<result<frame>> ask_seed(io_loop& io, const node_context& self, dial_outcome dialed,
+                                    const frame& hello) {
+  if (!dialed.socket) return result<frame>{failure{}};
+  auto stream = kj::heap<frame_stream>(io, std::move(dialed.socket), std::chrono::seconds{2},
+                                       peer_addresses_bytes_max);
+  if (!self.access.uses_tls()) return stream->exchange(hello).attach(kj::mv(stream));
+  return stream->secure_as_client(self.access.certificates->current(), tls_purpose::link)
+      .then([&, &seed = *stream](status secured) -> kj::Promise<result<frame>> {
+        if (secured && is_trusted_seed(self, *seed.tls())) return seed.exchange(hello);
+        return result<frame>{failure{}};
+      })
+      .attach(kj::mv(stream));
+}
+
+seed_answered read_seed_reply(const node_context& self, const endpoint& seed,
+                              const result<frame>& reply) {
   seed_answered answer{to_string(seed)};
-  auto dialed = connect_to(seed, cancel, options);
-  if (!dialed.socket) return answer;
-  frame_stream stream{std::move(dialed.socket), std::chrono::seconds{2}, cancel};
-  if (self.access.uses_tls() &&
-      (!stream.secure_as_client(self.access.certificates->current(), tls_purpose::link) ||
-       !is_trusted_seed(self, *stream.tls())))
-    return answer;
-  if (!stream.send(make_hello(self, address, "", true))) return answer;
-  const auto reply = stream.receive(peer_addresses_bytes_max);
   // A list of seeds that all nodes share may lead to this node.
   if (!reply || (*reply).head().from.node == self.id) return answer;
   answer.rejection = read_rejection(*reply);
@@ -53,8 +59,12 @@ seed_answered ask_seed(const node_context& self, const endpoint& address, const 
 
 }  // namespace
 
-seed_poller::seed_poller(std::vector<endpoint> seeds, endpoint address, dialer& threads)
-    : seeds_(std::move(seeds)), address_(std::move(address)), threads_(threads) {
+seed_poller::seed_poller(std::vector<endpoint> seeds, endpoint address, io_thread& thread,
+                         dial_options options)
+    : seeds_(std::move(seeds)),
+      address_(std::move(address)),
+      thread_(thread),
+      options_(std::move(options)) {
   std::erase(seeds_, address_);
 }
 
@@ -63,11 +73,14 @@ void seed_poller::poll(const node_ptr& node, const caf::actor& broker) {
   if (seeds_.empty() || is_asking_ || now < next_question_at_) return;
   const auto doublings = std::min<std::size_t>(questions_ / seeds_.size() / 4, 5);
   next_question_at_ = now + std::chrono::milliseconds{250 << doublings};
-  is_asking_ =
-      threads_.run([node, broker, address = address_, seed = seeds_[questions_++ % seeds_.size()],
-                    options = dial_options{threads_.local()}](int cancel) {
-        post(broker, ask_seed(*node, address, seed, options, cancel));
-      });
+  is_asking_ = true;
+  thread_.start([node, broker, seed = seeds_[questions_++ % seeds_.size()], options = options_,
+                 hello = make_hello(*node, address_, "", true)](io_loop& io) {
+    return connect_to(io, seed, options)
+        .then([&](dial_outcome dialed) { return ask_seed(io, *node, std::move(dialed), hello); })
+        .then([&](result<frame> reply) { post(broker, read_seed_reply(*node, seed, reply)); },
+              [&](kj::Exception&&) { post(broker, seed_answered{to_string(seed)}); });
+  });
 }
 
 frame make_peer_addresses(const node_context& self, const endpoint& address,

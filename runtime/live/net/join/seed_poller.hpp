@@ -27,8 +27,9 @@ struct seed_answered {
 /// Belongs to the link broker. Not thread-safe.
 class seed_poller {
  public:
-  /// `address` is this node's own address. `threads` must outlive the calls of poll().
-  seed_poller(std::vector<endpoint> seeds, endpoint address, dialer& threads);
+  /// `address` is this node's own address. `thread` must outlive the calls of poll().
+  seed_poller(std::vector<endpoint> seeds, endpoint address, io_thread& thread,
+              dial_options options);
 
   /// Asks the next seed if a question is due, and posts seed_answered to `broker`. Call while a
   /// link is down. The interval between two questions grows from 250 ms to 8 s.
@@ -39,7 +40,8 @@ class seed_poller {
  private:
   std::vector<endpoint> seeds_;
   endpoint address_;
-  dialer& threads_;
+  io_thread& thread_;
+  dial_options options_;
   std::size_t questions_ = 0;
   time_point next_question_at_;
   bool is_asking_ = false;

@@ -1,80 +1,101 @@
 #include "runtime/live/net/links/dialer.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/posix_error.hpp"
 
-#include <future>
 #include <netinet/in.h>
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <system_error>
-#include <unistd.h>
 
 namespace understudy {
 
 namespace {
 
-constexpr int attempt_ms_max = 1000;
+/// One call of connect_to().
+class dial_attempt {
+ public:
+  dial_attempt(io_loop& io, const endpoint& address, const dial_options& options)
+      : io_(io), address_(address), options_(options), lookup_(look_up(address).fork()) {}
 
-struct connect_result {
-  owned_socket socket;
-  int error = 0;
+  kj::Promise<dial_outcome> run() {
+    set_unresolved(silent_name_server_text);
+    auto ended = options_.last_known && has_host_name(address_)
+                     ? dial_last_known_until_resolved()
+                     : lookup_.addBranch().then([this](resolution found) { return dial(found); });
+    if (options_.timeout) ended = ended.exclusiveJoin(io_.after(*options_.timeout));
+    return ended.then([this] { return std::move(outcome_); });
+  }
+
+ private:
+  static constexpr std::chrono::seconds time_per_address{1};
+
+  /// A name server that is down lets a lookup wait for many seconds. The last known address is
+  /// therefore dialed once per second while the lookup goes on.
+  kj::Promise<void> dial_last_known_until_resolved() {
+    return io_.within(time_per_address, lookup_.addBranch()).then([this](auto&& found) {
+      if (found && *found) return dial(*found);
+      return connect(*options_.last_known).then([this, found](int error) -> kj::Promise<void> {
+        if (error == 0) return kj::READY_NOW;
+        return found ? dial(*found) : dial_last_known_until_resolved();
+      });
+    });
+  }
+
+  /// Tries the IP addresses in turn, starting with number `next`.
+  kj::Promise<void> dial(const resolution& found, std::size_t next = 0, bool all_refused = true) {
+    if (!found) set_unresolved(found.error().text);
+    if (!found) return kj::READY_NOW;
+    set_error((*found)[next], ETIMEDOUT);
+    return connect((*found)[next]).then([=, this](int error) -> kj::Promise<void> {
+      if (error == 0) return kj::READY_NOW;
+      const bool refused = all_refused && error == ECONNREFUSED;
+      if (next + 1 < (*found).size()) return dial(found, next + 1, refused);
+      set_error((*found)[next], error);
+      outcome_.refused = refused;
+      return kj::READY_NOW;
+    });
+  }
+
+  /// Resolves to an errno value, or to 0 once `outcome_` has the socket.
+  kj::Promise<int> connect(const resolved_address& to) {
+    return io_.within(time_per_address, connect_socket(io_, to, options_.local))
+        .then([this](std::optional<connected_socket> made) {
+          if (made && made->socket) outcome_ = {std::move(made->socket), false, {}};
+          return made ? made->error : ETIMEDOUT;
+        });
+  }
+
+  void set_unresolved(const std::string& reason) {
+    outcome_.error = to_string(address_) + ": the name does not resolve (" + reason + ")";
+  }
+  void set_error(const resolved_address& to, int error) {
+    outcome_.error = to_string(address_) +
+                     (has_host_name(address_) ? " (" + address_text(to.storage) + "): " : ": ") +
+                     std::generic_category().message(error);
+  }
+
+  io_loop& io_;
+  const endpoint address_;
+  const dial_options options_;
+  kj::ForkedPromise<resolution> lookup_;
+  dial_outcome outcome_;  ///< During each wait, the outcome that a timeout would have.
 };
 
-// Waits until the connect succeeds, fails or times out, or until `stop` is readable. Returns 0 or
-// an errno value. A signal restarts the timeout, which is acceptable because the limit need not be
-// exact.
-int await_connected(int descriptor, int stop) {
-  pollfd poll_set[2] = {{descriptor, POLLOUT, 0}, {stop, POLLIN, 0}};
-  auto ready = retry_interrupted([&] { return ::poll(poll_set, 2, attempt_ms_max); });
-  if (ready < 0) return errno;
-  if (ready == 0) return ETIMEDOUT;
-  if (poll_set[1].revents != 0) return ECANCELED;
+/// Returns true if nothing listens on a local port, and the kernel has picked the same port as the
+/// source port (TCP simultaneous open).
+bool is_connected_to_itself(int descriptor) {
+  resolved_address local, remote;
+  return ::getsockname(descriptor, local.get(), &local.size) == 0 &&
+         ::getpeername(descriptor, remote.get(), &remote.size) == 0 && local == remote;
+}
+
+/// Returns the outcome of a non-blocking connect() whose socket has become writable.
+connected_socket finish_connect(owned_socket socket) {
   int error = 0;
   socklen_t size = sizeof error;
-  if (::getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
-  return error;
-}
-
-connect_result connect_one(const resolved_address& candidate, int stop,
-                           const dial_options& options) {
-  owned_socket s{
-      ::socket(candidate.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-  if (!s) return {owned_socket{}, errno};
-  if (const auto error = bind_source(s.get(), options.local, candidate); error != 0)
-    return {owned_socket{}, error};
-  // After EINTR, the connect continues asynchronously, as after EINPROGRESS.
-  if (::connect(s.get(), candidate.get(), candidate.size) != 0 && errno != EINPROGRESS &&
-      errno != EINTR)
-    return {owned_socket{}, errno};
-  if (const auto error = await_connected(s.get(), stop); error != 0) return {owned_socket{}, error};
-  if (!is_connected_to_itself(s.get())) return {std::move(s), 0};
-  // Close with a reset, because a socket in TIME_WAIT would keep the peer from using its port.
-  const linger no_linger{1, 0};
-  (void)::setsockopt(s.get(), SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
-  return {owned_socket{}, ECONNREFUSED};
-}
-
-dial_outcome connect_to_any(const endpoint& address,
-                            const result<std::vector<resolved_address>>& candidates, int cancel,
-                            const dial_options& options) {
-  if (!candidates)
-    return {owned_socket{}, false,
-            to_string(address) + ": the name does not resolve (" + candidates.error().text + ")"};
-  dial_outcome last;
-  last.refused = true;
-  for (const auto& candidate : *candidates) {
-    auto connection = connect_one(candidate, cancel, options);
-    if (connection.socket) return {std::move(connection.socket), false, {}};
-    const bool cancelled = connection.error == ECANCELED;
-    last.refused = last.refused && connection.error == ECONNREFUSED;
-    last.error = to_string(address) +
-                 (has_host_name(address) ? " (" + address_text(candidate.storage) + "): " : ": ") +
-                 std::generic_category().message(cancelled ? ETIMEDOUT : connection.error);
-    if (cancelled) break;
-  }
-  return last;
+  (void)::getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+  if (error != 0) return {{}, error};
+  if (!is_connected_to_itself(socket.get())) return {std::move(socket)};
+  reset_at_close(socket);  // A socket in TIME_WAIT would keep the peer from using its port.
+  return {{}, ECONNREFUSED};
 }
 
 endpoint endpoint_of(const resolved_address& address) {
@@ -84,32 +105,24 @@ endpoint endpoint_of(const resolved_address& address) {
 
 }  // namespace
 
-/// A name server that is down lets a lookup wait for many seconds. The last known address is
-/// therefore dialed once per second while the lookup goes on.
-dial_outcome connect_to(const endpoint& address, int cancel, const dial_options& options) {
-  if (!options.last_known || !has_host_name(address))
-    return connect_to_any(address, resolve_host(address, cancel), cancel, options);
-  const owned_socket abandoned{::eventfd(0, EFD_CLOEXEC)};
-  std::packaged_task job{[&] { return resolve_host(address, abandoned.get()); }};
-  auto lookup = job.get_future();
-  std::jthread resolver;
-  try {
-    resolver = std::jthread{[&job] { job(); }};
-  } catch (const std::system_error& error) {
-    return {owned_socket{}, false, to_string(address) + ": cannot start a thread: " + error.what()};
-  }
-  for (pollfd cancelled{cancel, POLLIN, 0};;) {
-    std::optional<result<std::vector<resolved_address>>> candidates;
-    if (lookup.wait_for(std::chrono::milliseconds{attempt_ms_max}) != std::future_status::timeout)
-      candidates = lookup.get();
-    if (!candidates || !*candidates) {
-      auto connection = connect_one(*options.last_known, cancel, options);
-      if (connection.socket || ::poll(&cancelled, 1, 0) > 0)
-        (void)::eventfd_write(abandoned.get(), 1);
-      if (connection.socket) return {std::move(connection.socket), false, {}};
-    }
-    if (candidates) return connect_to_any(address, *candidates, cancel, options);
-  }
+// KJ's own connect() can bind no source address, and reports no errno value.
+kj::Promise<connected_socket> connect_socket(io_loop& io, const resolved_address& to,
+                                             const std::vector<resolved_address>& local) {
+  owned_socket s{::socket(to.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  int error = s ? bind_source(s.get(), local, to) : errno;
+  if (error == 0 && ::connect(s.get(), to.get(), to.size) != 0) error = errno;
+  if (error != 0 && error != EINPROGRESS) return connected_socket{{}, error};
+  auto ended = kj::evalNow([&] { return io.when_writable(s.get()); });
+  return ended.then([socket = std::move(s)]() mutable { return finish_connect(std::move(socket)); },
+                    [](kj::Exception&&) {
+                      return connected_socket{{}, ENOMEM};
+                    });
+}
+
+kj::Promise<dial_outcome> connect_to(io_loop& io, const endpoint& address,
+                                     const dial_options& options) {
+  auto attempt = kj::heap<dial_attempt>(io, address, options);
+  return attempt->run().attach(kj::mv(attempt));
 }
 
 std::vector<resolved_address> local_addresses_of(const std::vector<owned_socket>& listeners) {
@@ -140,26 +153,9 @@ int bind_source(int descriptor, const std::vector<resolved_address>& local,
   return ::bind(descriptor, source.get(), source.size) == 0 ? 0 : errno;
 }
 
-dialer::dialer(std::vector<resolved_address> local)
-    : local_(std::move(local)), stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
-
-dialer::~dialer() {
-  (void)::eventfd_write(stop_.get(), 1);
-}
-
-bool dialer::run(std::function<void(int cancel)> job) {
-  workers_.remove_if([](const worker& each) { return each.is_finished.load(); });
-  auto& started = workers_.emplace_back();
-  try {
-    started.thread = std::jthread{[&started, own = std::move(job), cancel = stop_.get()] {
-      own(cancel);
-      started.is_finished = true;
-    }};
-    return true;
-  } catch (const std::system_error&) {
-    workers_.pop_back();
-    return false;
-  }
+void reset_at_close(const owned_socket& socket) {
+  const linger no_linger{1, 0};
+  (void)::setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
 }
 
 }  // namespace understudy

@@ -45,8 +45,8 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       node_(setup->node),
       setup_(std::move(setup)),
       directory_(setup_->cluster, node_->id, node_->observed->distrusted),
-      joins_(std::in_place, node_, *setup_->threads),
-      seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
+      joins_(std::in_place, node_, *setup_->io, setup_->dialing),
+      seeds_(setup_->cluster.seeds, setup_->address, *setup_->io, setup_->dialing),
       admission_(std::in_place, node_, directory_),
       handshake_memory_(node_.get(), memory_use::peer_handshakes) {
   limits_.bytes_max = setup_->cluster.link.max_frame;
@@ -540,20 +540,20 @@ void link_broker::dial(link_peer& other) {
     return dial_after_backoff(other);
   }
   if (!other.reconnect().begin_connect()) return;
-  const auto connect = [id = other.id(), address,
-                        options =
-                            dial_options{setup_->threads->local(), other.last_known_address()},
-                        is_doubted = other.is_address_doubted(),
-                        broker = caf::actor_cast<caf::actor>(this)](int cancel) {
+  setup_->io->start([id = other.id(), address, is_doubted = other.is_address_doubted(),
+                     options = dial_options{setup_->dialing.local, other.last_known_address()},
+                     broker = caf::actor_cast<caf::actor>(this)](io_loop& io) {
     // The last known address may belong to another process by now, so a slow lookup goes first.
-    dial_outcome outcome;
-    if (is_doubted) outcome = connect_to(address, cancel, {options.local});
-    if (!outcome.socket && !outcome.refused) outcome = connect_to(address, cancel, options);
-    post(broker, dial_finished{id, std::make_shared<dial_outcome>(std::move(outcome))});
-  };
-  if (setup_->threads->run(connect)) return;
-  other.reconnect().end_connect();
-  dial_after_backoff(other);
+    auto by_name = is_doubted ? connect_to(io, address, {options.local}) : dial_outcome{};
+    return by_name
+        .then([&](dial_outcome first) -> kj::Promise<dial_outcome> {
+          if (first.socket || first.refused) return first;
+          return connect_to(io, address, options);
+        })
+        .then([&](dial_outcome outcome) {
+          post(broker, dial_finished{id, std::make_shared<dial_outcome>(std::move(outcome))});
+        });
+  });
 }
 
 void link_broker::dial_after_backoff(link_peer& other) {

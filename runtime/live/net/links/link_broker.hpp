@@ -49,7 +49,7 @@
 
 namespace understudy {
 
-/// The result of a TCP connect. A dialer's thread sends this message to the broker.
+/// The result of a TCP connect. The I/O thread sends this message to the broker.
 struct dial_finished {
   node_id peer;
   std::shared_ptr<dial_outcome> outcome;
@@ -63,8 +63,9 @@ struct link_setup {
   /// addresses.
   std::shared_ptr<live_busy_heartbeat> heartbeat;
   std::vector<owned_socket> listeners;
-  endpoint address;           ///< The address at which the other nodes reach this node.
-  dialer* threads = nullptr;  ///< Runs the blocking jobs. Must outlive the broker's on_exit().
+  endpoint address;         ///< The address at which the other nodes reach this node.
+  io_thread* io = nullptr;  ///< Runs the dials and the joins. Must outlive the broker's on_exit().
+  dial_options dialing;
 };
 
 class link_broker final : public caf::io::broker {

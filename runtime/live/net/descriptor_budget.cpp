@@ -32,6 +32,9 @@ constexpr std::size_t rocks_files_max = 512;
 constexpr std::size_t listener_descriptors_min = 128;
 constexpr std::size_t http_connections_max = 1024;
 constexpr std::size_t http_streams_max = 10'000;
+/// An idle connection of libcurl keeps its socket, and the two ends of its handle's wakeup socket.
+constexpr std::size_t descriptors_per_outgoing_connection = 3;
+constexpr std::size_t idle_outgoing_connections_max = 64;
 
 /// Divides `spare` descriptors among the listeners of one node.
 descriptor_budget share_among_listeners(std::size_t spare, const descriptor_demand& demand) {
@@ -79,6 +82,9 @@ result<descriptor_budget> plan_descriptors(std::size_t limit, const descriptor_d
       (spare - listener_descriptors_min) / 4 / std::max<std::size_t>(demand.rocks_partitions, 1));
   auto budget = share_among_listeners(spare - rocks_extra * demand.rocks_partitions, demand);
   budget.rocks_files = rocks_files_min + rocks_extra;
+  budget.idle_outgoing_connections =
+      std::min(idle_outgoing_connections_max,
+               limit / 16 / 2 / demand.process_nodes / descriptors_per_outgoing_connection);
   return budget;
 }
 

@@ -35,6 +35,8 @@ struct descriptor_budget {
   std::size_t http_connections = 0;
   std::size_t http_streams = 0;          ///< The streamed HTTP responses.
   std::size_t frontend_connections = 0;  ///< For each frontend, including TLS handshakes.
+  /// The idle HTTP connections of effects. They take up to half of the application's share.
+  std::size_t idle_outgoing_connections = 0;
 };
 
 /// Divides `limit` descriptors. Fails with invalid_config if `limit` is too low for `demand`.

@@ -2,6 +2,9 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/net/socket.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
+
 #include <curl/curl.h>
 #include <dlfcn.h>
 
@@ -10,6 +13,13 @@
 #include <shared_mutex>
 
 namespace understudy {
+
+/// One of libcurl's multi handles, whose connection cache holds at most one connection.
+struct curl_connection {
+  std::string origin;  ///< The URL up to its path, which includes any user name and password.
+  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi;
+  int socket = -1;  ///< The connection that the last request has left open, if any.
+};
 
 namespace {
 
@@ -47,6 +57,7 @@ class curl_library {
   UNDERSTUDY_CURL(slist_append);
   UNDERSTUDY_CURL(slist_free_all);
   UNDERSTUDY_CURL(multi_init);
+  UNDERSTUDY_CURL(multi_setopt);
   UNDERSTUDY_CURL(multi_add_handle);
   UNDERSTUDY_CURL(multi_perform);
   UNDERSTUDY_CURL(multi_poll);
@@ -74,24 +85,25 @@ class curl_library {
 /// One request and its response.
 class curl_transfer {
  public:
-  curl_transfer(const curl_library& curl, const http::request& request)
-      : curl_(curl), request_(request) {
+  curl_transfer(const curl_library& curl, const http::request& request, curl_connection& connection)
+      : curl_(curl), request_(request), connection_(connection) {
     if (!multi_ || !easy_) throw std::runtime_error{"libcurl lacks memory or file descriptors"};
+    check(curl_.multi_setopt(multi_, CURLMOPT_MAXCONNECTS, 1L));
     set_request();
     set_limits();
   }
 
   http::response run(const std::stop_token& stop) {
-    const auto wake = [this] { curl_.multi_wakeup(multi_.get()); };
+    const auto wake = [this] { curl_.multi_wakeup(multi_); };
     const std::stop_callback on_stop{stop, wake};
     const std::stop_callback on_exit{curl_.exiting.get_token(), wake};
-    check(curl_.multi_add_handle(multi_.get(), easy_.get()));
+    check(curl_.multi_add_handle(multi_, easy_.get()));
     for (int running = 0;;) {
       if (stop.stop_requested() || curl_.exiting.stop_requested())
         throw std::runtime_error{"the effect was stopped"};
-      check(curl_.multi_perform(multi_.get(), &running));
+      check(curl_.multi_perform(multi_, &running));
       if (running == 0) return take_response();
-      check(curl_.multi_poll(multi_.get(), nullptr, 0, 1000, nullptr));
+      check(curl_.multi_poll(multi_, nullptr, 0, 1000, nullptr));
     }
   }
 
@@ -141,6 +153,11 @@ class curl_transfer {
     set(CURLOPT_TIMEOUT_MS, static_cast<long>(request_.timeout.count()));
     set(CURLOPT_NOSIGNAL, 1L);
     set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
+    set(CURLOPT_PREREQFUNCTION, &before_sending);
+    set(CURLOPT_PREREQDATA, this);
+    // A changed DNS record takes effect within a minute, as with libcurl's own cache of names.
+    set(CURLOPT_MAXLIFETIME_CONN, 60L);
+    set(CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     set(CURLOPT_QUICK_EXIT, 1L);  // Do not wait for a name lookup after a timeout or a stop.
     set(CURLOPT_ERRORBUFFER, error_.data());
     set(CURLOPT_WRITEFUNCTION, &on_body);
@@ -157,6 +174,15 @@ class curl_transfer {
   /// Opens a socket that the program's child processes do not inherit.
   static curl_socket_t open_socket(void*, curlsocktype, curl_sockaddr* address) {
     return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+  }
+
+  /// Ends the transfer when libcurl wants to resend the request, as it does if a reused connection
+  /// has died. On a new connection, it resends only what an HTTP/2 server has refused to process.
+  static int before_sending(void* self, char*, char*, int, int) {
+    auto& transfer = *static_cast<curl_transfer*>(self);
+    const bool is_resent = std::exchange(transfer.is_sent_, true);
+    return is_resent && transfer.connection_.socket >= 0 ? CURL_PREREQFUNC_ABORT
+                                                         : CURL_PREREQFUNC_OK;
   }
 
   /// Ends the transfer once the body exceeds its limit.
@@ -178,11 +204,14 @@ class curl_transfer {
 
   http::response take_response() {
     int remaining = 0;
-    const auto* ended = curl_.multi_info_read(multi_.get(), &remaining);
+    const auto* ended = curl_.multi_info_read(multi_, &remaining);
     const auto code = ended != nullptr ? ended->data.result : CURLE_FAILED_INIT;
     const std::string cause = error_[0] != 0 ? error_.data() : curl_.easy_strerror(code);
     if (code == CURLE_URL_MALFORMAT) throw rejected{"invalid HTTP request: " + cause};
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+      throw std::runtime_error{"the server closed the connection without a response"};
     if (code != CURLE_OK && !is_too_large()) throw std::runtime_error{cause};
+    curl_.easy_getinfo(easy_.get(), CURLINFO_ACTIVESOCKET, &connection_.socket);
     long status = 0;
     curl_.easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
     http::response received{static_cast<int>(status), std::move(body_)};
@@ -196,21 +225,55 @@ class curl_transfer {
 
   const curl_library& curl_;
   const http::request& request_;
+  curl_connection& connection_;
+  CURLM* const multi_ = connection_.multi.get();
+  bool is_sent_ = false;
   std::string body_;
   std::size_t header_bytes_ = 0;
   std::array<char, CURL_ERROR_SIZE> error_{};
   owned<curl_slist> headers_{nullptr, curl_.slist_free_all};
-  std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{curl_.multi_init(), curl_.multi_cleanup};
   owned<CURL> easy_{curl_.easy_init(), curl_.easy_cleanup};  ///< Its cleanup leaves `multi_`.
 };
 
 }  // namespace
 
+curl_transport::curl_transport() = default;
+
+curl_transport::~curl_transport() {
+  if (idle_.empty()) return;
+  auto& curl = curl_library::instance();
+  const std::shared_lock lock{curl.in_use};
+  if (curl.exiting.stop_requested())  // OpenSSL may be gone.
+    for (auto& each : idle_) (void)each.multi.release();
+  idle_.clear();
+}
+
+curl_connection curl_transport::take_connection(const std::string& origin) {
+  const std::lock_guard lock{mutex_};
+  // A server sends something on an idle connection to close it. libcurl 7.88 makes this check too,
+  // but mistakes TLS's close_notify for a sign of life.
+  std::erase_if(idle_, [](const auto& each) { return is_readable_within({}, each.socket); });
+  const auto found =
+      std::ranges::find(idle_.rbegin(), idle_.rend(), origin, &curl_connection::origin);
+  const auto& curl = curl_library::instance();
+  if (found == idle_.rend()) return {origin, {curl.multi_init(), curl.multi_cleanup}};
+  auto taken = std::move(*found);
+  idle_.erase(std::next(found).base());
+  return taken;
+}
+
 http::response curl_transport::exchange(const http::request& request, std::stop_token stop) {
   auto& curl = curl_library::instance();
   const std::shared_lock lock{curl.in_use};
   if (curl.exiting.stop_requested()) throw std::runtime_error{"the process is exiting"};
-  return curl_transfer{curl, request}.run(stop);
+  const auto& url = request.url;
+  auto connection = take_connection(url.substr(0, url.find_first_of("/?#", url.find("//") + 2)));
+  auto response = curl_transfer{curl, request, connection}.run(stop);
+  const std::lock_guard keeping{mutex_};
+  if (connection.socket >= 0) idle_.push_back(std::move(connection));
+  if (idle_.size() > process_descriptor_budget().idle_outgoing_connections)
+    idle_.erase(idle_.begin());
+  return response;
 }
 
 }  // namespace understudy

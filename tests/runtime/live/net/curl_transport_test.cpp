@@ -3,6 +3,7 @@
 
 #include "runtime/core/net/socket.hpp"
 #include "runtime/core/net/tls_channel.hpp"
+#include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/free_ports.hpp"
 #include "runtime/live/net/http/curl_transport.hpp"
 #include "runtime/live/net/http/http_server.hpp"
@@ -13,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include <arpa/inet.h>
+#include <atomic>
 #include <future>
 #include <thread>
 
@@ -21,23 +23,23 @@ namespace {
 
 using testing::HasSubstr;
 
-/// Accepts one connection, and passes the connection to a function on another thread.
-class one_connection_server {
+/// Accepts connections, and passes one after the other to a function on another thread.
+class scripted_server {
  public:
-  explicit one_connection_server(std::function<void(int socket)> serve) {
+  explicit scripted_server(std::function<void(int socket)> serve) {
     sockaddr_in at{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
     socklen_t size = sizeof at;
     auto* generic = reinterpret_cast<sockaddr*>(&at);
-    if (::bind(listener_.get(), generic, size) != 0 || ::listen(listener_.get(), 1) != 0 ||
+    if (::bind(listener_.get(), generic, size) != 0 || ::listen(listener_.get(), 8) != 0 ||
         ::getsockname(listener_.get(), generic, &size) != 0)
       throw std::runtime_error{"cannot listen"};
     address = "127.0.0.1:" + std::to_string(ntohs(at.sin_port));
     thread_ = std::jthread{[this, serve = std::move(serve)] {
-      const owned_socket peer{::accept(listener_.get(), nullptr, nullptr)};
-      if (peer.get() >= 0) serve(peer.get());
+      while (const owned_socket peer{::accept(listener_.get(), nullptr, nullptr)})
+        serve(peer.get());
     }};
   }
-  ~one_connection_server() { ::shutdown(listener_.get(), SHUT_RDWR); }
+  ~scripted_server() { ::shutdown(listener_.get(), SHUT_RDWR); }
 
   /// Returns the next bytes, or an empty string at the end of the connection.
   static std::string receive(int socket) {
@@ -125,8 +127,8 @@ TEST_F(EffectHttp, RejectsAnInvalidRequest) {
 }
 
 TEST_F(EffectHttp, TimesOut) {
-  const one_connection_server silent{[](int socket) {
-    while (!one_connection_server::receive(socket).empty()) {
+  const scripted_server silent{[](int socket) {
+    while (!scripted_server::receive(socket).empty()) {
     }
   }};
   EXPECT_THAT(
@@ -135,17 +137,17 @@ TEST_F(EffectHttp, TimesOut) {
 }
 
 TEST_F(EffectHttp, EndsAtAStopRequest) {
-  const one_connection_server silent{[this](int socket) {
-    while (!one_connection_server::receive(socket).empty()) stop.request_stop();
+  const scripted_server silent{[this](int socket) {
+    while (!scripted_server::receive(socket).empty()) stop.request_stop();
   }};
   EXPECT_THAT(error_of({.url = "http://" + silent.address, .timeout = no_timeout}),
               HasSubstr("the effect was stopped"));
 }
 
 TEST_F(EffectHttp, StopsReadingAnEndlessResponse) {
-  const one_connection_server endless{[](int socket) {
-    one_connection_server::send(socket, "HTTP/1.1 200 OK\r\n\r\n");
-    while (one_connection_server::send(socket, std::string(4096, 'x'))) {
+  const scripted_server endless{[](int socket) {
+    scripted_server::send(socket, "HTTP/1.1 200 OK\r\n\r\n");
+    while (scripted_server::send(socket, std::string(4096, 'x'))) {
     }
   }};
   EXPECT_THAT(error_of({.url = "http://" + endless.address, .timeout = no_timeout}),
@@ -154,18 +156,93 @@ TEST_F(EffectHttp, StopsReadingAnEndlessResponse) {
   EXPECT_THAT(error_of({.url = base + "200", .response_bytes_max = 10}), HasSubstr("exceeds"));
 }
 
+constexpr std::string_view response_with_cookie =
+    "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nSet-Cookie: session=secret\r\n\r\n";
+
+TEST_F(EffectHttp, RequestsShareAConnectionAndNothingElse) {
+  std::vector<std::vector<std::string>> connections;
+  {
+    const scripted_server recording{[&](int socket) {
+      connections.emplace_back();
+      for (std::string bytes; !(bytes = scripted_server::receive(socket)).empty();) {
+        connections.back().push_back(bytes);
+        scripted_server::send(socket, response_with_cookie);
+      }
+    }};
+    const auto url = "http://" + recording.address + "/";
+    const auto transport = std::make_shared<curl_transport>();
+    http::client{transport, "secret", {}}.send(
+        {.method = "HEAD", .url = url, .headers = {{"Authorization", "Bearer secret"}}});
+    http::client{transport, "id-2", {}}.get(url + "second");
+  }
+  ASSERT_EQ(connections.size(), 1u);
+  EXPECT_THAT(
+      connections[0],
+      testing::ElementsAre(HasSubstr("secret"), testing::AllOf(testing::StartsWith("GET /second"),
+                                                               Not(HasSubstr("secret")))));
+}
+
+TEST_F(EffectHttp, DoesNotResendARequestWhoseReusedConnectionCloses) {
+  std::atomic<int> payments = 0;
+  const scripted_server closing{[&](int socket) {
+    for (std::string bytes; !(bytes = scripted_server::receive(socket)).empty();) {
+      if (bytes.starts_with("POST /pay") && ++payments == 1) return;
+      scripted_server::send(socket, response_with_cookie);
+    }
+  }};
+  const auto url = "http://" + closing.address;
+  const auto closes_idle_connections = kj::defer([&] { client = {nullptr, "", {}}; });
+  EXPECT_TRUE(client.get(url).ok());
+  EXPECT_THAT(error_of({"POST", url + "/pay"}), HasSubstr("closed the connection"));
+  EXPECT_TRUE(client.get(url).ok());
+  EXPECT_EQ(payments, 1);
+}
+
+TEST_F(EffectHttp, AvoidsAnIdleConnectionThatTheServerHasClosed) {
+  std::promise<void> answered, closed;
+  const scripted_server closing{[&, is_first = true](int socket) mutable {
+    scripted_server::receive(socket);
+    scripted_server::send(socket, response_with_cookie);
+    if (!std::exchange(is_first, false)) return;
+    answered.get_future().wait();
+    scripted_server::send(socket, "HTTP/1.1 408 Request Timeout\r\n\r\n");
+    closed.set_value();
+  }};
+  EXPECT_TRUE(client.get("http://" + closing.address).ok());
+  answered.set_value();
+  closed.get_future().wait();
+  EXPECT_EQ(error_of({.url = "http://" + closing.address}), "status 200 was returned");
+}
+
+TEST_F(EffectHttp, BoundsTheIdleConnections) {
+  const auto previous = process_descriptor_budget();
+  const auto restore = kj::defer([&] { set_process_descriptor_budget(previous); });
+  auto budget = previous;
+  budget.idle_outgoing_connections = 1;
+  set_process_descriptor_budget(budget);
+  std::promise<void> closed;
+  const scripted_server first{[&](int socket) {
+    while (!scripted_server::receive(socket).empty())
+      scripted_server::send(socket, response_with_cookie);
+    closed.set_value();
+  }};
+  EXPECT_TRUE(client.get("http://" + first.address).ok());
+  EXPECT_TRUE(client.get(base + "200").ok());
+  closed.get_future().wait();
+}
+
 TEST_F(EffectHttp, RefusesACertificateOfAnUnknownAuthority) {
   const test::test_authority authority;
   const auto credentials = test::value_or_throw(
       tls_credentials::for_node(test::value_or_throw(read_tls_files(authority.issue_node("a"))),
                                 node_certificate_name("test", "a")));
-  const one_connection_server untrusted{[&](int socket) {
+  const scripted_server untrusted{[&](int socket) {
     tls_channel channel{credentials, client_certificate::optional};
-    for (std::string bytes; !(bytes = one_connection_server::receive(socket)).empty();) {
+    for (std::string bytes; !(bytes = scripted_server::receive(socket)).empty();) {
       std::string plaintext, outgoing;
       channel.receive(bytes, plaintext, outgoing);
       EXPECT_EQ(plaintext, "");
-      one_connection_server::send(socket, outgoing);
+      scripted_server::send(socket, outgoing);
     }
   }};
   EXPECT_THAT(error_of({.url = "https://" + untrusted.address}),

@@ -52,7 +52,7 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
       simulation_(std::make_unique<simulation>(simulation_options{.nodes = {node_}},
                                                spawn_scripted_nodes)) {
   set_job_duration(options.job_duration);
-  for (const auto& name : options.other_nodes) change_node(name, node_change::reachable);
+  for (const auto& name : options.other_nodes) set_reachable(name, true);
   auto& host = simulation_->node(node_);
   host.spawn([](caf::actor_system& system, const node_ptr& context) {
     return spawn_job_runner(system, context, {});
@@ -81,9 +81,6 @@ caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const no
   spawned->attach_functor([this, &system](const caf::error& reason) {
     if (reason != caf::exit_reason::user_shutdown && reason != caf::exit_reason::kill)
       failure_ = exit_reason_text(system, reason);
-    // A call and the coroutine that awaits it own each other.
-    for (const auto& each : std::exchange(started_calls_, {}))
-      if (const auto started = each.lock()) started->drop_callback();
   });
   return spawned;
 }
@@ -119,10 +116,10 @@ void actor_harness::set_job_duration(duration length) {
   simulation_->set_job_duration(length);
 }
 
-void actor_harness::change_node(const std::string& name, node_change change) {
+void actor_harness::set_reachable(const std::string& name, bool is_reachable) {
   if (name == node_) throw std::invalid_argument{"the actor's own node " + name + " never changes"};
   auto& host = simulation_->node(node_);
-  const auto send = [&] { post(host.root(), scripted_node_change{name, change}); };
+  const auto send = [&] { post(host.root(), scripted_node_change{name, is_reachable}); };
   is_running_ ? send() : run_simulation([&] { host.call(send); });
 }
 
@@ -139,7 +136,6 @@ void actor_harness::stop() {
 
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
-  started_calls_.push_back(result);
   try {
     check_timeout(request.options.timeout);
   } catch (const rejected& e) {
@@ -170,7 +166,8 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
 }
 
 void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
-  auto& publish = probes_.at(watch->read.to)->publish;
+  const auto& read = watch->read;
+  auto& publish = probes_.at(read.to)->publish[read.body ? read.type.getProto().getId() : 0];
   publish = [this, watch, earlier_watches = publish](const std::string& state) {
     if (earlier_watches) earlier_watches(state);
     run_in_actor([watch, state] { watch->deliver(state, /*is_stale=*/false); });

@@ -32,7 +32,7 @@ class actor_harness final : private call_transport {
                                    std::chrono::milliseconds timeout);
   void advance(duration length);
   void set_job_duration(duration length);
-  void change_node(const std::string& name, node_change change);
+  void set_reachable(const std::string& name, bool is_reachable);
   void stop();
   probe_table& probes() { return probes_; }
   const std::vector<std::string>& log_lines() const { return *log_lines_; }
@@ -53,7 +53,6 @@ class actor_harness final : private call_transport {
   receiver_info receiver_;
   std::string node_;
   probe_table probes_;
-  std::vector<std::weak_ptr<call_state>> started_calls_;
   std::shared_ptr<std::vector<std::string>> log_lines_ =
       std::make_shared<std::vector<std::string>>();
   std::optional<std::string> failure_;  ///< The failure that the test has not been told yet.

@@ -51,11 +51,11 @@ struct probe_state {
   std::string name;  ///< For example `account[ann]`.
   /// Advances the harness until the predicate holds or a time limit has passed. May be null.
   std::function<void(const std::function<bool()>&)> wait_until = {};
-  /// Delivers a state of the entity to the watches that the tested actor has started. May be null.
-  std::function<void(const std::string& state)> publish = {};
+  /// Delivers a value to the watches of the tested actor, by the type id of their query, or 0.
+  std::map<std::uint64_t, std::function<void(const std::string& value)>> publish = {};
   std::deque<message_ptr> messages = {};
   /// The automatic responders, by the Cap'n Proto type id of the message.
-  std::map<std::uint64_t, std::function<void(const message_ptr&)>> handlers = {};
+  std::map<std::uint64_t, shared_function<void(const message_ptr&)>> handlers = {};
 
   /// Queues `received`, and runs its automatic responder, if there is one.
   void receive(const message_ptr& received);

@@ -1,5 +1,7 @@
 #include "actors/testkit/scripted_nodes.hpp"
 
+#include "runtime/node/cluster/node_status.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -22,7 +24,7 @@ class scripted_nodes final : public node_actor {
                         watchers_.push_back(watch);
                         for (const auto& [name, status] : nodes_) notify(watch, status);
                       },
-                      [this](const scripted_node_change& next) { apply(next.name, next.change); }});
+                      [this](const scripted_node_change& next) { apply(next); }});
   }
 
   void on_exit() override {
@@ -36,19 +38,11 @@ class scripted_nodes final : public node_actor {
     post(watch.watcher, task{[f = watch.on_change, status] { f(status); }});
   }
 
-  void apply(const std::string& name, node_change change) {
-    auto status =
-        nodes_.contains(name)
-            ? nodes_.at(name)
-            : node_status_changed{.node = node_id_of(name), .name = name, .incarnation = 1};
-    if (change == node_change::restarted) ++status.incarnation;
-    if (change == node_change::restarted || change == node_change::reachable)
-      status.state = node_state::alive;
-    else if (change != node_change::joined)
-      status.state = node_state::suspected;
-    if (change == node_change::removed) status.cause = status_cause::removal;
-    nodes_[name] = status;
-    if (change == node_change::removed) nodes_.erase(name);
+  void apply(const scripted_node_change& next) {
+    const auto& status =
+        nodes_[next.name] = {.node = node_id_of(next.name),
+                             .state = next.is_reachable ? node_state::alive : node_state::suspected,
+                             .name = next.name};
     publish_view();
     for (const auto& each : watchers_) notify(each, status);
   }

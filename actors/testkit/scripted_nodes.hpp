@@ -4,8 +4,6 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/node/node_watcher.hpp"
-
 #include <string>
 
 namespace understudy::detail {
@@ -13,7 +11,7 @@ namespace understudy::detail {
 /// Makes the stand-in change the view of its node, and report the change to the watchers.
 struct scripted_node_change {
   std::string name;
-  node_change change = node_change::joined;
+  bool is_reachable = false;
 };
 
 /// Spawns the stand-in, which registers under monitor_key().

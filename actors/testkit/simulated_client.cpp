@@ -174,7 +174,7 @@ void simulated_client::send_call(const std::shared_ptr<detail::call_state>& star
   connection_->addressed.emplace(number, started);
   node_.call([&] {
     const auto inner = connection_->transport->start_call(std::move(request));
-    inner->set_callback([weak = std::weak_ptr{connection_}, number, &ended = *inner] {
+    inner->add_callback([weak = std::weak_ptr{connection_}, number, &ended = *inner] {
       if (const auto open = weak.lock())
         if (const auto found = open->addressed.extract(number))
           found.mapped()->complete(ended.result());

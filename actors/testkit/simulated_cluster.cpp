@@ -361,7 +361,7 @@ bool simulated_cluster::advance_until(const std::function<bool()>& done, duratio
   return sim_.run_until(done, limit);
 }
 
-void simulated_cluster::run_every(duration interval, std::function<bool()> f) {
+void simulated_cluster::run_every(duration interval, shared_function<bool()> f) {
   sim_.after(interval, [this, interval, f = std::move(f)] {
     if (f()) run_every(interval, f);
   });

@@ -4,6 +4,7 @@
 
 #include "messages/frame.hpp"
 #include "runtime/caf/version.hpp"
+#include "runtime/core/shared_function.hpp"
 
 #include <caf/allowed_unsafe_message_type.hpp>
 
@@ -20,17 +21,17 @@ class local_message;
 class task {
  public:
   task() = default;
-  /// Wraps the copyable function `f`.
+  /// Wraps the function `f`.
   template <class F>
-  explicit task(F f) : run_(std::make_shared<std::function<void()>>(std::move(f))) {}
+  explicit task(F f) : run_(std::move(f)) {}
 
   /// Runs the closure. A default-constructed task does nothing.
   void operator()() const {
-    if (run_) (*run_)();
+    if (run_) run_();
   }
 
  private:
-  std::shared_ptr<std::function<void()>> run_;
+  shared_function<void()> run_;
 };
 
 /// Returns "task", for CAF's logs.

@@ -36,7 +36,7 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
 call_outcome call_runner::abandon(message::Reason reason, const std::string& text) const {
   if (!call_.resumed.empty()) return call_outcome::accepted(call_.resumed);
   if (!is_in_doubt_ && !is_write_in_flight()) return {outcome_kind::rejected, reason, text};
-  // The reasons `failed` and `forbidden` would make call_result::handler_failed() claim a
+  // The reasons `failed` and `forbidden` would make call_result::reason() claim a
   // rejection.
   return {outcome_kind::unknown, is_handler_rejection(reason) ? message::Reason::TIMED_OUT : reason,
           "the request may or may not have been executed: " + text};

@@ -346,11 +346,7 @@ std::string actor_trial::find_unsettled_actor() {
     const auto* watcher = running("clerk", host);
     if (watcher == nullptr || running("worker", host) == nullptr)
       return "an actor does not run on " + host;
-    names seen;
-    for (const auto& [name, change] : watcher->nodes) {
-      if (change == node_change::removed) continue;
-      seen.push_back(change == node_change::reachable ? name : name + "?");
-    }
+    const names seen(watcher->reachable.begin(), watcher->reachable.end());
     if (seen != members)
       return fmt::format("watch_nodes misses a change\n  {} sees {}", host, fmt::join(seen, " "));
   }
@@ -424,11 +420,9 @@ void actor_trial::drill_lost_node(const std::string& actor, duration limit) {
       send(caller, actor == "chief" ? "" : host, Chore::Act::REPLY_FROM_TIMER, 200s, 250s);
   world().run_for(slack());
   const auto* watcher = running("clerk", caller);
-  const auto restarts = watcher->restarts.at(host);
   world().node(host).kill();
   // `settings apply` may raise the heartbeat timeout from half the profile's to twice that.
-  if (!world().run_until([&] { return watcher->nodes.at(host) == node_change::unreachable; },
-                         8 * slack()))
+  if (!world().run_until([&] { return !watcher->reachable.contains(host); }, 8 * slack()))
     require_of_actors("watch_nodes misses the loss of a node");
   // A silent node may only be paused. A successor or a restart proves that the instance is gone.
   const auto has_ended = [&] { return (*sent_)[id].ended_at.has_value(); };
@@ -438,7 +432,7 @@ void actor_trial::drill_lost_node(const std::string& actor, duration limit) {
       !world().run_until(has_ended, 5 * settings.heartbeat + 4 * slack()))
     require_of_actors("a call waits for an instance that has been replaced");
   world().node(host).start();
-  if (!world().run_until([&] { return watcher->restarts.at(host) > restarts; }, limit))
+  if (!world().run_until([&] { return watcher->reachable.contains(host); }, limit))
     require_of_actors("watch_nodes misses the restart of a node");
   if (!world().run_until(has_ended, slack()))
     require_of_actors("a call waits for an instance whose node has restarted");

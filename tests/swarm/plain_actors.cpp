@@ -17,19 +17,6 @@ unsigned own_priority(const node_context& node) {
   return raft::rules::priority_of(node.id, node.view()->priorities);
 }
 
-/// Returns true if watch_nodes() may report `next` after `last`, which is unset for a new node.
-bool may_follow(std::optional<node_change> last, node_change next) {
-  using enum node_change;
-  switch (next) {
-    case joined: return !last || last == removed;
-    case reachable: return last == joined || last == unreachable || last == restarted;
-    case unreachable: return last == joined || last == reachable;
-    case restarted:
-    case removed: return last == unreachable || last == restarted;
-  }
-  return false;
-}
-
 }  // namespace
 
 recorded_actor::recorded_actor(std::string name, actor_ledger* ledger)
@@ -68,39 +55,57 @@ void recorded_actor::stop() {
 
 void chore_actor::start() {
   recorded_actor::start();
-  watch_nodes(while_alive("a watch of the nodes", [](const std::string&, node_change) {}));
+  watch_nodes(while_alive("a watch of the nodes", [](const auto&) {}));
 }
 
-void chore_actor::on(Chore::Reader chore, responder<Total> caller) {
+coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   const auto id = chore.getId();
   const auto act = chore.getAct();
   const std::chrono::milliseconds length{chore.getMillis()};
   if (life() != nullptr) ledger_->chores[id].executors.push_back(*index_);
+  idle_timeout_.cancel();
+  idle_timeout_ = after(length, [this, number = ++chore_count_] {
+    if (number != chore_count_) ledger_->violation = "a cancelled timer runs";
+  });
   const auto finish = [this, id, act, caller] {
     if (act == Chore::Act::THROW_IN_HANDLER || act == Chore::Act::THROW_IN_TIMER ||
-        act == Chore::Act::THROW_IN_CALL)
+        act == Chore::Act::THROW_IN_CALL || act == Chore::Act::THROW_IN_COROUTINE)
       throw_as_planned();
     record_answer(id);
     caller.reply([&](auto out) { out.setValue(static_cast<std::int64_t>(index_.value_or(0))); });
   };
+  const auto idle = [&] {
+    return call<Idle>(ref<clerk>{node().name}, [&](auto out) { out.setMillis(chore.getMillis()); });
+  };
+  if (act >= Chore::Act::REPLY_FROM_COROUTINE) {
+    const auto check_alive = while_alive("a coroutine", [] {});
+    const auto at_end = kj::defer(while_alive("a coroutine's destructor", [] {}));
+    co_await idle();
+    check_alive();
+    co_await start_job({}, false);
+    check_alive();
+    if (chore.getId() != id) ledger_->violation = "the request of a coroutine has changed";
+  }
   switch (act) {
     case Chore::Act::REPLY:
-    case Chore::Act::THROW_IN_HANDLER: return finish();
+    case Chore::Act::REPLY_FROM_COROUTINE:
+    case Chore::Act::THROW_IN_COROUTINE:
+    case Chore::Act::THROW_IN_HANDLER: finish(); break;
     case Chore::Act::REJECT:
+    case Chore::Act::REJECT_IN_COROUTINE:
       record_answer(id);
       throw rejected{"the chore asks for a rejection", "asked_for"};
-    case Chore::Act::DROP_RESPONDER: return record_answer(id);
+    case Chore::Act::DROP_RESPONDER: record_answer(id); break;
     case Chore::Act::REPLY_FROM_TIMER:
-    case Chore::Act::THROW_IN_TIMER: return after(length, while_alive("a timer", finish));
+    case Chore::Act::THROW_IN_TIMER: after(length, while_alive("a timer", finish)); break;
     case Chore::Act::REPLY_FROM_JOB:
     case Chore::Act::THROW_IN_JOB:
-      return start_job(length, act == Chore::Act::THROW_IN_JOB,
-                       while_alive("a job's callback", finish));
+      start_job(length, act == Chore::Act::THROW_IN_JOB)
+          .then(while_alive("a job's callback", [finish](const auto&) { finish(); }));
+      break;
     case Chore::Act::REPLY_FROM_CALL:
     case Chore::Act::THROW_IN_CALL:
-      return call<Idle>(ref<clerk>{node().name},
-                        [&](auto idle) { idle.setMillis(chore.getMillis()); })
-          .then(while_alive("a call's callback", [finish](const auto&) { finish(); }));
+      idle().then(while_alive("a call's callback", [finish](const auto&) { finish(); }));
   }
 }
 
@@ -108,36 +113,30 @@ void chore_actor::record_answer(std::uint64_t id) {
   if (life() != nullptr) ledger_->chores[id].answered_at = ledger_->world->now();
 }
 
-void chore_actor::start_job(duration length, bool throws, const std::function<void()>& on_done) {
-  const auto job = [length, throws] {
+job_result<std::monostate> chore_actor::start_job(duration length, bool throws) {
+  return run_job([length, throws] {
     simulate_work(length);
     if (throws) throw_as_planned();
-  };
-  if (!run_job(job, on_done)) on_done();
+  });
 }
 
 void clerk::start() {
   recorded_actor::start();
-  watch_nodes(while_alive(
-      "a watch of the nodes",
-      [this](const std::string& name, node_change change) { record_change(name, change); }));
+  watch_nodes(while_alive("a watch of the nodes",
+                          [this](const auto& reachable) { record_change(reachable); }));
 }
 
 void clerk::on(Idle::Reader idle, responder<Total> caller) {
   after(std::chrono::milliseconds{idle.getMillis()}, [caller] { caller.reply(); });
 }
 
-void clerk::record_change(const std::string& name, node_change change) {
+void clerk::record_change(const std::set<std::string>& reachable) {
   auto* own = life();
   if (own == nullptr) return;
-  const auto known = own->nodes.find(name);
-  const auto last = known == own->nodes.end() ? std::nullopt : std::optional{known->second};
-  if (!may_follow(last, change) && ledger_->violation.empty())
-    ledger_->violation = fmt::format(
-        "watch_nodes reports changes in an illegal order\n  on {}: change {} of {} follows {}",
-        own->node, static_cast<int>(change), name, last ? static_cast<int>(*last) : -1);
-  own->nodes[name] = change;
-  own->restarts[name] += change == node_change::restarted;
+  if ((reachable == own->reachable || !reachable.contains(own->node)) && ledger_->violation.empty())
+    ledger_->violation =
+        fmt::format("watch_nodes reports no change, or omits the own node\n  on {}", own->node);
+  own->reachable = reachable;
 }
 
 bool is_framework_restart(const sim::timeline_entry& entry) {

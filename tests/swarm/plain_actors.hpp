@@ -12,6 +12,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "tests/swarm/work.capnp.h"
 
@@ -33,9 +34,7 @@ struct actor_life {
   /// True if the object has ended or was stopped with its process, or after a fault that the
   /// cluster answers by moving singletons.
   bool has_outside_cause = false;
-  /// Only for a clerk: the last change of each node.
-  std::map<std::string, node_change> nodes = {};
-  std::map<std::string, int> restarts = {};  ///< Only for a clerk: the restarts of each node.
+  std::set<std::string> reachable = {};  ///< Only for a clerk: the last set of watch_nodes().
 };
 
 /// What became of one Chore.
@@ -89,11 +88,14 @@ class chore_actor : public recorded_actor {
   using recorded_actor::recorded_actor;
   void start() override;
   /// Replies with the index of this object's life.
-  void on(Chore::Reader chore, responder<Total> caller);
+  coroutine on(Chore::Reader chore, responder<Total> caller);
 
  private:
   void record_answer(std::uint64_t id);
-  void start_job(duration length, bool throws, const std::function<void()>& on_done);
+  job_result<std::monostate> start_job(duration length, bool throws);
+
+  timer_handle idle_timeout_;  ///< Each chore replaces it.
+  std::uint64_t chore_count_ = 0;
 };
 
 struct worker : chore_actor {
@@ -111,7 +113,7 @@ class clerk : public recorded_actor {
   void on(Idle::Reader idle, responder<Total> caller);
 
  private:
-  void record_change(const std::string& name, node_change change);
+  void record_change(const std::set<std::string>& reachable);
 };
 
 /// Returns true if the timeline's `message` reports the restart of an actor other than these.

@@ -80,6 +80,9 @@ struct Chore {
     throwInTimer @7;
     throwInJob @8;
     throwInCall @9;
+    replyFromCoroutine @10;
+    rejectInCoroutine @11;
+    throwInCoroutine @12;
   }
 }
 struct Idle { millis @0 :UInt32; }

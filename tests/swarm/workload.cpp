@@ -273,7 +273,7 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
   ++record_.pending;
   call.then([this, sent, on_outcome](const call_result<Reply>& ended) {
     --record_.pending;
-    if (ended.handler_failed() && ended.rejected() &&
+    if (is_handler_rejection(ended.reason()) && ended.rejected() &&
         ended.error_message() == "the job asks for a rejection" &&
         ended.error_code() != "asked_for")
       cluster_.world().after({}, [this, sent] {
@@ -285,7 +285,8 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
       cluster_.world().after({}, [this, text = ended.error_message()] {
         cluster_.world().fail("a request that may have run under its key is rejected: " + text);
       });
-    const bool is_excused = sent.options.timeout > 0ms || (plan_.expires_keys && ended.forgotten());
+    const bool is_excused = sent.options.timeout > 0ms ||
+                            (plan_.expires_keys && ended.reason() == message::Reason::FORGOTTEN);
     if (ended.outcome() == outcome_kind::unknown && !is_excused && record_.first_unknown.empty())
       record_.first_unknown = fmt::format(
           "{}: {}\nthe request went to {}, and its handler takes {} ms and has the ending {}",
@@ -394,7 +395,7 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
     op.completed_at = cluster_.world().now();
     op.outcome = *ended.outcome();
     op.error = ended.error_message();
-    op.is_forgotten = ended.forgotten();
+    op.is_forgotten = ended.reason() == message::Reason::FORGOTTEN;
     const auto levels = levels_of(next, op.invoked_at);
     op.acknowledge = levels.acknowledge;
     op.reads = levels.reads;

@@ -43,16 +43,18 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
       object_(std::move(object)),
       epoch_(start.epoch) {
   run_in_slices();
-  object_->self_ = this;
   object_->scope_ = &scope_;
+  object_->lifetime_ = &scope_.lifetime();
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
+  gate_.emplace(*this, *object_->transport_, std::bind_front(&actor_host::admit, this));
   set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
 }
 
 // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   const handler_scope scope{*node().ports.busy_heartbeat, label_};
+  const auto running = scope_.enter();
   may_run() ? handle_message() : queue_.clear();  // The message may be the scheduler's turn.
 }
 
@@ -62,6 +64,7 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
   if (std::exchange(is_object_stopped_, true)) return;
   announce(false);
   queue_.clear();
+  gate_->clear();
   scope_.begin_stop();
   object_->stop();
   quit_if_drained();
@@ -76,6 +79,8 @@ void actor_host::on_exit() {
     if (const auto open = each.lock(); open)
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
                                 receiver_.name + " on " + node().name + " ended before replying"});
+  gate_->clear();
+  const auto running = scope_.enter();
   scope_.close();
   object_.reset();
   transport_.reset();
@@ -86,12 +91,15 @@ caf::behavior actor_host::make_behavior() {
   if (may_run()) {
     register_as(plain_actor_key(receiver_.name));
     const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    const auto running = scope_.enter();
+    auto* const transport = std::exchange(object_->transport_, &*gate_);
     object_->start();
+    object_->transport_ = transport;
     announce(true);
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
   return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped_) admit(delivery.request);
+                 if (!is_object_stopped_) gate_->admit(delivery.request);
                }});
 }
 
@@ -128,36 +136,65 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                      receiver_.name + " on " + node().name + " has no handler for the request"});
-  const auto [body, body_owner] =
-      request->start(handler->has_responder ? track_open(request) : nullptr);
+  // Like the waiting calls, these requests leave half of the room to the services.
+  if (handler->is_coroutine && suspended_.bytes() > suspended_.limit() / 2)
+    return request->finish(
+        call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                     receiver_.name + " on " + node().name + " has too many suspended handlers"});
+  const bool stays_open = handler->has_responder || handler->is_coroutine;
+  const auto body = request->start(stays_open ? track_open(request) : nullptr);
   const request_scope on_behalf{request};
-  small_message_builder reply;
-  invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
-  const request_limits limits{.bytes_max = actor_reply_bytes_max(node())};
-  if (handler->has_responder) run.complete = make_deferred_reply(request, limits.bytes_max);
-  std::optional<request_budget> budget{std::in_place, limits, &reply};
+  small_message_builder short_reply;
+  const auto kept_reply =
+      handler->is_coroutine ? std::make_shared<counted_message_builder>(64) : nullptr;
+  auto& reply = kept_reply ? *kept_reply : short_reply;
+  invocation run{.key = {}, .body = body.first, .reply = reply, .actor = object_.get()};
+  if (handler->has_responder)
+    run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
+  run_step(*request, body, *handler, reply, run.started, [&] {
+    require_known_fields(handler->request, body.first);
+    handler->run(run);
+  });
+  const auto wrapper = run.started.wrapper.lock();
+  if (!wrapper) return;
+  const auto local_words = request->frame_bytes() == 0 ? body.first.targetSize().wordCount : 0;
+  const auto bytes = sizeof(actor_request) + request->frame_bytes() +
+                     (local_words + kept_reply->sizeInWords()) * sizeof(capnp::word);
+  suspended_.add(bytes);
+  *wrapper = [this, request, body, handler, kept_reply, started = run.started,
+              charge = kj::defer([this, bytes] { suspended_.remove(bytes); })](auto step) {
+    run_step(*request, body, *handler, *kept_reply, started, step);
+  };
+}
+
+/// Runs a handler, or a part of one if the handler is the coroutine `started`. Ends the request if
+/// the handler throws, or has returned without a responder.
+void actor_host::run_step(actor_request& request, const request_body& body,
+                          const handler_info& handler, capnp::MessageBuilder& reply,
+                          const coroutine& started, kj::FunctionParam<void()> step) {
+  std::optional<request_budget> budget{
+      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply};
   attempt_outcome outcome;
   try {
-    require_known_fields(handler->request, body);
-    budget->run([&] { handler->run(run); });
-    if (handler->has_responder) return;
+    budget->run(step);
+    if (handler.has_responder || !started.wrapper.expired()) return;
     outcome.emplace().reply = to_bytes(reply);
     outcome->kind = outcome_kind::done;
   } catch (...) {
-    const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
-                                              handler->request, body);
+    const auto cause = rejection_from_handler(node(), handler.name() + " to " + receiver_.name,
+                                              handler.request, body.first);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // Unlike an entity, the object keeps what a stopped handler has changed.
-    request->finish(is_bug || budget->has_stopped()
-                        ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
-                        : call_outcome::rejected(cause.reason, cause.text, cause.code));
+    request.finish(is_bug || budget->has_stopped()
+                       ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
+                       : call_outcome::rejected(cause.reason, cause.text, cause.code));
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
     has_answered = true;
     return;
   }
   budget.reset();
   has_answered = true;
-  request->finish_on_loop(std::move(outcome));
+  request.finish_on_loop(std::move(outcome));
 }
 
 /// Adds `request` to the open requests. Returns the function that removes it, on any thread.

@@ -16,7 +16,9 @@
 #include "actors/application/calls/call_order.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
+#include "actors/application/plain/start_gate.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/limits/memory_account.hpp"
 #include "runtime/supervision/child_registry.hpp"
 
 #include <map>
@@ -52,6 +54,9 @@ class actor_host : public node_actor, public answering_actor {
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
+  void run_step(actor_request& request, const request_body& body, const handler_info& handler,
+                capnp::MessageBuilder& reply, const coroutine& started,
+                kj::FunctionParam<void()> step);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
 
@@ -59,13 +64,16 @@ class actor_host : public node_actor, public answering_actor {
   const char* label_ = intern_handler_label("actor " + receiver_.name);
   std::optional<actor_transport> transport_;
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
+  std::optional<start_gate> gate_;
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
   understudy::epoch epoch_;
   call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
-  /// The requests whose handlers have a responder, until they end.
+  /// The requests of the handlers that are suspended coroutines.
+  memory_claim suspended_{&node(), memory_use::waiting_requests};
+  /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;
 };

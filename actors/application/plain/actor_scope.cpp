@@ -1,7 +1,6 @@
 #include "actors/application/plain/actor_scope.hpp"
 
 #include "actors/application/plain/job_runner.hpp"
-#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
 #include <stdexcept>
@@ -9,12 +8,21 @@
 
 namespace understudy::detail {
 
+shared_function<void()> actor_scope::after(duration delay, task work) {
+  if (is_closed()) return {};
+  return [this, stop = stop_.get_token(), id = timers_.add(delay, std::move(work))] {
+    if (stop.stop_requested()) return;
+    if (running_actor != &stop_) throw std::logic_error{"only its own actor can cancel() a timer"};
+    timers_.cancel(id);
+  };
+}
+
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                           job_callback on_end) {
   if (is_closed()) return;
   if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max)
-    return host_.defer([this, callback = std::make_shared<job_callback>(std::move(on_end))] {
-      (*callback)(overloaded("its queue of jobs is full"));
+    return host_.defer([this, on_end = std::move(on_end)]() mutable {
+      on_end(overloaded("its queue of jobs is full"));
     });
   const auto runner = host_.node().registry->find(job_runner_key());
   if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
@@ -35,7 +43,7 @@ void actor_scope::finish_job(std::uint64_t id, const job_body& ended) {
   if (ended.is_dropped)
     return finished.mapped()(overloaded("the job could not start in time for its caller"));
   if (!ended.has_run) throw std::runtime_error{"no thread could be started for a job"};
-  finished.mapped()(std::nullopt);
+  finished.mapped()({outcome_kind::done});
 }
 
 call_outcome actor_scope::overloaded(const char* cause) const {
@@ -47,8 +55,8 @@ void actor_scope::watch_nodes(node_watcher::callback f) {
   if (is_closed()) return;
   // One task can report several changes, and the lease can expire during the first callback.
   node_watchers_.emplace_back(host_.node(), host_.handle(),
-                              [this, f = std::move(f)](const auto& name, node_change change) {
-                                if (may_act_()) f(name, change);
+                              [this, f = std::move(f)](const auto& reachable) {
+                                if (may_act_()) f(reachable);
                               });
 }
 
@@ -88,6 +96,7 @@ void actor_scope::close() {
     post(host_.node().registry->find(job_runner_key()),
          drop_stopped_jobs{receiver_.name, stopping_since_.value_or(host_.now())});
   jobs_.clear();
+  timers_.clear();
   node_watchers_.clear();
   for (const auto& [id, each] : std::exchange(children_, {})) each.handle.kill();
 }

@@ -1,15 +1,16 @@
 #pragma once
-/// Owns the jobs, node watches and children that one object of a plain actor has started, and ends
-/// them with the object (structured concurrency). Lives inside the actor's host.
+/// Owns the timers, jobs, node watches and children that one object of a plain actor has started,
+/// and ends them with the object (structured concurrency). Lives inside the actor's host.
 ///
-/// The callbacks of all three stay here, and tasks of the host run them. The callbacks
+/// The callbacks stay here, and tasks of the host run them. The callbacks
 /// therefore obey the host's rules, such as a singleton's lease, and their captures are destroyed
 /// with the actor, on the event loop.
 
 #include <understudy/actor.hpp>
 
+#include "actors/application/plain/timer_queue.hpp"
 #include "runtime/caf/child_actor.hpp"
-#include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/node_watcher.hpp"
 
@@ -36,10 +37,19 @@ class actor_scope {
       : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {}
   ~actor_scope() { close(); }
 
-  /// Receives nullopt if the job has run, and otherwise its rejection.
-  using job_callback = kj::Function<void(std::optional<call_outcome>)>;
+  /// Receives `done` if the job has run, and otherwise its rejection.
+  using job_callback = kj::Function<void(call_outcome)>;
 
-  // These four implement the members of `actor` with the same names.
+  /// Marks this thread as running the actor's code, until the result is destroyed.
+  [[nodiscard]] auto enter() const {
+    return kj::defer([outer = std::exchange(running_actor, &stop_)] { running_actor = outer; });
+  }
+  const std::stop_source& lifetime() const { return stop_; }
+  const node_context& node() const { return host_.node(); }
+
+  // These implement the members of `actor` with the same names.
+  /// Returns the function that cancels the timer.
+  shared_function<void()> after(duration delay, task work);
   /// Calls `on_end` once, from a later task of the host, unless the actor ends first. The job
   /// belongs to request_scope::current() if that request is open; see job_runner.hpp.
   void run_job(kj::Function<void(std::stop_token)> work, bool observes_stop, job_callback on_end);
@@ -49,8 +59,8 @@ class actor_scope {
 
   /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
   void begin_stop() { stopping_since_ = host_.now(); }
-  /// Tells the jobs to stop, kills the children, and destroys all callbacks. Call when the actor
-  /// ends. Nothing starts afterwards.
+  /// Tells the jobs to stop, kills the children, and destroys all callbacks and coroutines. Call
+  /// when the actor ends. Nothing starts afterwards.
   void close();
 
  private:
@@ -70,6 +80,7 @@ class actor_scope {
   std::function<bool()> may_act_;
   std::stop_source stop_;
   std::optional<time_point> stopping_since_;
+  timer_queue timers_{host_};
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
   std::map<std::uint64_t, child> children_;

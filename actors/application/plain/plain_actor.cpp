@@ -3,6 +3,9 @@
 #include <understudy/plain_actor.hpp>
 
 #include "actors/application/plain/actor_scope.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <stdexcept>
 
 namespace understudy {
 
@@ -16,25 +19,65 @@ std::string to_string(start_reason reason) {
   return "unknown";
 }
 
+void detail::require_job_result(const call_state& job) {
+  if (!job.is_complete()) throw std::logic_error{"the job is still pending: it has no value"};
+  if (const auto& ended = job.result(); ended.kind != outcome_kind::done)
+    throw inner_rejection{{ended.reason, ended.text}};
+}
+
+detail::actor_scope& actor::scope(const char* member) const {
+  if (scope_ != nullptr && detail::running_actor == lifetime_) return *scope_;
+  throw std::logic_error{
+      std::string{member} +
+      (scope_ == nullptr ? " is available from start() on, and not in the constructor"
+                         : " is available only in the actor's handlers and callbacks, and not in a "
+                           "job, on another thread, or after the actor has ended")};
+}
+
+// An exception from a destructor would end the process.
+detail::actor_scope& actor::scope_for_callback(const char* member) const {
+  auto& checked = scope(member);
+  if (lifetime_->stop_requested())
+    checked.log(member + std::string{" comes too late in a destructor: use stop()"});
+  return checked;
+}
+
+const node_context& actor::node() const {
+  return scope("node()").node();
+}
+
+time_point actor::now() const {
+  return scope("now()").node().ports.clock->now();
+}
+
+timer_handle actor::after(duration delay, shared_function<void()> f) {
+  return timer_handle{scope_for_callback("after()").after(delay, task{std::move(f)})};
+}
+
 void actor::log(std::string_view text) const {
-  scope_->log(text);
+  scope("log()").log(text);
 }
 
 void actor::watch_nodes(node_watcher::callback f) {
-  scope_->watch_nodes(std::move(f));
+  scope_for_callback("watch_nodes()").watch_nodes(std::move(f));
 }
 
 child_actor actor::spawn_child(const child_actor::factory& spawn, caf::message_handler handlers) {
   return scope_->spawn_child(spawn, std::move(handlers));
 }
 
-bool actor::submit_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
-                       kj::Function<void()> on_done) {
-  scope_->run_job(std::move(work), observes_stop,
-                  [on_done = std::move(on_done)](const auto& rejection) mutable {
-                    if (!rejection) on_done();
-                  });
-  return true;
+detail::call_transport& actor::transport() {
+  scope_for_callback("call(), read() or watch()");
+  return *transport_;
+}
+
+std::shared_ptr<detail::call_state> actor::submit_job(kj::Function<void(std::stop_token)> work,
+                                                      bool observes_stop) {
+  auto state = std::make_shared<detail::call_state>();
+  scope_for_callback("run_job()")
+      .run_job(std::move(work), observes_stop,
+               [state](call_outcome ended) { state->complete(std::move(ended)); });
+  return state;
 }
 
 }  // namespace understudy

@@ -121,11 +121,14 @@ class alone<T, detail::receiver_kind::actor> {
       : object_(std::make_shared<T>(std::move(args)...)),
         harness_(detail::describe_actor<T>(detail::class_name(typeid(T).name())), object_,
                  options) {}
+  /// Ends the actor, which destroys its object as in a cluster.
+  ~alone() { object_.reset(); }
 
   /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes.
   /// @param fill see caller::call().
   /// @param options only the timeout applies.
-  /// @returns the call, which is complete unless the handler replies later.
+  /// @returns the call, which is complete unless the handler replies later, or a watch or read of
+  ///   start() has no result yet.
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(Fill fill = {},
                                                  const submit_options& options = {}) {
@@ -141,12 +144,11 @@ class alone<T, detail::receiver_kind::actor> {
   /// Makes each job that starts from now on take `length`. By default, a job ends before the
   /// test's next statement. See simulation::set_job_duration().
   void set_job_duration(duration length) { harness_.set_job_duration(length); }
-  /// Changes the other node `name`, for actor::watch_nodes() and node().nodes(). The actor also
-  /// sees the changes that precede `change` in a cluster: `reachable` for a new node follows
-  /// `joined`, and `restarted` comes between `unreachable` and `reachable`.
+  /// Makes the other node `name` reachable or unreachable, for actor::watch_nodes(). A new name
+  /// also joins node().nodes().
   /// @throws std::invalid_argument if `name` is the actor's own node.
-  void change_node(const std::string& name, node_change change) {
-    harness_.change_node(name, change);
+  void set_reachable(const std::string& name, bool is_reachable) {
+    harness_.set_reachable(name, is_reachable);
   }
   /// Runs the actor's stop(), and ends the actor, as a shutdown of the node does.
   void stop() { harness_.stop(); }

@@ -50,11 +50,11 @@ struct embedded_node_options {
   severity log_level = severity::info;
   /// Receives the lines of the node's log, one at a time, on any of the node's threads. Must not
   /// block.
-  std::function<void(severity, const std::string& line)> on_log = {};
+  shared_function<void(severity, const std::string& line)> on_log = {};
   /// Is called at most once, on the thread of the callbacks, if the node has failed permanently or
   /// a handler has not returned within `stall_timeout_ms`. The node serves no further call. A
   /// handler cannot be interrupted, so the program should exit and be restarted.
-  std::function<void(const std::string& reason)> on_failure = {};
+  shared_function<void(const std::string& reason)> on_failure = {};
 };
 
 /// An HTTP request that the program's own web server has received. See embedded_node::serve().
@@ -103,7 +103,7 @@ class [[nodiscard]] served_exchange {
   /// @throws std::logic_error in a callback or a handler, which must use then().
   served_response wait() const;
   /// Calls `f` with the response, once it is known.
-  void then(std::function<void(served_response)> f) const;
+  void then(shared_function<void(served_response)> f) const;
 
   /// Blocks until a stream has new events, and returns them as bytes to send. Returns an empty
   /// string at the end of the stream. An idle stream has a comment every 5 s, whose failed write
@@ -113,7 +113,7 @@ class [[nodiscard]] served_exchange {
   std::string read_events() const;
   /// Calls `f` once, with the next result of the other overload. Call again after sending the
   /// bytes.
-  void read_events(std::function<void(std::string)> f) const;
+  void read_events(shared_function<void(std::string)> f) const;
 
   /// Tells the node that the client has left. Ends a stream, and withdraws a request that still
   /// waits for its turn. A request without a response gets one at once, whose status is 504 if the

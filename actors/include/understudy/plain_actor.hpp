@@ -36,6 +36,7 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <variant>
 
 namespace understudy {
 
@@ -89,14 +90,75 @@ namespace detail {
 class actor_host;
 class actor_scope;
 
-/// @internal Calls `job`, with `stop` if it takes a token, and returns its result by value.
+/// @internal Calls `job`, with `stop` if it takes a token. Returns its result, or std::monostate.
 template <class Job>
 auto invoke_job(Job& job, const std::stop_token& stop) {
-  if constexpr (std::is_invocable_v<Job&, std::stop_token>)
+  if constexpr (!std::is_invocable_v<Job&, std::stop_token>) {
+    auto with_token = [&](const std::stop_token&) { return job(); };
+    return invoke_job(with_token, stop);
+  } else if constexpr (std::is_void_v<decltype(job(stop))>) {
+    job(stop);
+    return std::monostate{};
+  } else {
     return job(stop);
-  else
-    return job();
+  }
 }
+
+/// @internal Throws as job_result::value() does.
+void require_job_result(const call_state& job);
+
+}  // namespace detail
+
+/// A handle to a timer, with `cancel()`. See actor::after().
+using timer_handle = watch_handle;
+
+/// A handle to the future outcome of one job: done, or rejected (not run). The members behave like
+/// those of call_result, and a coroutine can `co_await` the handle.
+template <class Value>
+class job_result : call_result<no_reply> {
+ public:
+  /// @internal Creates a handle for the job `state`, which writes `slot`.
+  job_result(std::shared_ptr<detail::call_state> state, std::shared_ptr<std::optional<Value>> slot)
+      : call_result(std::move(state)), slot_(std::move(slot)) {}
+
+  using call_result::await_ready, call_result::await_suspend, call_result::completed,
+      call_result::done, call_result::error_message, call_result::rejected;
+
+  /// Returns what the job has returned. The reference is valid while any copy of this handle
+  /// exists.
+  /// @throws rejected if the job is rejected. In a handler, that rejects the request as overloaded.
+  Value& value() const {
+    detail::require_job_result(*state());
+    return **slot_;
+  }
+  /// Calls `f(job_result)` in the actor when the job completes, unless the actor ends first.
+  template <class F>
+  void then(F f) const {
+    call_result::then([slot = slot_, f = std::move(f)](const call_result& ended) mutable {
+      f(job_result{ended.state(), slot});
+    });
+  }
+  /// @internal See call_result::await_ready().
+  job_result await_resume() const { return *this; }
+
+ private:
+  std::shared_ptr<std::optional<Value>> slot_;
+};
+
+namespace detail {
+
+/// @internal Turns GCC's bug 99576, which corrupts memory, into a compile error.
+template <class Value>
+struct temporary_job_result : job_result<Value> {
+  using job_result<Value>::job_result;
+  job_result<Value> operator co_await() const& { return *this; }
+  job_result<Value> operator co_await() && {
+    static_assert(__GNUC__ != 12 || std::is_void_v<Value>,
+                  "GCC 12 destroys the captures of a lambda inside co_await twice: write "
+                  "auto job = run_job(...); and then co_await job");
+    return *this;
+  }
+};
 
 }  // namespace detail
 
@@ -104,14 +166,16 @@ auto invoke_job(Job& job, const std::stop_token& stop) {
 ///
 /// A subclass lists its request types in `requests`, and has one public handler for each type:
 /// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(M::Reader,
-/// responder<Reply>)`. Requests arrive at most once and in any order. If a handler throws
-/// `rejected`, the request is rejected. Any other exception is an internal error with an unknown
-/// outcome. It terminates the actor, and the node starts a new object after a backoff of at most
-/// 5 s. An exception in the constructor, in start() or in a callback has the same effect.
+/// responder<Reply>)`. A handler may return `coroutine` instead, and `co_await` calls and jobs.
+/// Other requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
+/// most once and in any order. If a handler throws `rejected`, the request is rejected. Any other
+/// exception is an internal error with an unknown outcome. It terminates the actor, and the node
+/// starts a new object after a backoff of at most 5 s. An exception in the constructor, in start()
+/// or in a callback has the same effect.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
-/// member functions of this class are available from start() on, but not in the constructor or the
-/// destructor. Timers, calls, watches, jobs and children end with the object, or have their results
+/// member functions of this class throw std::logic_error in the constructor, in a job and on other
+/// threads. Timers, calls, watches, jobs and children end with the object, or have their results
 /// dropped. docs/write/actors.md is the guide.
 class actor : public caller {
  public:
@@ -129,7 +193,8 @@ class actor : public caller {
   static constexpr auto kind_of_receiver = detail::receiver_kind::actor;
 
   virtual ~actor() = default;
-  /// Runs once, before the first request.
+  /// Runs once. Requests wait until each watch() and read() that this function starts has passed a
+  /// result or an error to the actor.
   virtual void start() {}
   /// Runs once, after the last request, when the node shuts down or a singleton is about to move.
   /// Does not run after a failure. Complete the responders here that would otherwise stay open: a
@@ -139,17 +204,17 @@ class actor : public caller {
 
  protected:
   /// Returns the context of the actor's node, with the node's `name` and the cluster's `nodes()`.
-  const node_context& node() const { return self_->node(); }
+  const node_context& node() const;
   /// Returns why this instance of a singleton was started, and its epoch. An actor that runs on
   /// each node gets the default values, with the epoch 0.
-  const singleton_context& start_context() const { return start_context_; }
-  /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
-  time_point now() const { return self_->now(); }
-  /// Runs `f()` in this actor after `delay`. The timer is not durable, and ends with the actor.
-  template <class F>
-  void after(duration delay, F f) {
-    self_->after(delay, std::move(f));
+  const singleton_context& start_context() const {
+    scope("start_context()");
+    return start_context_;
   }
+  /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
+  time_point now() const;
+  /// Runs `f()` in this actor after `delay`. The timer is not durable, and ends with the actor.
+  timer_handle after(duration delay, shared_function<void()> f);
   /// Writes `text` to the node's log, as the record `actor_log` with the actor's name.
   void log(std::string_view text) const;
 
@@ -158,31 +223,24 @@ class actor : public caller {
   /// @param job a function `job()` or `job(std::stop_token)`, which runs at most once. It must own
   ///   its inputs, and must not touch the actor or a responder, because it can outlive the actor.
   ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
-  /// @param on_done a function `on_done(result)`, or `on_done()` if the job returns nothing. Runs
-  ///   in this actor after run_job() has returned, unless the actor ends first.
-  /// @returns false, and runs neither function, if the actor already has `concurrency` +
+  /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
   ///   `queued_jobs_max` unfinished jobs.
-  template <class Job, class OnDone>
-  [[nodiscard]] bool run_job(Job job, OnDone on_done) {
-    using result = decltype(detail::invoke_job(job, {}));
-    constexpr bool observes_stop = std::is_invocable_v<Job&, std::stop_token>;
-    if constexpr (std::is_void_v<result>) {
-      return submit_job(
-          [job = std::move(job)](std::stop_token stop) mutable { detail::invoke_job(job, stop); },
-          observes_stop, [on_done = std::move(on_done)]() mutable { on_done(); });
-    } else {
-      const auto slot = std::make_shared<std::optional<result>>();
-      return submit_job(
-          [job = std::move(job), slot](std::stop_token stop) mutable {
-            slot->emplace(detail::invoke_job(job, stop));
-          },
-          observes_stop,
-          [on_done = std::move(on_done), slot]() mutable { on_done(std::move(**slot)); });
-    }
+  template <class Job>
+  [[nodiscard]] auto run_job(Job&& job) {
+    using closure = std::decay_t<Job>;
+    using value = decltype(detail::invoke_job(std::declval<closure&>(), {}));
+    using handle = std::conditional_t<std::is_reference_v<Job> || std::is_trivially_copyable_v<Job>,
+                                      job_result<value>, detail::temporary_job_result<value>>;
+    const auto slot = std::make_shared<std::optional<value>>();
+    auto work = [job = closure(std::forward<Job>(job)), slot](std::stop_token stop) mutable {
+      slot->emplace(detail::invoke_job(job, stop));
+    };
+    return handle{submit_job(std::move(work), std::is_invocable_v<closure&, std::stop_token>),
+                  slot};
   }
 
-  /// Calls `f(name, change)` in this actor: first for the present nodes, starting with the own
-  /// node, and then for each change. See node_change for the order of the changes.
+  /// Calls `f(reachable)` in this actor with the names of the reachable nodes: first with the own
+  /// node alone, and then after each change. A node that restarts always leaves the set first.
   void watch_nodes(node_watcher::callback f);
 
   /// Starts an ordinary CAF actor, which is killed when this actor ends. If the child ends with an
@@ -195,12 +253,16 @@ class actor : public caller {
 
  private:
   friend class detail::actor_host;
-  detail::call_transport& transport() final { return *transport_; }
-  bool submit_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
-                  kj::Function<void()> on_done);
+  /// Throws std::logic_error, which names `member`, unless this thread is running this actor.
+  detail::actor_scope& scope(const char* member) const;
+  /// Like scope(), and logs the use in a destructor, after which no callback runs.
+  detail::actor_scope& scope_for_callback(const char* member) const;
+  detail::call_transport& transport() final;
+  std::shared_ptr<detail::call_state> submit_job(kj::Function<void(std::stop_token)> work,
+                                                 bool observes_stop);
 
-  node_actor* self_ = nullptr;
   detail::actor_scope* scope_ = nullptr;
+  const std::stop_source* lifetime_ = nullptr;  ///< Identifies the actor in `running_actor`.
   detail::call_transport* transport_ = nullptr;
   singleton_context start_context_;
 };

@@ -75,7 +75,7 @@ class probe {
   /// `f` is a failed attempt of the effect.
   template <class Message, class Reply = detail::reply_of<T, Message>, class F>
   void on(F f) const {
-    state_->handlers[capnp::typeId<Message>()] = [f](const auto& message) {
+    state_->handlers[capnp::typeId<Message>()] = [f = std::move(f)](const auto& message) mutable {
       const probed<Message, Reply> received{message};
       f(received);
       if (!message->has_response()) received.reply();
@@ -87,14 +87,22 @@ class probe {
   bool empty() const { return state_->messages.empty(); }
 
   /// For an entity that a plain actor in `alone` watches: notifies the watches of the state that
-  /// `fill(State::Builder)` writes.
-  /// @throws std::logic_error if the actor has not started a watch of the entity.
-  template <class Fill>
+  /// `fill(State::Builder)` writes. `publish<Query>(fill)` notifies the watches of that query of
+  /// the reply that `fill(Reply::Builder)` writes.
+  /// @throws std::logic_error if the actor has started no such watch.
+  template <class Query = void, class Fill>
   void publish(Fill fill) const {
-    if (!state_->publish) throw std::logic_error{state_->name + " has no watcher"};
     capnp::MallocMessageBuilder built{64};
-    fill(built.initRoot<typename T::state_type>());
-    state_->publish(to_bytes(built));
+    std::uint64_t query = 0;
+    if constexpr (std::is_void_v<Query>) {
+      fill(built.initRoot<typename T::state_type>());
+    } else {
+      fill(built.initRoot<detail::reply_of<T, Query>>());
+      query = capnp::typeId<Query>();
+    }
+    const auto notify = state_->publish[query];
+    if (!notify) throw std::logic_error{state_->name + " has no watcher of this state or query"};
+    notify(to_bytes(built));
   }
 
  private:

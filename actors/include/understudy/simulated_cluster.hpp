@@ -99,7 +99,7 @@ struct cluster_options {
   std::function<void(cluster_config&)> configure = {};
   /// Answers the HTTP requests of effects in place of the network. The function simulates a network
   /// error or a timeout by throwing std::runtime_error. If unset, each request fails.
-  std::function<http::response(const http::request&)> answer_http = {};
+  shared_function<http::response(const http::request&)> answer_http = {};
 };
 
 /// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from
@@ -207,7 +207,7 @@ class simulated_cluster : public simulated_membership {
   /// @returns false if the limit was reached first.
   [[nodiscard]] bool advance_until(const std::function<bool()>& done, duration limit);
   /// Calls `f` every `interval`, between simulation events, until `f` returns false.
-  void run_every(duration interval, std::function<bool()> f);
+  void run_every(duration interval, shared_function<bool()> f);
 
   /// Returns the name of the running node that leads `partition` in the highest epoch, or an empty
   /// string if there is no leader. With leader-leader or leaderless replication, returns the first

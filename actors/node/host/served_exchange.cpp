@@ -30,7 +30,7 @@ served_response served_exchange::wait() const {
 
 // A callback owns a reference that keeps the exchange from being cancelled. The cycle ends when the
 // callback runs, which it always does.
-void served_exchange::then(std::function<void(served_response)> f) const {
+void served_exchange::then(shared_function<void(served_response)> f) const {
   exchange_->when_responded(
       [exchange = exchange_, f = std::move(f)] { f(wait_for_response(*exchange)); });
 }
@@ -40,7 +40,7 @@ std::string served_exchange::read_events() const {
   return exchange_->read();
 }
 
-void served_exchange::read_events(std::function<void(std::string)> f) const {
+void served_exchange::read_events(shared_function<void(std::string)> f) const {
   exchange_->read(
       [exchange = exchange_, f = std::move(f)](std::string events) { f(std::move(events)); });
 }

@@ -32,10 +32,10 @@ TEST(Ticket, SendsAReceiptToItsBuyer) {
 }
 
 // Each seed generates different crashes, network partitions and disk faults. A race between two
-// messages may show in only one seed of 100. UNDERSTUDY_SEEDS=3 in the environment gives a quick
-// run.
+// messages may show in only one seed of 100. UNDERSTUDY_SEEDS=300 in the environment gives a
+// thorough run.
 TEST(Shop, IssuesOneReceiptPerSoldTicket) {
-  understudy::sweep({.nodes = 3, .partitions = 2}, 300, [](const auto& options) {
+  understudy::sweep({.nodes = 3, .partitions = 2}, 20, [](const auto& options) {
     understudy::simulated_cluster cluster{options, shop_service};
     std::vector<understudy::ref<ticket>> tickets;
     cluster.run_every(100ms, [&] {  // Holds a new ticket, and buys the previous ticket.

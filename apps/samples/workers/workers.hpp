@@ -33,14 +33,11 @@ struct worker : us::actor {
   static constexpr unsigned concurrency = 2;
   static constexpr unsigned queued_jobs_max = 0;  // A job that waits could run on another node.
 
-  void on(Search::Reader search, us::responder<Found> response) {
+  us::coroutine on(Search::Reader search, Found::Builder found) {
     const auto job = [from = search.getFrom(), below = search.getBelow()](std::stop_token stop) {
       return count_primes(from, below, stop);
     };
-    const auto on_done = [response](std::uint32_t count) {
-      response.reply([&](auto found) { found.setCount(count); });
-    };
-    if (!run_job(job, on_done)) throw us::rejected{"all threads are busy"};
+    found.setCount((co_await run_job(job)).value());
   }
 };
 
@@ -55,19 +52,15 @@ class dispatcher : public us::actor {
   static constexpr std::chrono::milliseconds rest_after_failure{200};
 
   void start() override {
-    watch_nodes([this](const std::string& name, us::node_change change) {
-      if (change == us::node_change::reachable) workers_[name] = {};
-      if (change == us::node_change::unreachable)
-        if (const auto lost = workers_.extract(name))
-          for (const auto& [attempt, job] : lost.mapped().running) waiting_.push_front(job);
+    watch_nodes([this](const std::set<std::string>& reachable) {
+      keep_workers(reachable);
       dispatch();
     });
   }
 
   // The next instance can start only when no request is open.
   void stop() override {
-    for (const auto& [name, state] : std::exchange(workers_, {}))
-      for (const auto& [attempt, job] : state.running) waiting_.push_back(job);
+    keep_workers({});
     while (!waiting_.empty()) give_up(waiting_.front().sum, "the dispatcher moves; ask again");
   }
 
@@ -98,35 +91,40 @@ class dispatcher : public us::actor {
     us::time_point rests_until;
   };
 
+  /// Takes back the jobs of all other nodes.
+  void keep_workers(const std::set<std::string>& names) {
+    auto lost = std::exchange(workers_, {});
+    for (const auto& name : names) workers_[name] = std::exchange(lost[name], {});
+    for (const auto& [name, state] : lost)
+      for (const auto& [attempt, job] : state.running) waiting_.push_front(job);
+  }
+
   /// Fills the free threads, one on each node in turn.
   void dispatch() {
     for (std::size_t busy = 0; busy < worker::concurrency; ++busy)
-      for (auto& [name, state] : workers_) {
-        if (waiting_.empty() || state.running.size() > busy || now() < state.rests_until) continue;
-        const auto job = state.running[++last_attempt_] = waiting_.front();
-        waiting_.pop_front();
-        const auto fill = [&](Search::Builder search) {
-          search.setFrom(job.from);
-          search.setBelow(job.below);
-        };
-        call<Search>(us::ref<worker>{name}, fill, {.timeout = job_timeout})
-            .then([this, node = name, attempt = last_attempt_](auto result) {
-              on_result(node, attempt, result);
-            });
-      }
+      for (auto& [name, state] : workers_)
+        if (!waiting_.empty() && state.running.size() <= busy && now() >= state.rests_until)
+          run_next_job(name, ++last_attempt_);
   }
 
-  void on_result(const std::string& name, std::uint64_t attempt, us::call_result<Found> result) {
+  us::coroutine run_next_job(std::string name, std::uint64_t attempt) {
+    const auto job = workers_[name].running[attempt] = waiting_.front();
+    waiting_.pop_front();
+    const auto fill = [&](Search::Builder search) {
+      search.setFrom(job.from);
+      search.setBelow(job.below);
+    };
+    const us::submit_options options{.timeout = job_timeout};
+    const auto result = co_await call<Search>(us::ref<worker>{name}, fill, options);
     // If the node has been unreachable meanwhile, another attempt counts instead.
-    if (!workers_.contains(name) || !workers_[name].running.contains(attempt)) return;
-    const auto job = workers_[name].running.extract(attempt).mapped();
+    if (!workers_.contains(name) || workers_[name].running.erase(attempt) == 0) co_return;
     if (result.done()) {
       add(*job.sum, name, result.reply().getCount());
     } else {
       log("a job on " + name + " has failed: " + result.error_message());
       waiting_.push_front(job);
       // A job that crashes its worker would otherwise crash all workers, for ever.
-      if (!result.rejected() && ++waiting_.front().failures == failures_max)
+      if (result.unknown() && ++waiting_.front().failures == failures_max)
         give_up(job.sum, "a job keeps failing");
       workers_[name].rests_until = now() + rest_after_failure;
       after(rest_after_failure, [this] { dispatch(); });

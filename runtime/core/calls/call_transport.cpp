@@ -43,27 +43,36 @@ void call_state::complete(call_outcome result) {
   if (result_.kind == outcome_kind::done)
     reader_.emplace(as_words(result_.reply), record_reader_options());
   is_complete_ = true;
-  const auto callback = std::exchange(callback_, nullptr);
-  const request_scope on_behalf{request_.lock()};
+  const auto first = std::move(first_);
+  const auto further = std::move(further_);
   lock.unlock();
   completed_.notify_all();
-  if (callback) callback();
+  if (first.callback) first.run();
+  for (const auto& each : further) each.run();
 }
 
-void call_state::set_callback(std::function<void()> callback) {
-  if (!set_callback_if_pending(callback)) callback();
+void call_state::continuation::run() const {
+  const request_scope on_behalf{request.lock()};
+  callback();
 }
 
-bool call_state::set_callback_if_pending(std::function<void()>& callback) {
+void call_state::add_callback(shared_function<void()> callback) {
+  if (!add_callback_if_pending(callback)) callback();
+}
+
+bool call_state::add_callback_if_pending(shared_function<void()>& callback) {
   const std::lock_guard lock{mutex_};
-  request_ = request_scope::current();
-  if (!is_complete_) callback_.swap(callback);
-  return !is_complete_;
+  if (is_complete_) return false;
+  auto& added = first_.callback ? further_.emplace_back() : first_;
+  added = {std::move(callback), request_scope::current()};
+  return true;
 }
 
 void call_state::drop_callback() {
-  std::function<void()> dropped;
-  (void)set_callback_if_pending(dropped);
+  std::unique_lock lock{mutex_};
+  const auto first = std::move(first_);
+  const auto further = std::move(further_);
+  lock.unlock();
 }
 
 void call_state::block() {
@@ -90,27 +99,47 @@ capnp::AnyPointer::Reader call_state::reply() {
 }
 
 bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
-                          bool owns_frame) {
+                          const step_wrapper* wrapper) {
   struct frame_owner {
     std::coroutine_handle<> owned;
-    ~frame_owner() {
-      if (owned) owned.destroy();
+    std::optional<std::stop_callback<std::function<void()>>> on_actor_end;
+    void destroy() {
+      if (owned) std::exchange(owned, {}).destroy();
     }
+    ~frame_owner() { destroy(); }
   };
   const auto owner = std::make_shared<frame_owner>();
-  if (owns_frame) owner->owned = suspended;
-  std::function<void()> callback = [owner, suspended] {
-    suspended.resume();
-    owner->owned = {};  // The coroutine has ended, or its next call owns it.
+  if (wrapper != nullptr) owner->owned = suspended;
+  shared_function<void()> callback = [owner, suspended, wrapper] {
+    if (wrapper == nullptr) return suspended.resume();
+    if (!owner->owned) return;
+    owner->on_actor_end.reset();
+    auto step = [&] {
+      suspended.resume();
+      owner->owned = {};  // The coroutine has ended, or its next call owns it.
+    };
+    const auto wrap = *wrapper;  // The original ends with the coroutine.
+    wrap ? wrap(step) : step();
+    owner->destroy();
   };
-  if (call->set_callback_if_pending(callback)) return true;
-  owner->owned = {};
-  return false;
+  if (!call->add_callback_if_pending(callback)) {
+    owner->owned = {};
+    return false;
+  }
+  // The local variables may refer to the actor's members, and so must end before those do.
+  if (running_actor != nullptr)
+    owner->on_actor_end.emplace(running_actor->get_token(), [&of = *owner] { of.destroy(); });
+  return true;
 }
 
-void watch_state::deliver(std::string_view bytes, bool is_stale) const {
+void watch_state::settle() {
+  if (on_settled) std::exchange(on_settled, nullptr)();
+}
+
+void watch_state::deliver(std::string_view bytes, bool is_stale) {
   const std::lock_guard lock{delivery_mutex};
   if (is_cancelled) return;
+  if (!is_stale || sees_ending) settle();
   if (bytes.empty()) return notify({}, is_stale, nullptr);
   capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
   notify(reader.getRoot<capnp::AnyPointer>(), is_stale, nullptr);
@@ -120,6 +149,7 @@ void watch_state::end(const call_outcome& rejection,
                       const std::function<void(const std::string&)>& log) {
   const std::lock_guard lock{delivery_mutex};
   if (is_cancelled.exchange(true)) return;
+  settle();
   if (sees_ending) return notify({}, /*is_stale=*/true, &rejection);
   log("the watch of " + class_name(read.to.receiver_class) + " " + quote_key(read.to.key) +
       " has ended: " + rejection.text);
@@ -128,6 +158,7 @@ void watch_state::end(const call_outcome& rejection,
 void watch_state::cancel() {
   is_cancelled = true;
   const std::lock_guard lock{delivery_mutex};
+  settle();
 }
 
 }  // namespace understudy::detail

@@ -5,11 +5,13 @@
 #include <understudy/options.hpp>
 
 #include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/shared_function.hpp"
 
 #include <capnp/any.h>
 #include <capnp/message.h>
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
+#include <kj/function.h>
 
 #include <atomic>
 #include <condition_variable>
@@ -18,9 +20,11 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 class actor_request;
@@ -87,13 +91,13 @@ class call_state {
   /// `waiter` blocks until the call is complete. Without a waiter, wait() throws.
   explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
 
-  /// Stores the outcome and runs the callback. Does nothing if the call is already complete.
+  /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
   void complete(call_outcome result);
-  /// Sets the function that complete() runs. Runs `callback` at once if the call is complete.
-  void set_callback(std::function<void()> callback);
-  /// Like set_callback(), but returns false instead of running `callback` if the call is complete.
-  bool set_callback_if_pending(std::function<void()>& callback);
-  /// Destroys the callback of a call that will never complete.
+  /// Adds a function that complete() runs. Runs `callback` at once if the call is complete.
+  void add_callback(shared_function<void()> callback);
+  /// Like add_callback(), but returns false instead of running `callback` if the call is complete.
+  bool add_callback_if_pending(shared_function<void()>& callback);
+  /// Destroys the callbacks of a call that will never complete.
   void drop_callback();
   void wait();
   /// Blocks the thread until the call is complete. For use by a waiter.
@@ -106,35 +110,49 @@ class call_state {
   capnp::AnyPointer::Reader reply();
 
  private:
+  struct continuation {
+    shared_function<void()> callback;
+    std::weak_ptr<actor_request> request;  ///< On whose behalf `callback` runs.
+    void run() const;
+  };
+
   std::function<void(call_state&)> waiter_;
   std::mutex mutex_;
   std::condition_variable completed_;
   std::atomic<bool> is_complete_{false};
-  std::function<void()> callback_;
-  std::weak_ptr<actor_request> request_;  ///< On whose behalf `callback_` runs.
+  continuation first_;  ///< Apart from the others, so that the usual call needs no vector.
+  std::vector<continuation> further_;
   call_outcome result_;
   std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
 };
 
+/// The plain actor whose code this thread is running, or null. Is stopped when that actor ends.
+inline constinit thread_local const std::stop_source* running_actor = nullptr;
+
+/// If set, runs each further step of a coroutine, from one `co_await` to the next.
+using step_wrapper = shared_function<void(kj::FunctionParam<void()> step)>;
+
 /// Makes `call` resume `suspended` when it completes. Returns false if the call is complete
-/// already. With `owns_frame`, destroys the coroutine if it throws, or if the call will never
-/// complete.
+/// already. `wrapper` is null for a coroutine type of the application. An understudy::coroutine is
+/// destroyed if it throws, if the call will never complete, or if the running actor ends.
 bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
-                          bool owns_frame);
+                          const step_wrapper* wrapper);
 
 /// One watch of an entity's state or of a query.
 struct watch_state {
   call_request read;  ///< The read that the watch repeats.
   /// Runs the user's callback. `state` is a null pointer if the entity does not exist. `ending` is
   /// null unless the watch has ended.
-  std::function<void(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending)>
+  shared_function<void(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending)>
       notify;
   std::atomic<bool> is_cancelled{false};
   bool sees_ending = true;  ///< False if the user's callback takes only a Reader.
+  /// If set, runs once: when the user's callback first runs, or when the watch ends before that.
+  shared_function<void()> on_settled;
 
   /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
   /// mean that the entity does not exist.
-  void deliver(std::string_view bytes, bool is_stale) const;
+  void deliver(std::string_view bytes, bool is_stale);
   /// Cancels the watch, and calls `notify` for the last time, with the rejection of the query.
   /// Passes a sentence to `log` instead if the user's callback cannot see the rejection.
   void end(const call_outcome& rejection, const std::function<void(const std::string&)>& log);
@@ -143,6 +161,9 @@ struct watch_state {
 
   /// Held while `notify` runs. Recursive, because `notify` may call cancel().
   mutable std::recursive_mutex delivery_mutex{};
+
+ private:
+  void settle();
 };
 
 class call_transport {

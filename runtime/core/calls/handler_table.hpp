@@ -38,6 +38,7 @@ struct handler_shape {
   static constexpr bool is_const = Const;
   using owner = Owner;  ///< The class that declares the handler.
   using result = Result;
+  static constexpr bool is_coroutine = std::is_same_v<Result, coroutine>;
   using second = Second;
   using reply = typename reply_in<Second>::type;
 };
@@ -117,10 +118,14 @@ constexpr bool is_sent = requires {
 template <class T, class Shape>
 constexpr bool check_handler_shape() {
   using second = typename Shape::second;
-  constexpr bool returns_void = std::is_void_v<typename Shape::result>;
-  static_assert(returns_void,
-                "a handler returns void and is not a coroutine: write the reply into a second "
-                "parameter Reply::Builder, and receive later results as messages");
+  constexpr bool has_valid_result =
+      std::is_void_v<typename Shape::result> ||
+      (Shape::is_coroutine && T::kind_of_receiver == receiver_kind::actor);
+  static_assert(
+      has_valid_result,
+      "a handler returns void, or understudy::coroutine in a plain actor: write the reply "
+      "into a second parameter Reply::Builder. An entity receives later results as "
+      "messages");
   constexpr bool is_responder = std::is_constructible_v<second, invocation&>;
   constexpr bool may_reply_later =
       T::kind_of_receiver == receiver_kind::actor ||
@@ -132,7 +137,7 @@ constexpr bool check_handler_shape() {
       std::is_void_v<second> || std::is_same_v<second, typename Shape::reply::Builder>;
   static_assert(is_plain || is_responder,
                 "the second parameter of a handler is Reply::Builder, without const and &");
-  return Shape::is_found && returns_void && (is_plain || (is_responder && may_reply_later));
+  return Shape::is_found && has_valid_result && (is_plain || (is_responder && may_reply_later));
 }
 
 /// Checks that `T` can receive the answer type `Answer`.
@@ -168,12 +173,18 @@ void call_handler(T& receiver, invocation& run) {
     using second = typename shape::second;
     const auto request = run.body.getAs<Message>();
     const auto reply = run.reply.initRoot<typename shape::reply>();
-    if constexpr (std::is_void_v<second>)
-      receiver.on(request);
-    else if constexpr (std::is_same_v<second, typename shape::reply::Builder>)
-      receiver.on(request, reply);
+    const auto call = [&] {
+      if constexpr (std::is_void_v<second>)
+        return receiver.on(request);
+      else if constexpr (std::is_same_v<second, typename shape::reply::Builder>)
+        return receiver.on(request, reply);
+      else
+        return receiver.on(request, second{run});
+    };
+    if constexpr (shape::is_coroutine)
+      run.started = call();
     else
-      receiver.on(request, second{run});
+      call();
   }
 }
 
@@ -228,6 +239,7 @@ void add_handler(receiver_info& to, [[maybe_unused]] bool is_public,
                              .run = make_run(0),
                              .is_read_only = shape::is_const,
                              .has_responder = replies_later<T, Message>,
+                             .is_coroutine = shape::is_coroutine,
                              .on_cancelled = cancellation_handler<T, Message>(with_receiver)});
   }
 }

@@ -6,6 +6,7 @@
 #include <understudy/http.hpp>
 #include <understudy/record.hpp>
 
+#include "runtime/core/calls/coroutine.hpp"
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 
@@ -161,6 +162,7 @@ struct invocation {
   void* actor = nullptr;  ///< The object of a plain actor.
   /// Completes the request of a plain actor. A handler that replies later takes this function.
   deferred_reply complete = {};
+  coroutine started = {};  ///< The result of a handler that is a coroutine.
 };
 
 }  // namespace understudy::detail

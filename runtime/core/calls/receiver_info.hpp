@@ -33,6 +33,7 @@ struct handler_info {
   /// The name in log messages, such as "Bid to auction of house". Valid until the process exits.
   const char* label = "";
   bool has_responder = false;  ///< True if the handler may reply later.
+  bool is_coroutine = false;
   /// Runs the entity's handler for the cancellation of such a request, or is null.
   std::function<void(invocation&)> on_cancelled = {};
 

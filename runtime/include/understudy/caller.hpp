@@ -12,6 +12,7 @@
 #include <understudy/ref.hpp>
 
 #include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/coroutine.hpp"  // IWYU pragma: export
 #include "runtime/core/calls/handler_table.hpp"
 #include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
 
@@ -22,25 +23,6 @@
 #include <string>
 
 namespace understudy {
-
-/// The return type of a coroutine that awaits calls, and whose end nobody awaits. The coroutine
-/// starts at once. An exception that leaves it has the effect of an exception from a callback. If
-/// the calling actor terminates, the suspended coroutine is destroyed.
-struct coroutine {
-  /// @internal The promise type that C++ requires.
-  struct promise_type {
-    /// @internal Creates the result.
-    coroutine get_return_object() { return {}; }
-    /// @internal Starts at once.
-    std::suspend_never initial_suspend() noexcept { return {}; }
-    /// @internal Frees the frame at the end.
-    std::suspend_never final_suspend() noexcept { return {}; }
-    /// @internal Returns nothing.
-    void return_void() {}
-    /// @internal Passes the exception to the function that has started or resumed the coroutine.
-    void unhandled_exception() { throw; }
-  };
-};
 
 /// A handle to the future outcome of one call: done, rejected (certainly not executed), unknown,
 /// or accepted (still open). All copies refer to the same call, and the call continues if all
@@ -70,17 +52,13 @@ class call_result {
   const std::string& id() const { return result().id; }
   /// Returns true if the request was certainly not executed.
   bool rejected() const { return outcome() == outcome_kind::rejected; }
-  /// Returns true if the receiver's handler rejected the request by throwing `rejected`, which
-  /// includes `forbidden`.
-  bool handler_failed() const { return is_handler_rejection(result().reason); }
-  /// Returns true if the receiver's handler rejected the request by throwing `forbidden`.
-  bool forbidden() const { return result().reason == message::Reason::FORBIDDEN; }
-  /// Returns true if the receiver's handler has a bug, and threw another exception than `rejected`.
-  /// The outcome is rejected for an entity or a service, and unknown for a plain actor.
-  bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
-  /// Returns true if the outcome is unknown, because the service no longer has the outcome of an
-  /// earlier attempt under the same idempotency key. Another retry cannot help.
-  bool forgotten() const { return result().reason == message::Reason::FORGOTTEN; }
+  /// Returns true if the request may or may not have been executed.
+  bool unknown() const { return outcome() == outcome_kind::unknown; }
+  /// Returns why the call is rejected or unknown. FAILED and FORBIDDEN mean that the handler threw
+  /// `rejected` or `forbidden`, and INTERNAL_ERROR that it threw another exception. FORGOTTEN means
+  /// that the service no longer has the outcome of an earlier attempt under the same idempotency
+  /// key, so that another retry cannot help.
+  message::Reason reason() const { return result().reason; }
   /// Returns the explanation of an outcome other than done.
   const std::string& error_message() const { return result().text; }
   /// Returns the rejected::code() with which the handler has rejected the request, or with which
@@ -115,13 +93,13 @@ class call_result {
   bool exists() const { return !state_->reply().isNull(); }
 
   /// Calls `f(call_result)` when the call completes, or immediately if the call is complete.
-  /// Replaces an earlier callback. In an actor, `f` runs in that actor's context,
+  /// Runs after any earlier callbacks. In an actor, `f` runs in that actor's context,
   /// and does not run if the actor has terminated. In a simulation, `f` may call and watch,
   /// but must not wait or access the nodes.
   template <class F>
   void then(F f) const {
     // The state owns the callback, so a strong reference in the callback would form a cycle.
-    state_->set_callback([weak = std::weak_ptr{state_}, f = std::move(f)] {
+    state_->add_callback([weak = std::weak_ptr{state_}, f = std::move(f)]() mutable {
       if (auto state = weak.lock()) f(call_result{state});
     });
   }
@@ -134,14 +112,14 @@ class call_result {
   }
 
   /// @internal With the next two functions, makes `co_await` return this handle once the call has
-  ///   completed. The coroutine resumes where a callback of then() would run, and replaces that
-  ///   callback.
+  ///   completed. The coroutine resumes where a callback of then() would run.
   bool await_ready() const { return completed(); }
   /// @internal See await_ready().
   template <class Promise>
   bool await_suspend(std::coroutine_handle<Promise> suspended) const {
-    return detail::resume_on_completion(state_, suspended,
-                                        std::is_same_v<Promise, coroutine::promise_type>);
+    if constexpr (std::is_same_v<Promise, coroutine::promise_type>)
+      return detail::resume_on_completion(state_, suspended, suspended.promise().wrapper.get());
+    return detail::resume_on_completion(state_, suspended, nullptr);
   }
   /// @internal See await_ready().
   call_result await_resume() const { return *this; }
@@ -184,21 +162,21 @@ class update {
   const call_outcome* ending_;
 };
 
-/// A handle to a running watch. Destroying the handle does not end the watch.
+/// A handle to a running watch, or to a timer. Destroying the handle ends neither.
 class watch_handle {
  public:
   watch_handle() = default;
-  /// @internal Creates a handle for `state`.
-  explicit watch_handle(std::shared_ptr<detail::watch_state> state) : state_(std::move(state)) {}
+  /// @internal Creates a handle whose cancel() calls `cancel`.
+  explicit watch_handle(shared_function<void()> cancel) : cancel_(std::move(cancel)) {}
 
-  /// Ends the watch. The callback does not start again afterwards. If the callback is running on
-  /// another thread, waits until the callback has returned.
+  /// Ends the watch or the timer, unless it has ended. The callback does not start afterwards. If
+  /// the callback of a watch is running on another thread, waits until it has returned.
   void cancel() const {
-    if (state_) state_->cancel();
+    if (cancel_) cancel_();
   }
 
  private:
-  std::shared_ptr<detail::watch_state> state_;
+  shared_function<void()> cancel_;
 };
 
 /// The functions that call and watch the receivers of a cluster. No function waits.
@@ -353,17 +331,17 @@ class caller {
   watch_handle watch_read(detail::call_request read, F f) {
     auto watching = std::make_shared<detail::watch_state>();
     watching->read = std::move(read);
-    watching->sees_ending = !std::is_invocable_v<const F&, typename State::Reader>;
+    watching->sees_ending = !std::is_invocable_v<F&, typename State::Reader>;
     watching->notify = [f = std::move(f)](capnp::AnyPointer::Reader root, bool is_stale,
-                                          const call_outcome* ending) {
+                                          const call_outcome* ending) mutable {
       const update<State> changed{root, is_stale, ending};
-      if constexpr (!std::is_invocable_v<const F&, typename State::Reader>)
+      if constexpr (!std::is_invocable_v<F&, typename State::Reader>)
         f(changed);
       else if (!is_stale)
         f(changed.state());
     };
     transport().start_watch(watching);
-    return watch_handle{watching};
+    return watch_handle{[watching] { watching->cancel(); }};
   }
 };
 

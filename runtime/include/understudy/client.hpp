@@ -41,7 +41,7 @@ struct client_options {
   std::string tls_directory = {};
   /// Receives the errors that belong to no call: an exception from a callback, and the reason why a
   /// watch is refused. Runs on the client's thread. The default prints the error to stderr.
-  std::function<void(const std::string& error)> on_error = {};
+  shared_function<void(const std::string& error)> on_error = {};
 };
 
 /// A thread-safe `caller` that finds a live node by itself. The client owns one thread, which runs

@@ -15,9 +15,9 @@
 #include "runtime/core/records/partition.hpp"
 #include "runtime/core/records/record_bytes.hpp"
 #include "runtime/core/records/scan_budget.hpp"
+#include "runtime/core/shared_function.hpp"
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -71,6 +71,6 @@ struct commit_event {
 
 /// Observes committed changes. Runs on the node's event loop, and therefore must not block. An
 /// exception terminates the replica, which its supervisor then restarts.
-using commit_hook = std::function<void(const commit_event&)>;
+using commit_hook = shared_function<void(const commit_event&)>;
 
 }  // namespace understudy

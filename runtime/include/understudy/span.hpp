@@ -3,8 +3,9 @@
 /// OpenTelemetry SDK takes the spans through `app::on_span`. docs/operate/tracing.md lists the
 /// spans and their attributes.
 
+#include "runtime/core/shared_function.hpp"
+
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <string>
 #include <variant>
@@ -40,6 +41,6 @@ struct span {
 
 /// Receives each span of a node at most once. Runs on the node's event loop, and therefore must not
 /// block. If the hook throws, the span counts as dropped.
-using span_hook = std::function<void(const span&)>;
+using span_hook = shared_function<void(const span&)>;
 
 }  // namespace understudy

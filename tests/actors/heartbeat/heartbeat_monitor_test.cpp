@@ -116,9 +116,10 @@ TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
 
 TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsAnotherMember) {
   const auto host = watch();
-  std::vector<std::string> of_b;
-  const node_watcher watcher{*a.node, host, [&](const std::string& name, node_change change) {
-                               if (name == "b") of_b.push_back(to_string(change));
+  std::vector<bool> of_b;
+  const node_watcher watcher{*a.node, host, [&](const std::set<std::string>& reachable) {
+                               if (of_b.empty() || of_b.back() != reachable.contains("b"))
+                                 of_b.push_back(reachable.contains("b"));
                              }};
   const auto publish = [&](bool is_provisional, std::uint64_t joined_at) {
     auto next = *a.node->view();
@@ -131,11 +132,11 @@ TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsAnotherMember) {
   heartbeats_for(milliseconds{100});
   publish(true, 0);
   publish(false, 5);  // The configuration file has not known when node b joined.
-  only_c_heartbeats_for(seconds{1});
-  EXPECT_THAT(std::exchange(of_b, {}), testing::ElementsAre("joined", "reachable", "unreachable"));
+  EXPECT_THAT(of_b, testing::ElementsAre(false, true));
   publish(false, 9);
+  EXPECT_THAT(of_b, testing::ElementsAre(false, true, false));
   heartbeat("b", 2);
-  EXPECT_THAT(of_b, testing::ElementsAre("removed", "joined", "unreachable", "reachable"));
+  EXPECT_THAT(of_b, testing::ElementsAre(false, true, false, true));
   kill_actor(host);
 }
 

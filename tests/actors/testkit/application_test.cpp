@@ -33,7 +33,7 @@ class faulty : public actor {
     total.setValue(add.getAmount());
     call<Add, Total>(service_ref{"none"}, detail::no_fill{}, {.timeout = 10ms})
         .then([this](const auto&) { pass(place::callback); });
-    (void)run_job([where = where_] { throw_if(where == place::job); }, [] {});
+    (void)run_job([where = where_] { throw_if(where == place::job); });
   }
 
  private:

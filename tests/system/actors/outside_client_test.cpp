@@ -188,7 +188,7 @@ TEST_F(OutsideClient, CallsReadsAndRejects) {
       service_ref{"kv"}, [](auto echo) { echo.setName("\"1234567890123456789\\"); });
   EXPECT_STREQ(echoed.wait().reply().getName().cStr(), "\"1234567890123456789\\");
 
-  EXPECT_TRUE(outside.call<tally::Add>(visits, amount(-1)).wait().handler_failed());
+  EXPECT_EQ(outside.call<tally::Add>(visits, amount(-1)).wait().reason(), message::Reason::FAILED);
   rejection_of(outside.call<tally::Add>(visits, amount(1), {.read_only = true}));
   EXPECT_THAT(rejection_of(outside.call<tally::Reset>(visits)),
               HasSubstr("no public request Reset"));
@@ -498,7 +498,7 @@ TEST_F(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
   scripted_server server{{directory_response("leader-follower"), "", refusal}};
   const auto result = add_at(server);
   EXPECT_EQ(result.outcome(), outcome_kind::unknown);
-  EXPECT_FALSE(result.handler_failed());
+  EXPECT_NE(result.reason(), message::Reason::FAILED);
   const auto requests = server.requests();
   ASSERT_EQ(requests.size(), 3u);
   EXPECT_THAT(requests[1], HasSubstr("Idempotency-Key"));

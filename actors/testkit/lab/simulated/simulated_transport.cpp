@@ -47,7 +47,9 @@ simulated_client& simulated_transport::connection(std::size_t node, std::uint32_
 
 node_reply simulated_transport::to_reply(const call& completed) const {
   using kind = node_reply::kind;
-  if (completed.handler_failed() || completed.has_internal_error()) return {kind::handler_failed};
+  if (is_handler_rejection(completed.reason()) ||
+      completed.reason() == understudy::message::Reason::INTERNAL_ERROR)
+    return {kind::handler_failed};
   if (!completed.done())
     return {completed.outcome() == outcome_kind::rejected ? kind::rejected : kind::unknown};
   if (!track_writes_) return {kind::done};

@@ -178,7 +178,7 @@ TEST_F(PlainActor, ReportsEachKindOfFailure) {
   EXPECT_THAT(ping("z").error_message(), HasSubstr("no node named \"z\""));
   const auto broken = ping("c", 666);
   EXPECT_EQ(broken.outcome(), us::outcome_kind::unknown);
-  EXPECT_TRUE(broken.has_internal_error());
+  EXPECT_EQ(broken.reason(), us::message::Reason::INTERNAL_ERROR);
   EXPECT_THAT(broken.error_message(), testing::Not(HasSubstr("broken")));
   EXPECT_TRUE(cluster_.has_logged("Ping to greeter"));
   EXPECT_EQ(ping("c").reply().getNumber(), 1u);  // The supervisor has started a new object.
@@ -338,8 +338,10 @@ TEST(Alone, RunsAPlainActorWithProbesInVirtualTime) {
   us::alone<greeter> it{"a", &log};
   it.probe(us::ref<greeter>{"b"}).expect<Ping>().reply([](auto pong) { pong.setNode("probe"); });
   EXPECT_THAT(log, ElementsAre("probe"));
-  EXPECT_EQ(it.call<Ping>().reply().getNode(), "a");
+  const auto early = it.call<Ping>();
+  EXPECT_FALSE(early.completed()) << "the watch of start() has no result yet";
   it.probe(us::ref<sink>{"k"}).publish([](auto state) { state.setCount(4); });
+  EXPECT_EQ(early.reply().getNode(), "a");
   EXPECT_EQ(it->watched, 4u);
   const auto found = it.call<Lookup>([](auto lookup) { lookup.setKey("x"); });
   it.probe(us::ref<sink>{"x"}).expect<us::no_reply, Sink>().reply([](auto state) {
@@ -356,7 +358,9 @@ struct awaiter : us::actor {
   using requests = us::list<Ping>;
   explicit awaiter(std::shared_ptr<int> held) : token(std::move(held)) {}
 
-  void start() override { hold(std::move(token)); }
+  void start() override {
+    after(0s, [this] { hold(std::move(token)); });
+  }
   void on(Ping::Reader) { throw std::runtime_error{"broken"}; }
   us::coroutine hold([[maybe_unused]] std::shared_ptr<int> held) { co_await read(awaited); }
 

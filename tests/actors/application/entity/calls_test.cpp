@@ -101,7 +101,7 @@ TEST(RejectionCode, ReachesTheCallerInEveryPattern) {
                     .wait()
                     .error_code(),
                 "foreign");
-      EXPECT_TRUE(client.call<Stop>(tea).wait().has_internal_error());
+      EXPECT_EQ(client.call<Stop>(tea).wait().reason(), us::message::Reason::INTERNAL_ERROR);
     }
   }
 }

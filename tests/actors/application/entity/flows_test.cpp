@@ -930,7 +930,8 @@ TEST(TableSweep, BehavesLikeAMapUnderCrashesSnapshotsAndMoves) {
             EXPECT_EQ(keys, apply_all(all, model));
             EXPECT_EQ(call->reply().getSize(), model.size());
           }
-          if (!call || call->done() || (fails && call->handler_failed())) next_round();
+          if (!call || call->done() || (fails && call->reason() == us::message::Reason::FAILED))
+            next_round();
           call = client.call<Change>(us::ref<shelf>{"k"}, changes(all, round % 7 == 3),
                                      {.idempotency_key = round});
         };

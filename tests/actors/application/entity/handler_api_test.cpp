@@ -159,7 +159,7 @@ TEST_P(Handler, WithABugRejectsARequestAsAnInternalError) {
     emit.setCount(0);
     emit.setBehavior(Behavior::BUG);
   });
-  EXPECT_TRUE(call.rejected() && call.has_internal_error() && !call.handler_failed());
+  EXPECT_TRUE(call.rejected() && call.reason() == us::message::Reason::INTERNAL_ERROR);
   EXPECT_THAT(call.error_message(), HasSubstr("internal error in Emit to source of courier"));
   EXPECT_THAT(call.error_message(), testing::Not(HasSubstr("secret")));
   EXPECT_EQ(log_count("secret index"), 1u);

@@ -65,7 +65,7 @@ TEST(Messages, AreNotSentByAHandlerThatThrows) {
                                        emit.setTo("to");
                                        emit.setFailAfterSending(true);
                                      })
-                  .handler_failed());
+                  .reason() == us::message::Reason::FAILED);
   EXPECT_THAT(cluster.emit("from", "").error_message(), HasSubstr("must not be empty"));
   cluster.run_liveness_phase();
   EXPECT_EQ(cluster.state<sink>("to").getCount(), 0u);

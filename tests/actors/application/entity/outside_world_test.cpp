@@ -52,9 +52,9 @@ TEST(OnBehalfOf, NamesTheCallerAndSeparatesIdempotencyKeys) {
   for (const auto* name : {"ann", "bob", "ann"})
     EXPECT_STREQ(ping({name, {"guests"}}).reply().getNode().cStr(), name);
   const auto refused = ping({"eve"});
-  EXPECT_TRUE(refused.rejected() && refused.forbidden() && refused.handler_failed());
+  EXPECT_TRUE(refused.rejected() && refused.reason() == us::message::Reason::FORBIDDEN);
   EXPECT_EQ(refused.error_message(), "only for guests");
-  EXPECT_TRUE(client.call<Ping>(desk).wait().forbidden());
+  EXPECT_EQ(client.call<Ping>(desk).wait().reason(), us::message::Reason::FORBIDDEN);
   EXPECT_EQ(client.read(desk).wait().reply().getRings(), 2u);
   EXPECT_THAT(ping({"", {"guests"}}).error_message(), testing::HasSubstr("the caller's name"));
   const auto record_level =

@@ -43,7 +43,7 @@ struct desk_cluster : backup_cluster {
 
 void expect_forgotten(const us::call_result<flows::Notes>& retry) {
   EXPECT_EQ(retry.outcome(), us::outcome_kind::unknown) << retry.error_message();
-  EXPECT_TRUE(retry.forgotten());
+  EXPECT_EQ(retry.reason(), us::message::Reason::FORGOTTEN);
   EXPECT_EQ(retry.http_status(), 412);
 }
 

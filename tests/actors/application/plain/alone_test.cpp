@@ -64,7 +64,7 @@ struct fragile : us::actor {
   void start() override {
     fail_in("start");
     after(1s, [this] { fail_in("timer"); });
-    watch_nodes([this](const std::string& name, us::node_change) { fail_in(name); });
+    watch_nodes([this](const auto& reachable) { fail_in(*reachable.rbegin()); });
   }
   void stop() override { fail_in("stop"); }
   void fail_in(const std::string& here) const {
@@ -78,7 +78,7 @@ TEST(AloneActor, ThrowsEachExceptionOfTheActorIntoTheTest) {
   const auto live = [](const std::string& place) {
     us::alone<fragile> it{"a", place};
     it.advance(1s);
-    it.change_node("b", us::node_change::joined);
+    it.set_reachable("b", true);
     it.stop();
   };
   live("nowhere");

@@ -18,19 +18,14 @@ struct listener : us::actor {
   std::set<std::string> live;
 
   void start() override {
-    watch_nodes([this](const std::string& name, us::node_change change) {
-      log(name + " " + to_string(change));
-      if (change == us::node_change::reachable) live.insert(name);
-      if (change == us::node_change::unreachable) live.erase(name);
-    });
+    watch_nodes([this](const std::set<std::string>& reachable) { live = reachable; });
   }
 };
 
 TEST(Listener, ForgetsANodeThatFails) {
   us::alone<listener> it{{.node = "a", .other_nodes = {"b", "c"}}};
-  it.change_node("b", us::node_change::unreachable);
+  it.set_reachable("b", false);
   EXPECT_EQ(it->live, (std::set<std::string>{"a", "c"}));
-  EXPECT_EQ(it.log_lines().back(), "b unreachable");
 }
 
 struct scheduler : us::actor {

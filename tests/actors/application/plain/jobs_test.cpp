@@ -11,16 +11,17 @@ using testing::ThrowsMessage;
 
 TEST(Jobs, RunInOrderWithinTheirConcurrencyAndQueue) {
   std::vector<int> finished;
-  std::vector<bool> accepted;
+  std::vector<int> rejected;
   lone_puppet lone{{.job_duration = 1s}};
   const auto submit = [&](int number) {
     lone.run([&](puppet& self) {
-      accepted.push_back(self.run_job([number] { return number; },
-                                      [&](int result) { finished.push_back(result); }));
+      self.run_job([number] { return number; }).then([&, number](auto job) {
+        job.rejected() ? rejected.push_back(number) : finished.push_back(job.value());
+      });
     });
   };
   for (int number = 1; number <= 6; ++number) submit(number);
-  EXPECT_THAT(accepted, ElementsAre(true, true, true, true, true, false));
+  EXPECT_THAT(rejected, ElementsAre(6));
   lone.it.advance(1s - 1ns);
   EXPECT_THAT(finished, ElementsAre());
   lone.it.advance(1ns);
@@ -34,10 +35,9 @@ TEST(Jobs, TakeMoveOnlyInputsAndGiveMoveOnlyOrNoResults) {
   int sum = 0;
   lone_puppet lone;
   lone.run([&](puppet& self) {
-    ASSERT_TRUE(self.run_job(
-        [input = std::make_unique<int>(1)]() mutable { return std::move(input); },
-        [&, own = std::make_unique<int>(10)](std::unique_ptr<int> out) { sum += *out + *own; }));
-    ASSERT_TRUE(self.run_job([](const std::stop_token&) {}, [&] { sum += 100; }));
+    self.run_job([input = std::make_unique<int>(1)]() mutable { return std::move(input); })
+        .then([&, own = std::make_unique<int>(10)](auto job) { sum += *job.value() + *own; });
+    self.run_job([](const std::stop_token&) {}).then([&](auto) { sum += 100; });
     EXPECT_EQ(sum, 0) << "no callback runs inside run_job()";
   });
   EXPECT_EQ(sum, 111);
@@ -47,7 +47,7 @@ TEST(Jobs, TakeLongerBySimulatedWorkWithoutBlockingTheActor) {
   bool is_done = false;
   lone_puppet lone{{.job_duration = 1s}};
   lone.run([&](puppet& self) {
-    ASSERT_TRUE(self.run_job([] { us::simulate_work(60s); }, [&] { is_done = true; }));
+    self.run_job([] { us::simulate_work(60s); }).then([&](auto) { is_done = true; });
     self.after(30s, [&] { self.log("awake"); });
   });
   lone.it.advance(60s);
@@ -60,7 +60,7 @@ TEST(Jobs, TakeLongerBySimulatedWorkWithoutBlockingTheActor) {
 TEST(Jobs, FailTheirActorByAnException) {
   lone_puppet lone{{.job_duration = 1s}};
   lone.run([](puppet& self) {
-    ASSERT_TRUE(self.run_job([] { return std::stoi("x"); }, [](int) { ADD_FAILURE(); }));
+    self.run_job([] { return std::stoi("x"); }).then([](auto) { ADD_FAILURE(); });
   });
   EXPECT_THAT([&] { lone.it.advance(1s); }, ThrowsMessage<us::actor_failure>(HasSubstr("stoi")));
 }
@@ -68,7 +68,7 @@ TEST(Jobs, FailTheirActorByAnException) {
 TEST(Jobs, ThatThrowAreLoggedWithTheirActor) {
   puppet_cluster puppets;
   puppets.cluster.allow_failure("stoi");
-  puppets.run([](puppet& self) { ASSERT_TRUE(self.run_job([] { std::stoi("x"); }, [] {})); });
+  puppets.run([](puppet& self) { self.run_job([] { std::stoi("x"); }).then([](auto) {}); });
   puppets.cluster.advance(1s);
   EXPECT_THAT(puppets.cluster.world().timeline().text(),
               HasSubstr("actor_failed actor=puppet reason=stoi"));
@@ -82,7 +82,7 @@ struct endless_jobs {
       const auto job = [this, held = input](const std::stop_token& stop) {
         stopped.push_back(stop.stop_requested());
       };
-      for (int i = 0; i < 5; ++i) ASSERT_TRUE(self.run_job(job, [held = input] { ADD_FAILURE(); }));
+      for (int i = 0; i < 5; ++i) self.run_job(job).then([held = input](auto) { ADD_FAILURE(); });
     };
   }
   void expect_ended() const {
@@ -132,7 +132,7 @@ TEST(Jobs, DoNotStartAfterASlowHandlerHasLostTheLease) {
   puppet_cluster puppets{placement::one_node};
   puppets.run([&](puppet& self) {
     us::simulate_work(3s);
-    ASSERT_TRUE(self.run_job([&] { ++runs; }, [] { ADD_FAILURE(); }));
+    self.run_job([&] { ++runs; }).then([](auto) { ADD_FAILURE(); });
   });
   puppets.cluster.advance(5s);
   EXPECT_EQ(runs, 0);
@@ -141,7 +141,7 @@ TEST(Jobs, DoNotStartAfterASlowHandlerHasLostTheLease) {
 TEST(Jobs, RunNoCallbackAfterAPauseBeyondTheLease) {
   puppet_cluster puppets{placement::one_node};
   puppets.cluster.world().set_job_duration(100ms);
-  puppets.run([](puppet& self) { ASSERT_TRUE(self.run_job([] {}, [] { ADD_FAILURE(); })); });
+  puppets.run([](puppet& self) { self.run_job([] {}).then([](auto) { ADD_FAILURE(); }); });
   puppets.cluster.node(puppets.home).pause();
   puppets.cluster.advance(3s);
   puppets.cluster.node(puppets.home).resume();
@@ -157,10 +157,10 @@ TEST(Jobs, OfACrashLoopNeverExceedTheConcurrency) {
     return ++started <= 2 ? 20s : 1s;
   });
   for (int i = 0; i < 4; ++i) {
-    puppets.run([](puppet& self) { ASSERT_TRUE(self.run_job([] {}, [] { ADD_FAILURE(); })); });
+    puppets.run([](puppet& self) { self.run_job([] {}).then([](auto) { ADD_FAILURE(); }); });
     puppets.crash();
   }
-  puppets.run([&](puppet& self) { ASSERT_TRUE(self.run_job([] {}, [&] { is_done = true; })); });
+  puppets.run([&](puppet& self) { self.run_job([] {}).then([&](auto) { is_done = true; }); });
   EXPECT_EQ(started, puppet::concurrency);
   EXPECT_TRUE(puppets.cluster.advance_until([&] { return is_done; }, 21s));
   EXPECT_EQ(started, 3u);
@@ -185,7 +185,7 @@ TEST(Jobs, RunOnceAndNeverInTheSimulatorsRepeats) {
   int runs = 0;
   puppet_cluster puppets;
   for (int i = 0; i < 40; ++i) {
-    puppets.run([&](puppet& self) { ASSERT_TRUE(self.run_job([&] { ++runs; }, [] {})); });
+    puppets.run([&](puppet& self) { self.run_job([&] { ++runs; }).then([](auto) {}); });
     puppets.cluster.advance(50ms);
   }
   EXPECT_EQ(runs, 40);

@@ -29,7 +29,7 @@ struct puppet : us::actor {
   explicit puppet(script_list all) : scripts(std::move(all)) {}
   void on(Play::Reader play) { script{scripts->at(play.getScript())}(*this); }
   void on(Locate::Reader, us::responder<Location> response) {
-    ASSERT_TRUE(run_job([] {}, [response] { response.reply(); }));
+    run_job([] {}).then([response](auto) { response.reply(); });
   }
 
   script_list scripts;

@@ -89,12 +89,12 @@ TEST_P(EitherPlacement, KeepsItsObjectAfterARejectionButNotAfterABug) {
   cluster.allow_failure("crashed on purpose");
   ASSERT_TRUE(take().done());
   const auto refused = client().call<Decline>(desk).wait();
-  EXPECT_TRUE(refused.handler_failed());
+  EXPECT_EQ(refused.reason(), message::Reason::FAILED);
   EXPECT_EQ(refused.error_message(), "refused on purpose");
   EXPECT_EQ(take().reply().getNumber(), 2u);
   const auto crashed = client().call<Crash>(desk).wait();
   EXPECT_EQ(crashed.outcome(), outcome_kind::unknown);
-  EXPECT_TRUE(crashed.has_internal_error());
+  EXPECT_EQ(crashed.reason(), message::Reason::INTERNAL_ERROR);
   EXPECT_THAT(crashed.error_message(), HasSubstr("internal error in Crash to tickets"));
   EXPECT_EQ(take().reply().getNumber(), 1u);
 }

@@ -100,7 +100,7 @@ class ActorCalls : public testing::TestWithParam<call_placement> {
   }
   bool ends_as_unknown(const call_result<Ticket>& call, duration limit) {
     return cluster.advance_until([&] { return call.completed(); }, limit) &&
-           call.outcome() == outcome_kind::unknown && !call.handler_failed();
+           call.outcome() == outcome_kind::unknown && call.reason() != message::Reason::FAILED;
   }
 
   call_record record;

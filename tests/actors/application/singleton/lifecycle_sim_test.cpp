@@ -66,7 +66,8 @@ TEST(FailingSingleton, IsBackSoonAfterManyBadRequests) {
     importer_cluster cluster{{.nodes = nodes, .seed = test_seed()}};
     for (int i = 0; i < 30; ++i) {
       ASSERT_TRUE(cluster.runs_within(longest_backoff + 100ms)) << "request " << i;
-      EXPECT_TRUE(cluster.client_at("a").call<Crash>(ref<importer>{}).wait().has_internal_error());
+      EXPECT_EQ(cluster.client_at("a").call<Crash>(ref<importer>{}).wait().reason(),
+                message::Reason::INTERNAL_ERROR);
     }
     EXPECT_THAT(cluster.status(), HasSubstr(" keeps failing: a bad request"));
   }

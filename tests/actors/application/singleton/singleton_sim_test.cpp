@@ -122,7 +122,7 @@ TEST(Singleton, CrashedInstanceRestartsOnSameNodeInSameEpoch) {
   EXPECT_EQ(cluster.current_instance().reason, start_reason::restart);
   EXPECT_EQ(cluster.log().instances.size(), 2u);
   EXPECT_EQ(crash.outcome(), outcome_kind::unknown) << crash.error_message();
-  EXPECT_TRUE(crash.has_internal_error());
+  EXPECT_EQ(crash.reason(), message::Reason::INTERNAL_ERROR);
   auto next = cluster.take_ticket("b");
   cluster.sim().run_for(1s);
   EXPECT_TRUE(next.done()) << next.error_message();

@@ -92,10 +92,10 @@ struct job_starter : us::actor {
       eventually([&] { return obeys ? stop.stop_requested() : is_gate_open.load(); }, 300s);
       --running_jobs;
     };
-    if (!run_job(job, [] {})) throw us::rejected{"full"};
+    (void)run_job(job);
   }
   void on(Start::Reader, us::responder<Notes> client) {
-    (void)run_job([] { return std::stoi("x"); }, [client](int) { client.reply(); });
+    run_job([] { return std::stoi("x"); }).then([client](auto) { client.reply(); });
   }
 };
 

@@ -112,7 +112,7 @@ TEST(LeaderLeader, RejectedRequestCanBeRetriedWithTheSameIdempotencyKey) {
     EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 10s));
     return call;
   };
-  EXPECT_TRUE(named().handler_failed());
+  EXPECT_EQ(named().reason(), message::Reason::FAILED);
   add_now(cluster, "a", "open");
   for (int i = 0; i < 2; ++i) {
     const auto call = named();

@@ -24,7 +24,7 @@ class OtherSystems : public testing::Test {
         list.set(i, {reinterpret_cast<const kj::byte*>(what[i].data()), what[i].size()});
     });
     (void)cluster_.advance_until([&] { return call.completed(); }, 10s);
-    if (!call.done()) return call.handler_failed() ? "rejected" : "unknown";
+    if (!call.done()) return call.reason() == message::Reason::FAILED ? "rejected" : "unknown";
     const auto answer = call.reply();
     if (answer.isNil()) return "nil";
     if (answer.isInteger()) return std::to_string(answer.getInteger());

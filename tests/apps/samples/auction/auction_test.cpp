@@ -64,7 +64,8 @@ TEST(Auction, RejectsInvalidRequests) {
   EXPECT_TRUE(lot.call<Open>(lasting(1000)).done());
   EXPECT_TRUE(lot.call<Open>(lasting(5000)).rejected()) << "a second time";
   EXPECT_TRUE(lot.as("ann").call<Bid>(amount(-1)).rejected());
-  EXPECT_TRUE(lot.as("").call<Bid>(amount(7)).forbidden()) << "anonymous";
+  EXPECT_EQ(lot.as("").call<Bid>(amount(7)).reason(), us::message::Reason::FORBIDDEN)
+      << "anonymous";
   EXPECT_TRUE(lot.as("ann").call<Bid>(amount(7)).done());
   EXPECT_TRUE(lot.as("bob").call<Bid>(amount(7)).rejected()) << "not higher";
   lot.advance(1s);

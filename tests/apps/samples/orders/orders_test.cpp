@@ -28,7 +28,8 @@ TEST(Order, ReturnsTheStockIfNobodyApprovesInTime) {
   const auto placed = it.as("ann").call<Place>(tea(5000));
   stock.expect<Reserve>().reply();
   EXPECT_EQ(it.current_step(), "approve");
-  EXPECT_TRUE(it.call<Decide>([](auto decide) { decide.setApprove(true); }).forbidden());
+  EXPECT_EQ(it.call<Decide>([](auto decide) { decide.setApprove(true); }).reason(),
+            us::message::Reason::FORBIDDEN);
   it.advance(24h);
   EXPECT_FALSE(placed.completed());
   stock.expect<Restock>().reply();
@@ -53,7 +54,7 @@ TEST(Order, CanBeCancelledByItsCustomerUntilItShips) {
     const auto placed = it.as("ann").call<Place>(tea(20));
     stock.expect<Reserve>().reply();
     if (const auto charge = bank.expect<Charge>(); is_shipping) charge.reply();
-    EXPECT_TRUE(it.as("bob").call<Cancel>().forbidden());
+    EXPECT_EQ(it.as("bob").call<Cancel>().reason(), us::message::Reason::FORBIDDEN);
     EXPECT_EQ(it.as("ann").call<Cancel>().rejected(), is_shipping);
     is_shipping ? bank.expect<Ship>().reply() : bank.expect<Refund>().reply();
     EXPECT_EQ(placed.reply().getOutcome(),

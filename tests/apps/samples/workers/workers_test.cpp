@@ -34,7 +34,7 @@ TEST(Dispatcher, GivesTheJobsOfAnUnreachableNodeToAnother) {
   auto b = it.probe(us::ref<worker>{"b"});
   const auto total = it.call<CountPrimes>(below(1000));
   EXPECT_EQ(b.size(), worker::concurrency);
-  it.change_node("b", us::node_change::unreachable);
+  it.set_reachable("b", false);
   b.expect<Search>().reply([](auto found) { found.setCount(1000); });  // Comes too late.
   while (!a.empty()) a.expect<Search>().reply([](auto found) { found.setCount(1); });
   EXPECT_EQ(total.reply().getCount(), dispatcher::jobs_per_request);

@@ -1,0 +1,41 @@
+#pragma once
+/// The type in which Understudy stores a callback.
+
+#include <functional>
+#include <memory>
+#include <type_traits>
+#include <utility>
+
+namespace understudy {
+
+template <class Signature>
+class shared_function;
+
+/// Like std::function, but the closure may be move-only, because all copies share it.
+template <class Result, class... Args>
+class shared_function<Result(Args...)> {
+ public:
+  shared_function() = default;
+  shared_function(std::nullptr_t) {}  // NOLINT(google-explicit-constructor)
+  template <class F, class = std::enable_if_t<!std::is_same_v<F, shared_function> &&
+                                              std::is_invocable_r_v<Result, F&, Args...>>>
+  shared_function(F f) {  // NOLINT(google-explicit-constructor)
+    if constexpr (std::is_pointer_v<F> || requires { f.target_type(); })
+      if (!f) return;
+    closure_ = std::make_shared<F>(std::move(f));
+    call_ = [](void* closure, Args... args) {
+      return static_cast<Result>((*static_cast<F*>(closure))(std::forward<Args>(args)...));
+    };
+  }
+
+  explicit operator bool() const { return closure_ != nullptr; }
+  Result operator()(Args... args) const {
+    return call_(closure_.get(), std::forward<Args>(args)...);
+  }
+
+ private:
+  std::shared_ptr<void> closure_;
+  Result (*call_)(void*, Args...) = nullptr;
+};
+
+}  // namespace understudy

@@ -1,0 +1,316 @@
+// Tests timers, callbacks, coroutines, the start, and the misuse of a plain actor's members.
+#include "tests/actors/application/plain/puppet.hpp"
+
+#include <thread>
+
+namespace plain::obvious {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::ThrowsMessage;
+using us::message::Reason;
+
+TEST(Timers, RunInOrderUnlessCancelled) {
+  lone_puppet lone;
+  us::timer_handle last;
+  lone.run([&](puppet& self) {
+    const auto logs = [&](auto delay, const char* text) {
+      return self.after(delay, [&self, text] { self.log(text); });
+    };
+    last = logs(us::duration::max(), "never");
+    logs(3s, "third");
+    logs(1s, "first");
+    logs(500ms, "cancelled").cancel();
+    self.after(1s, [same_time = logs(1s, "second")] { same_time.cancel(); });
+    self.after(2s, [later = logs(2500ms, "cancelled later")] { later.cancel(); });
+  });
+  lone.it.advance(3s - 1ns);
+  EXPECT_THAT(lone.it.log_lines(), ElementsAre("first", "second"));
+  lone.it.advance(1ns);
+  EXPECT_THAT(lone.it.log_lines(), ElementsAre("first", "second", "third"));
+  EXPECT_THROW(last.cancel(), std::logic_error) << "outside the actor";
+  lone.it.stop();
+  last.cancel();
+}
+
+TEST(Timers, ThatAreMovedLeaveNothingBehind) {
+  const auto token = std::make_shared<int>();
+  const auto events_for = [&](int moves) {
+    puppet_cluster puppets;
+    puppets.run([&](puppet& self) {
+      us::timer_handle idle;
+      for (int i = 0; i < moves; ++i) {
+        idle.cancel();
+        idle = self.after(1s + i * 1us, [token] {});
+      }
+    });
+    EXPECT_EQ(token.use_count(), 2);
+    const auto before = puppets.cluster.world().event_count();
+    puppets.cluster.advance(2s);
+    return puppets.cluster.world().event_count() - before;
+  };
+  EXPECT_LT(events_for(10'000), events_for(1) + 1000);
+}
+
+struct store : us::entity<Add> {
+  using requests = us::list<Add, Locate>;
+  void on(Add::Reader add) { edit().setAmount(add.getAmount()); }
+  void on(Locate::Reader, Location::Builder out) const { out.setEpoch(1); }
+};
+const us::ref<store> tea{"tea"};
+
+auto amount(int value) {
+  return [value](auto add) { add.setAmount(value); };
+}
+
+TEST(Callbacks, MayBeMutableAndMoveOnly) {
+  lone_puppet lone;
+  auto probe = lone.it.probe(tea);
+  int runs = 0;
+  const auto count = [&] {
+    return [&runs, own = std::make_unique<int>()](const auto&...) mutable {
+      own.reset();
+      ++runs;
+    };
+  };
+  probe.on<Add>(count());
+  lone.run([&](puppet& self) {
+    self.after(0s, count());
+    self.call<Add>(tea).then(count());
+    self.run_job(count()).then(count());
+    self.watch(tea, count());
+    self.watch_nodes(count());
+  });
+  probe.publish(amount(1));
+  EXPECT_EQ(runs, 7);
+}
+
+TEST(AloneWatches, OfAQueryReceiveItsReply) {
+  lone_puppet lone;
+  std::uint64_t seen = 0;
+  lone.run([&](puppet& self) {
+    self.watch(tea, [](Add::Reader) { ADD_FAILURE(); });
+    self.watch<Locate>(
+        tea, [](auto) {}, [&](Location::Reader at) { seen = at.getEpoch(); });
+  });
+  lone.it.probe(tea).publish<Locate>([](Location::Builder at) { at.setEpoch(7); });
+  EXPECT_EQ(seen, 7u);
+}
+
+/// Replies with the request's amount plus the stored amount, and throws for some sums.
+struct adder : us::actor {
+  using requests = us::list<Add, Locate, Play>;
+  static constexpr unsigned concurrency = 2;
+  static constexpr unsigned queued_jobs_max = 0;
+  explicit adder(std::vector<std::string>* shared_ends) : ends(shared_ends) {}
+  ~adder() override { ends->push_back("object"); }
+
+  us::coroutine on(Add::Reader add, Add::Builder sum) {
+    if (add.getAmount() == 0) co_return;
+    if (add.getAmount() < 0) throw us::rejected{"early"};
+    const auto at_end = kj::defer([this] { ends->push_back("coroutine"); });
+    if (!stored) stored = read(tea);
+    const auto base = (co_await *stored).reply().getAmount();
+    auto job = run_job([base = std::make_unique<int>(base)] { return *base; });
+    sum.setAmount((co_await job).value() + add.getAmount());
+    if (sum.getAmount() == 13) throw us::rejected{"unlucky"};
+    if (sum.getAmount() == 666) throw std::runtime_error{"on purpose"};
+  }
+  us::coroutine on(Locate::Reader, us::responder<Location> response) {
+    co_await run_job([] {});
+    after(1s, [response] { response.reply([](auto at) { at.setEpoch(3); }); });
+  }
+  us::coroutine on(Play::Reader, Location::Builder out) {
+    co_await run_job([] {});
+    out.initNode(200u << 20);
+  }
+
+  std::vector<std::string>* ends;
+  std::optional<us::call_result<Add>> stored;
+};
+
+struct Coroutines : testing::Test {
+  void store_amount(int value) { it.probe(tea).expect<us::no_reply, Add>().reply(amount(value)); }
+
+  std::vector<std::string> ends;
+  us::alone<adder> it{{.job_duration = 1s, .is_singleton = true}, &ends};
+};
+
+TEST_F(Coroutines, ReplyAtTheirEndWhileOtherRequestsRun) {
+  const auto first = it.call<Add>(amount(1));
+  const auto second = it.call<Add>(amount(2));
+  const auto third = it.call<Add>(amount(4));
+  EXPECT_TRUE(it.call<Add>(amount(0)).done());
+  EXPECT_EQ(it.call<Add>(amount(-1)).error_message(), "early");
+  store_amount(11);
+  EXPECT_TRUE(third.rejected());
+  EXPECT_EQ(third.reason(), Reason::OVERLOADED);
+  EXPECT_FALSE(first.completed());
+  it.advance(1s);
+  EXPECT_EQ(first.reply().getAmount(), 12);
+  EXPECT_TRUE(second.rejected());
+  EXPECT_EQ(second.error_message(), "unlucky");
+  EXPECT_THAT(ends, ElementsAre("coroutine", "coroutine", "coroutine"));
+}
+
+TEST_F(Coroutines, MayLeaveTheReplyToAResponder) {
+  EXPECT_EQ(it.call<Locate>().wait().reply().getEpoch(), 3u);
+}
+
+TEST_F(Coroutines, StopAtTheLimitOfAReplyWithoutFailingTheActor) {
+  const auto large = it.call<Play>().wait();
+  EXPECT_TRUE(large.unknown());
+  EXPECT_THAT(large.error_message(), HasSubstr("too large"));
+  EXPECT_TRUE(it.call<Add>(amount(0)).done());
+}
+
+TEST_F(Coroutines, FailTheirActorByAnException) {
+  const auto broken = it.call<Add>(amount(666));
+  const auto other = it.call<Add>(amount(1));
+  store_amount(0);
+  EXPECT_THAT([&] { it.advance(1s); }, ThrowsMessage<us::actor_failure>(HasSubstr("on purpose")));
+  EXPECT_EQ(broken.reason(), Reason::INTERNAL_ERROR);
+  EXPECT_TRUE(broken.unknown() && other.unknown());
+  EXPECT_THAT(ends, ElementsAre("coroutine", "coroutine"));
+}
+
+TEST_F(Coroutines, OfASingletonFinishAfterItsStop) {
+  const auto open = it.call<Add>(amount(1));
+  it.stop();
+  store_amount(1);
+  EXPECT_EQ(open.wait().reply().getAmount(), 2);
+}
+
+template <class T, class... Args>
+us::app_factory shop_with(placement where, Args... args) {
+  return [=] {
+    us::service shop{"shop"};
+    shop.add<store>("store");
+    return us::app{.name = "shop",
+                   .services = {shop},
+                   .actors = {where == placement::one_node ? us::on_one_node<T>("it", args...)
+                                                           : us::on_each_node<T>("it", args...)}};
+  };
+}
+
+TEST(SuspendedCoroutines, EndBeforeTheObjectOfASingletonThatLosesItsLease) {
+  std::vector<std::string> ends;
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                shop_with<adder>(placement::one_node, &ends)};
+  cluster.advance(3s);
+  const auto home = cluster.singleton_node("it");
+  ends.clear();
+  cluster.network().isolate({home});
+  EXPECT_TRUE(cluster.client_at(home).call<Add>(us::ref<adder>{}, amount(1)).wait().unknown());
+  EXPECT_THAT(ends, ElementsAre("coroutine", "object"));
+}
+
+struct cache : us::actor {
+  using requests = us::list<Add>;
+  explicit cache(std::function<void(cache&)> f) : on_start(std::move(f)) {}
+  void start() override { on_start(*this); }
+  void on(Add::Reader add, Add::Builder out) { out.setAmount(shown += add.getAmount()); }
+
+  std::function<void(cache&)> on_start;
+  int shown = 0;
+};
+
+void watches(cache& self) {
+  self.watch(tea, [&self](Add::Reader state) { self.shown = state.getAmount(); });
+}
+void reads(cache& self) {
+  self.read(tea).then([&self](auto state) {
+    if (state.done()) self.shown = state.reply().getAmount();
+    self.watch(us::ref<store>{"later"}, [](Add::Reader) {});
+  });
+}
+
+TEST(ActorStart, HoldsRequestsBackAfterARestart) {
+  for (const auto on_start : {watches, reads}) {
+    us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                  shop_with<cache>(placement::each_node, on_start)};
+    auto& client = cluster.client_at("a");
+    ASSERT_TRUE(client.call<Add>(tea, amount(7)).wait().done());
+    cluster.advance(1s);
+    ASSERT_TRUE(crash_actor(cluster.node("a"), "it"));
+    EXPECT_EQ(client.call<Add>(us::ref<cache>{"a"}).wait().reply().getAmount(), 7);
+  }
+}
+
+TEST(ActorStart, RejectsARequestThatTimesOutAndKeepsTheOrderOfTheOthers) {
+  us::alone<cache> it{"a", watches};
+  const auto first = it.call<Add>(amount(1), {.timeout = 1min});
+  const auto impatient = it.call<Add>(amount(100));
+  const auto second = it.call<Add>(amount(2), {.timeout = 1min});
+  EXPECT_TRUE(impatient.wait().rejected());
+  EXPECT_THAT(impatient.error_message(), testing::ContainsRegex("watch of .*store \"tea\""));
+  it.probe(tea).publish(amount(7));
+  EXPECT_EQ(first.reply().getAmount(), 8);
+  EXPECT_EQ(second.reply().getAmount(), 10);
+}
+
+TEST(ActorStart, DoesNotTakeAStaleWatchForAResult) {
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                shop_with<cache>(placement::each_node, watches)};
+  cluster.advance(3s);
+  cluster.network().isolate({"a"});
+  ASSERT_TRUE(crash_actor(cluster.node("a"), "it"));
+  const auto held =
+      cluster.client_at("a").call<Add>(us::ref<cache>{"a"}, amount(0), {.timeout = 30s});
+  EXPECT_TRUE(held.wait().rejected());
+  EXPECT_THAT(held.error_message(), HasSubstr("watch of"));
+}
+
+TEST(ActorStart, WaitsNeitherForCallsNorForFailedReadsNorForCancelledOrLaterWatches) {
+  us::alone<cache> it{"a", [](cache& self) {
+                        self.call<Add>(us::ref<cache>{"b"});
+                        self.watch(tea, [](Add::Reader) {}).cancel();
+                        reads(self);
+                      }};
+  const auto held = it.call<Add>();
+  EXPECT_FALSE(held.completed());
+  it.probe(tea).expect<us::no_reply, Add>().fail("unreachable");
+  EXPECT_TRUE(held.done());
+}
+
+struct hasty : us::actor {
+  hasty() {
+    after(1s, [] {});
+  }
+};
+
+TEST(MisusedMembers, FailOnlyTheActorInItsConstructor) {
+  for (const auto where : {placement::each_node, placement::one_node}) {
+    us::simulated_cluster cluster{{.seed = us::test_seed()}, shop_with<hasty>(where)};
+    cluster.allow_failure("after()");
+    cluster.advance(3s);
+    EXPECT_TRUE(cluster.client_at("a").call<Add>(tea).wait().done());
+    EXPECT_THAT(cluster.world().timeline().text(),
+                HasSubstr("after() is available from start() on"));
+  }
+}
+
+TEST(MisusedMembers, ThrowInAJobOnAnotherThreadAndAfterTheEnd) {
+  const auto is_misuse = ThrowsMessage<std::exception>(HasSubstr("is available only in the actor"));
+  lone_puppet lone{{.job_duration = 1s}};
+  lone.run([&](puppet& self) {
+    std::jthread{[&] { EXPECT_THAT([&] { self.read(tea); }, is_misuse); }}.join();
+    (void)self.run_job([&self] { self.log("from a job"); });
+  });
+  EXPECT_THAT([&] { lone.it.advance(1s); }, is_misuse);
+  EXPECT_THAT([&] { lone.it->now(); }, is_misuse);
+}
+
+TEST(MisusedMembers, AreLoggedInADestructor) {
+  lone_puppet lone;
+  lone.run([](puppet& self) {
+    self.after(1h, [late = kj::defer([&self] { self.after(0s, [] { ADD_FAILURE(); }); })] {});
+  });
+  lone.it.stop();
+  EXPECT_THAT(lone.it.log_lines(), ElementsAre(HasSubstr("after() comes too late")));
+}
+
+}  // namespace
+}  // namespace plain::obvious

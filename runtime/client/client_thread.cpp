@@ -1,5 +1,7 @@
 #include "runtime/client/client_thread.hpp"
 
+#include <understudy/service.hpp>
+
 #include "runtime/client/watch_runner.hpp"
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/net/kj_support.hpp"

@@ -1,6 +1,7 @@
 #include "messages/frame.hpp"
 
-#include <capnp/any.h>
+#include "messages/well_formed.hpp"
+
 #include <kj/debug.h>
 #include <kj/exception.h>
 #include <xxhash.h>
@@ -9,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <new>
+#include <unordered_map>
 #include <utility>
 
 namespace understudy {
@@ -20,10 +22,10 @@ std::uint64_t nonzero_hash(std::string_view name, std::uint64_t seed) {
   return hash == 0 ? 1 : hash;
 }
 
-/// Returns the registered frame types. The list is never freed, because other threads may still log
-/// a dropped frame while the process exits.
-std::vector<capnp::Schema>& frame_types() {
-  static auto& types = *new std::vector<capnp::Schema>;
+/// Returns the registered frame types by id. The map is never freed, because other threads may
+/// still log a dropped frame while the process exits.
+std::unordered_map<std::uint64_t, capnp::StructSchema>& frame_types() {
+  static auto& types = *new std::unordered_map<std::uint64_t, capnp::StructSchema>;
   return types;
 }
 
@@ -52,29 +54,6 @@ envelope read_envelope(message::Envelope::Reader reader) {
           epoch{reader.getEpoch()}};
 }
 
-// Reads every object below `pointer` once. Unlike targetSize(), this traversal charges the elements
-// of a list even if they occupy no space.
-void traverse(capnp::AnyPointer::Reader pointer) {
-  const auto type = pointer.getPointerType();
-  if (type == capnp::PointerType::STRUCT) {
-    for (const auto each : pointer.getAs<capnp::AnyStruct>().getPointerSection()) traverse(each);
-  } else if (type == capnp::PointerType::LIST) {
-    const auto list = pointer.getAs<capnp::AnyList>();
-    if (list.getElementSize() < capnp::ElementSize::POINTER) return;
-    for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
-      for (const auto each : element.getPointerSection()) traverse(each);
-  }
-}
-
-bool is_traversable(capnp::AnyPointer::Reader pointer) {
-  try {
-    traverse(pointer);
-    return true;
-  } catch (const kj::Exception&) {
-    return false;
-  }
-}
-
 }  // namespace
 
 node_id node_id_of(std::string_view name) {
@@ -101,13 +80,12 @@ std::string to_string(const frame& f) {
 }
 
 bool register_frame_type(capnp::Schema body) {
-  frame_types().push_back(body);
-  return true;
+  return frame_types().emplace(body.getProto().getId(), body.asStruct()).second;
 }
 
 std::string frame_type_name(std::uint64_t type) {
-  for (const auto& each : frame_types())
-    if (each.getProto().getId() == type) return each.getShortDisplayName().cStr();
+  if (const auto known = frame_types().find(type); known != frame_types().end())
+    return known->second.getShortDisplayName().cStr();
   return kj::str("@0x", kj::hex(type)).cStr();
 }
 
@@ -170,19 +148,15 @@ frame_error frame::decode(std::span<const std::byte> payload, const frame_limits
 frame_error frame::validate(frame raw, const frame_limits& limits, frame& result) {
   auto& storage = *raw.block_;
   try {
-    const auto options = reader_options(storage.word_count, limits);
-    capnp::FlatArrayMessageReader reader{raw.words(), options};
+    capnp::FlatArrayMessageReader reader{raw.words(), reader_options(storage.word_count, limits)};
     if (reader.getEnd() != storage.words() + storage.word_count) return frame_error::malformed;
     auto root = reader.getRoot<message::Envelope>();
     storage.head = read_envelope(root);
     if (storage.head.type == 0 || !root.hasBody()) return frame_error::malformed;
-    if (!is_traversable(root.getBody())) {
-      // A client can cause a long list of empty elements. Dropping that frame would lose the other
-      // requests of the batch, so only invalid pointers make the frame malformed.
-      capnp::FlatArrayMessageReader again{raw.words(), options};
-      (void)again.getRoot<message::Envelope>().getBody().targetSize();
-      storage.exceeds_traversal_limit = true;
-    }
+    // No code of this program reads the fields of a type that is not registered.
+    const auto known = frame_types().find(storage.head.type);
+    const auto schema = known != frame_types().end() ? known->second : capnp::StructSchema{};
+    if (!is_well_formed(schema, root.getBody())) return frame_error::malformed;
   } catch (const kj::Exception&) {
     return frame_error::malformed;
   }
@@ -263,14 +237,12 @@ frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
   return std::move(first_segment_);
 }
 
-opened_frame::opened_frame(frame f, const frame_limits& limits) : frame_(std::move(f)) {
+opened_frame::opened_frame(frame f) : frame_(std::move(f)) {
   const auto* block = frame_.block_;
   if (block != nullptr && block->built_locally) return;
   // Validation has bounded the cost of reading the frame once. A handler may then read the frame as
   // often as it likes, and so behaves the same on a received frame as on a local frame.
-  auto options = reader_options(frame_.size() / sizeof(capnp::word), limits);
-  if (block != nullptr && !block->exceeds_traversal_limit)
-    options.traversalLimitInWords = kj::maxValue;
+  const capnp::ReaderOptions options{kj::maxValue, frame_limits{}.nesting_max};
   if (frame_.is_contiguous()) {
     reader_.emplace<capnp::FlatArrayMessageReader>(frame_.words(), options);
   } else {

@@ -86,9 +86,9 @@ class frame {
   }
 
   /// Copies `payload`, a serialized Cap'n Proto message whose root is an Envelope, into a new
-  /// frame. Traverses every pointer of the body once, so that a message with out-of-bounds pointers
-  /// or excessive nesting is rejected here and not in a handler. So is a message whose pointers
-  /// overlap to make it appear much larger than it is (an amplification attack).
+  /// frame. Checks the body against the schema of its type (well_formed.hpp), so that a message
+  /// with wrong pointers or excessive nesting is rejected here and not in a handler. So is a
+  /// message that appears much larger than it is (an amplification attack).
   static frame_error decode(std::span<const std::byte> payload, const frame_limits& limits,
                             frame& result);
 
@@ -141,9 +141,6 @@ class frame {
     /// True if this process built the message in one segment, so that readers can skip pointer
     /// validation.
     bool built_locally = false;
-    /// True if validation has found that reading the message once exceeds the traversal limit,
-    /// although all pointers are valid. A list of empty elements can declare any length.
-    bool exceeds_traversal_limit = false;
     envelope head;
     std::size_t word_count = 0;  ///< Payload size in words.
     /// The message's segments if the frame references external memory. Null if the whole payload is
@@ -178,7 +175,8 @@ std::string to_string(const frame& f);
 /// notation of schema files, such as "@0xff4c2d", if this program never builds or reads that type.
 std::string frame_type_name(std::uint64_t type);
 
-/// Makes frame_type_name() know the type `body`. Must be called before main() starts.
+/// Makes frame::decode() and frame_type_name() know the type `body`. Must be called before main()
+/// starts.
 /// @internal
 bool register_frame_type(capnp::Schema body);
 
@@ -260,11 +258,10 @@ frame make_frame(envelope head, Fill&& fill, std::size_t words_hint = 64,
 /// for the lifetime of this object, and can be used any number of times.
 class opened_frame {
  public:
-  /// Opens the non-empty frame `f`. `limits` bounds the nesting depth that readers accept.
-  explicit opened_frame(frame f, const frame_limits& limits = {});
+  /// Opens the non-empty frame `f`.
+  explicit opened_frame(frame f);
 
-  /// Returns the frame's body. Throws kj::Exception if the root is not an Envelope whose body can
-  /// be read as Body.
+  /// Returns the frame's body, whose type must be Body.
   template <class Body>
   typename Body::Reader body() {
     // An untyped view of the body, such as capnp::AnyStruct, has no schema.

@@ -6,13 +6,8 @@
 /// A dispatch_table calls the first handler that matches the frame's type id. If that handler is
 /// marked as shared, the table also calls the next matching handler, which lets several clients
 /// live in one actor.
-///
-/// A handler must read all fields that it needs before it changes any state. If reading reveals a
-/// malformed body, dispatch() then reports the error and no state has changed.
 
 #include "messages/frame.hpp"
-
-#include <kj/exception.h>
 
 #include <functional>
 #include <utility>
@@ -37,7 +32,6 @@ struct sender {
 struct typed_handler {
   /// The Cap'n Proto type id of the body that the handler accepts.
   std::uint64_t type;
-  /// Handles a frame. May throw kj::Exception if the body is malformed.
   std::function<void(const frame&, const sender&)> run;
   /// If true, dispatch continues with the next handler of the same frame type, so that several
   /// clients can live in one actor. Each shared handler must ignore the frames of the other
@@ -62,13 +56,6 @@ typed_handler on_frame(F f) {
           [f = std::move(f)](const frame& received, const sender& from) { f(received, from); }};
 }
 
-/// The result of `dispatch_table::dispatch()`.
-enum class dispatch_result {
-  handled,       ///< At least one handler has processed the frame.
-  unknown_type,  ///< No handler matches the frame's type.
-  malformed,     ///< A handler threw kj::Exception while reading the body.
-};
-
 /// An actor's handlers for frames, in the order in which the handlers are tried.
 class dispatch_table {
  public:
@@ -79,22 +66,19 @@ class dispatch_table {
   /// Appends `handler` to the table.
   void add(typed_handler handler) { handlers_.push_back(std::move(handler)); }
 
-  /// Calls the matching handlers for the non-empty frame `received`. Exceptions other than
-  /// kj::Exception propagate to the caller.
-  dispatch_result dispatch(const frame& received) const {
+  /// Calls the matching handlers for the non-empty frame `received`. Returns false if there is
+  /// none. A handler's exception propagates, and restarts the actor, whose state may be half
+  /// changed.
+  bool dispatch(const frame& received) const {
     const auto& head = received.head();
-    auto result = dispatch_result::unknown_type;
+    bool is_handled = false;
     for (const auto& handler : handlers_) {
       if (handler.type != head.type) continue;
-      try {
-        handler.run(received, {head.from.node, head.from.actor, head.epoch});
-        result = dispatch_result::handled;
-      } catch (const kj::Exception&) {
-        return dispatch_result::malformed;
-      }
+      handler.run(received, {head.from.node, head.from.actor, head.epoch});
+      is_handled = true;
       if (!handler.is_shared) break;
     }
-    return result;
+    return is_handled;
   }
 
  private:

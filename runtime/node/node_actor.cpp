@@ -92,13 +92,7 @@ void node_actor::finish_request(actor_key reply_key, const result<frame>& outcom
   const auto finished = requests_.extract(reply_key);
   if (finished.empty()) return;
   node_->registry->remove(reply_key, handle());
-  try {
-    finished.mapped().on_reply(outcome);
-  } catch (const kj::Exception&) {
-    if (!outcome) throw;
-    report_dropped(*node_, *outcome, "malformed");
-    finished.mapped().on_reply(failure{errc::corrupted, "the reply is malformed"});
-  }
+  finished.mapped().on_reply(outcome);
 }
 
 void node_actor::register_as(actor_key key) {
@@ -146,15 +140,10 @@ void node_actor::receive(const frame& f, const dispatch_table& table,
   if (const auto asked = requests_.find(f.head().to); asked != requests_.end())
     return asked->second.reply_type == f.type() ? finish_request(asked->first, f)
                                                 : report_dropped(*node_, f, "unknown_type");
-  switch (table.dispatch(f)) {
-    case dispatch_result::handled: return;
-    case dispatch_result::unknown_type:
-      if (fallback) return fallback(f);
-      // A reply was still in the mailbox when its ask() ended, and released the reply's address.
-      return report_dropped(*node_, f,
-                            node_->registry->find(f.head().to) ? "unknown_type" : "no_actor");
-    case dispatch_result::malformed: return report_dropped(*node_, f, "malformed");
-  }
+  if (table.dispatch(f)) return;
+  if (fallback) return fallback(f);
+  // A reply was still in the mailbox when its ask() ended, and released the reply's address.
+  report_dropped(*node_, f, node_->registry->find(f.head().to) ? "unknown_type" : "no_actor");
 }
 
 void report_dropped(const node_context& node, const frame& f, std::string_view reason) {

@@ -1,13 +1,13 @@
 #include "runtime/service/execute.hpp"
 
 #include "messages/text.hpp"
+#include "messages/well_formed.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/state.hpp"
 
-#include <capnp/dynamic.h>
 #include <kj/exception.h>
 
 #include <exception>
@@ -125,26 +125,6 @@ rejection foreign_write_rejection(const service& target, const guarded_view& gua
 /// have no name, so clients outside the cluster cannot call them.
 const service::request_type* find_request_type(const service& target, std::uint64_t id) {
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
-}
-
-/// Reads every field below `value`. Throws kj::Exception if a pointer does not match the schema.
-void read_all_fields(const capnp::DynamicValue::Reader& value) {
-  if (value.getType() == capnp::DynamicValue::LIST) {
-    for (const auto element : value.as<capnp::DynamicList>()) read_all_fields(element);
-  } else if (value.getType() == capnp::DynamicValue::STRUCT) {
-    const auto fields = value.as<capnp::DynamicStruct>();
-    for (const auto field : fields.getSchema().getFields())
-      if (fields.has(field)) read_all_fields(fields.get(field));
-  }
-}
-
-bool is_well_formed(capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
-  try {
-    if (!request.isNull()) read_all_fields(request.getAs<capnp::DynamicStruct>(schema));
-    return true;
-  } catch (const kj::Exception&) {
-    return false;
-  }
 }
 
 }  // namespace

@@ -68,7 +68,7 @@ endfunction()
 
 fuzz_target(frames
             SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_traversal.cpp LINK us_messages
-            PRODUCT messages/frame.cpp messages/wire.cpp
+            PRODUCT messages/frame.cpp messages/well_formed.cpp messages/wire.cpp
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
                     messages/snapshot
             LIBRARIES -lcapnp -lkj -lxxhash)

@@ -1,5 +1,7 @@
 #include "tests/fuzz/frame_traversal.hpp"
 
+#include "messages/well_formed.hpp"
+
 #include <capnp/dynamic.h>
 #include <capnp/schema.h>
 
@@ -18,6 +20,7 @@ namespace {
 
 template <class... Bodies>
 std::vector<capnp::StructSchema> schemas_of() {
+  ((void)&frame_type_registration<Bodies>, ...);
   return {capnp::Schema::from<Bodies>()...};
 }
 
@@ -29,12 +32,6 @@ const std::vector<capnp::StructSchema>& known_schemas() {
                  AppendRequest, AppendReply, TimeoutNow, LogEntry, NodeStatus, ServiceStatus,
                  StatusRequest, SnapshotChunk, SnapshotReply, SnapshotRequest>();
   return known;
-}
-
-capnp::StructSchema schema_for(std::uint64_t type) {
-  for (const auto& schema : known_schemas())
-    if (schema.getProto().getId() == type) return schema;
-  return known_schemas()[type % known_schemas().size()];
 }
 
 class field_traverser {
@@ -74,8 +71,10 @@ class field_traverser {
       return;
     kj::ArrayPtr<const capnp::word> inner{reinterpret_cast<const capnp::word*>(data.begin()),
                                           words};
-    capnp::FlatArrayMessageReader reader{inner, reader_options(words)};
-    read_struct(reader.getRoot<capnp::DynamicStruct>(capnp::Schema::from<message::LogEntry>()));
+    const auto entry = capnp::Schema::from<message::LogEntry>();
+    if (!is_well_formed(entry, inner)) return;
+    capnp::FlatArrayMessageReader reader{inner, {kj::maxValue}};
+    read_struct(reader.getRoot<capnp::DynamicStruct>(entry));
   }
 
   // Reads every byte, so that a sanitizer detects data that lies outside the message.
@@ -90,9 +89,11 @@ class field_traverser {
 }  // namespace
 
 void traverse_frame(const frame& f, std::size_t values_max) {
-  capnp::FlatArrayMessageReader reader{f.words(), reader_options(f.words().size())};
+  capnp::FlatArrayMessageReader reader{f.words(), {kj::maxValue}};
   auto body = reader.getRoot<message::Envelope>().getBody();
-  field_traverser{values_max}.read_struct(body.getAs<capnp::DynamicStruct>(schema_for(f.type())));
+  for (const auto& schema : known_schemas())
+    if (schema.getProto().getId() == f.type())
+      field_traverser{values_max}.read_struct(body.getAs<capnp::DynamicStruct>(schema));
 }
 
 }  // namespace understudy::fuzz

@@ -8,8 +8,8 @@
 
 namespace understudy::fuzz {
 
-/// Reads the frame's body with the schema of the frame's type. An unknown type is mapped to one of
-/// the known schemas. Stops after `values_max` values to bound the time per input.
+/// Reads the frame's body with the schema of the frame's type. Skips a frame of an unknown type.
+/// Stops after `values_max` values to bound the time per input.
 void traverse_frame(const frame& f, std::size_t values_max = 100'000);
 
 }  // namespace understudy::fuzz

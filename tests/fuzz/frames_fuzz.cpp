@@ -1,10 +1,8 @@
 // Fuzz target for the bytes that a peer sends. The first input byte selects whether the rest is a
 // raw socket stream or one payload that gets a valid header. The second byte sets the read size.
-// The result must not depend on the read size.
+// The result must not depend on the read size, and reading an accepted frame must not throw.
 #include "messages/wire.hpp"
 #include "tests/fuzz/frame_traversal.hpp"
-
-#include <kj/exception.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -39,10 +37,7 @@ outcome read_in_chunks(std::span<const std::byte> stream, std::size_t chunk, boo
     ++result.frames;
     if (!traverse_fields) return;
     read_back(f);
-    try {
-      understudy::fuzz::traverse_frame(f);
-    } catch (const kj::Exception&) {  // dispatch reports such a frame as malformed
-    }
+    understudy::fuzz::traverse_frame(f);
   };
   for (std::size_t at = 0; at < stream.size(); at += chunk)
     result.ended = reader.consume(stream.subspan(at, std::min(chunk, stream.size() - at)), each,

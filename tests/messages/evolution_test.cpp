@@ -62,7 +62,7 @@ TEST(SchemaEvolution, OldSchemaReadsNewMessage) {
     EXPECT_EQ(static_cast<int>(order.getState()), 2);  // unknown to the old schema
     EXPECT_EQ(order.getLines()[0].getText(), "black");
   })}};
-  EXPECT_EQ(table.dispatch(over_the_wire(later_order())), dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(over_the_wire(later_order())));
   EXPECT_TRUE(read);
 }
 
@@ -79,7 +79,7 @@ TEST(SchemaEvolution, NewSchemaReadsOldMessageWithDefaults) {
     EXPECT_EQ(order.getLines()[0].getWeight(), 0u);
     EXPECT_FALSE(order.getLines()[0].hasOrigin());
   })}};
-  EXPECT_EQ(table.dispatch(over_the_wire(former_order())), dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(over_the_wire(former_order())));
   EXPECT_TRUE(read);
 }
 

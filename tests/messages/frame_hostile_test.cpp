@@ -8,6 +8,8 @@
 #include <cstring>
 #include <random>
 
+#include "messages/cluster.capnp.h"
+
 namespace understudy::test {
 namespace {
 
@@ -29,9 +31,10 @@ constexpr std::uint64_t pointer_list(std::uint64_t offset, std::uint64_t count) 
 }
 
 /// Builds a payload with a valid root pointer and envelope. `body` is the body pointer, and the
-/// words of `more` follow the envelope.
-bytes payload_with_body(std::uint64_t body, const std::vector<std::uint64_t>& more = {}) {
-  std::vector<std::uint64_t> words{struct_pointer(0, 5, 1), 77, 11, 12, 13, 14, body};
+/// words of `more` follow the envelope. The default `type` is unknown to the program.
+bytes payload_with_body(std::uint64_t body, const std::vector<std::uint64_t>& more = {},
+                        std::uint64_t type = 77) {
+  std::vector<std::uint64_t> words{struct_pointer(0, 5, 1), type, 11, 12, 13, 14, body};
   words.insert(words.end(), more.begin(), more.end());
   return payload_of(words);
 }
@@ -111,28 +114,20 @@ TEST(HostileFrame, MustNotAmplifyReads) {
   for (std::uint64_t i = 0; i < count; ++i)
     words.push_back(1 | ((count - 1 - i) << 2) | (2ull << 32) | (8000ull << 35));
   words.resize(count + 1000);
-  EXPECT_EQ(decoded(payload_with_body(pointer_list(0, count), words)), frame_error::malformed);
+  EXPECT_EQ(decoded(payload_with_body(struct_pointer(0, 0, count), words)), frame_error::malformed);
 }
 
-TEST(HostileFrame, WithAHugeVoidListThrowsWhenRead) {
-  // SubmitBatch.requests claims half a billion elements of size zero.
-  const std::uint64_t voids = 1 | (((1ull << 29) - 1) << 35);
-  frame f;
-  if (frame::decode(payload_with_body(struct_pointer(0, 0, 1), {voids}), {}, f) !=
-      frame_error::none)
-    return;
-  opened_frame opened{f};
-  EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
-}
-
-TEST(HostileFrame, WithAHugeListOfEmptyStructsThrowsWhenRead) {
+TEST(HostileFrame, MustNotHaveAHugeListOfEmptyElements) {
+  const auto with_requests = [](const std::vector<std::uint64_t>& list) {
+    return decoded(
+        payload_with_body(struct_pointer(0, 0, 1), list, capnp::typeId<message::SubmitBatch>()));
+  };
   const std::uint64_t struct_list = 1 | (7ull << 32);
-  const auto tag = struct_pointer(1u << 28, 0, 0);  // The offset of a tag is the element count.
-  frame f;
-  ASSERT_EQ(frame::decode(payload_with_body(struct_pointer(0, 0, 1), {struct_list, tag}), {}, f),
-            frame_error::none);
-  opened_frame opened{f};
-  EXPECT_THROW((void)opened.body<message::SubmitBatch>().getRequests(), kj::Exception);
+  // The offset of a tag is the element count.
+  EXPECT_EQ(with_requests({struct_list, struct_pointer(3, 0, 0)}), frame_error::none);
+  EXPECT_EQ(with_requests({struct_list, struct_pointer(1u << 28, 0, 0)}), frame_error::malformed);
+  const std::uint64_t voids = 1 | (((1ull << 29) - 1) << 35);
+  EXPECT_EQ(with_requests({voids}), frame_error::malformed);
 }
 
 TEST(ValidFrame, CanBeReadAnyNumberOfTimes) {
@@ -155,50 +150,44 @@ TEST(HostileFrame, MustNotHaveTooManySegments) {
   }
 }
 
-TEST(HostileFrame, WithACapabilityAsBodyIsRejectedOrThrowsWhenRead) {
-  frame f;
-  ASSERT_NO_THROW((void)frame::decode(payload_with_body(3), {}, f));
-  if (f.empty()) return;
-  opened_frame opened{f};
-  EXPECT_THROW((void)opened.body<message::Hello>(), kj::Exception);
+TEST(HostileFrame, MustHaveAStructAsBody) {
+  const std::uint64_t capability = 3;
+  EXPECT_EQ(decoded(payload_with_body(capability)), frame_error::malformed);
+  EXPECT_EQ(decoded(payload_with_body(pointer_list(0, 1), {0})), frame_error::malformed);
 }
 
-TEST(HostileFrame, WithABodyOfTheWrongShapeThrowsWhenRead) {
-  const auto payload = payload_with_body(pointer_list(0, 1), {0});
+/// Returns true if frame::decode() accepts `payload`. Fails if reading the frame then throws.
+bool is_accepted_and_readable(const bytes& payload) {
   frame f;
-  ASSERT_EQ(frame::decode(payload, {}, f), frame_error::none);
+  if (frame::decode(payload, {}, f) != frame_error::none) return false;
   opened_frame opened{f};
-  EXPECT_THROW((void)opened.body<message::Hello>(), kj::Exception);
+  if (f.type() == capnp::typeId<message::AppendRequest>()) {
+    EXPECT_NO_THROW((void)kj::str(opened.body<message::AppendRequest>()));
+  } else if (f.type() == capnp::typeId<message::ControllerRequest>()) {
+    EXPECT_NO_THROW((void)kj::str(opened.body<message::ControllerRequest>()));
+  }
+  return true;
 }
 
-TEST(HostileFrame, OfRandomBytesIsRejectedOrHarmless) {
+TEST(HostileFrame, OfRandomBytesIsRejectedOrReadable) {
   std::mt19937_64 random{20260725};
   for (int round = 0; round < 20'000; ++round) {
     std::vector<std::uint64_t> words(1 + random() % 40);
     for (auto& word : words) word = random() >> (random() % 64);
-    frame f;
-    if (frame::decode(payload_with_body(random() >> (random() % 64), words), {}, f) !=
-        frame_error::none)
-      continue;
-    opened_frame opened{f};
-    try {
-      for (auto entry : opened.body<message::AppendRequest>().getEntries()) (void)entry.size();
-    } catch (const kj::Exception&) {  // rejection during the read is also acceptable
-    }
+    is_accepted_and_readable(payload_with_body(random() >> (random() % 64), words,
+                                               capnp::typeId<message::AppendRequest>()));
   }
 }
 
-TEST(HostileFrame, WithAnyBitFlippedIsRejectedOrHarmless) {
-  const auto intact = wire_bytes_of(append_frame(3, 40));
-  for (std::size_t bit = 0; bit < intact.size() * 8; ++bit) {
-    auto damaged = intact;
-    damaged[bit / 8] ^= std::byte{1} << (bit % 8);
-    frame f;
-    if (frame::decode(damaged, {}, f) != frame_error::none) continue;
-    opened_frame opened{f};
-    try {
-      for (auto entry : opened.body<message::AppendRequest>().getEntries()) (void)entry.size();
-    } catch (const kj::Exception&) {  // rejection during the read is also acceptable
+TEST(HostileFrame, WithAnyBitFlippedIsRejectedOrReadable) {
+  const auto in_union = make_frame<message::ControllerRequest>(
+      {}, [](auto request) { request.initCommand().initAddSchemas().initCatalog(8); });
+  for (const auto& intact : {wire_bytes_of(append_frame(3, 40)), wire_bytes_of(in_union)}) {
+    EXPECT_TRUE(is_accepted_and_readable(intact));
+    for (std::size_t bit = 0; bit < intact.size() * 8; ++bit) {
+      auto damaged = intact;
+      damaged[bit / 8] ^= std::byte{1} << (bit % 8);
+      is_accepted_and_readable(damaged);
     }
   }
 }

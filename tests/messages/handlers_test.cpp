@@ -20,7 +20,7 @@ TEST(DispatchTable, CallsTheHandlerForTheMessageType) {
         EXPECT_EQ(from.epoch, epoch{14});
       }),
   }};
-  EXPECT_EQ(table.dispatch(hello_frame("a")), dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(hello_frame("a")));
   EXPECT_EQ(calls, "a");
 }
 
@@ -35,10 +35,9 @@ TEST(DispatchTable, CallsAllSharedHandlers) {
   shared.is_shared = true;
   table.add(shared);
   table.add(shared);
-  EXPECT_EQ(table.dispatch(hello_frame("a")), dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(hello_frame("a")));
   EXPECT_EQ(calls, "a") << "only the first unshared handler runs";
-  EXPECT_EQ(table.dispatch(make_frame<message::Heartbeat>(sample_envelope(), [](auto) {})),
-            dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(make_frame<message::Heartbeat>(sample_envelope(), [](auto) {})));
   EXPECT_EQ(calls, "axx");
 }
 
@@ -47,31 +46,12 @@ TEST(DispatchTable, PassesTheFrameToAFrameHandlerWithoutCopying) {
   dispatch_table table{
       {on_frame<message::Hello>([&](const frame& f, const sender&) { kept = f; })}};
   const auto sent = hello_frame("a");
-  EXPECT_EQ(table.dispatch(sent), dispatch_result::handled);
+  EXPECT_TRUE(table.dispatch(sent));
   EXPECT_EQ(kept.payload().data(), sent.payload().data());
 }
 
 TEST(DispatchTable, ReportsAnUnknownMessageType) {
-  EXPECT_EQ(dispatch_table{}.dispatch(hello_frame("a")), dispatch_result::unknown_type);
-}
-
-TEST(DispatchTable, ReportsABodyOfTheWrongShapeAsMalformed) {
-  // The frame has the type id of Hello, but its body is a list instead of a struct.
-  auto head = sample_envelope();
-  head.type = capnp::typeId<message::Hello>();
-  capnp::MallocMessageBuilder builder;
-  auto root = builder.initRoot<message::Envelope>();
-  root.setType(head.type);
-  root.getBody().initAs<capnp::List<capnp::Text>>(2);
-  auto words = capnp::messageToFlatArray(builder);
-  frame f;
-  ASSERT_EQ(frame::decode(std::as_bytes(std::span{words.begin(), words.size()}), {}, f),
-            frame_error::none);
-  bool called = false;
-  dispatch_table table{
-      {on<message::Hello>([&](message::Hello::Reader, const sender&) { called = true; })}};
-  EXPECT_EQ(table.dispatch(f), dispatch_result::malformed);
-  EXPECT_FALSE(called);
+  EXPECT_FALSE(dispatch_table{}.dispatch(hello_frame("a")));
 }
 
 TEST(DispatchTable, PropagatesExceptionsFromHandlers) {

@@ -7,10 +7,9 @@
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
-#include <capnp/dynamic.h>
-
 #include <algorithm>
 #include <cmath>
+#include <deque>
 
 namespace understudy {
 
@@ -18,8 +17,6 @@ namespace {
 
 using document = message::ClusterStatus;
 using report_reader = message::NodeReport::Reader;
-/// The last report of each node. Copied, because a frame limits how often a field may be read.
-using report_copies = std::map<std::string, capnp::MallocMessageBuilder>;
 
 /// The document has the history of this many request types, the most frequent types first.
 constexpr std::size_t charted_types_max = 16;
@@ -200,15 +197,17 @@ void write_actor_tree(document::Node::Builder out, report_reader report) {
 /// Renders one snapshot.
 class cluster_renderer {
  public:
-  cluster_renderer(const cluster_snapshot& snapshot, report_copies& reports, document_form form)
+  cluster_renderer(const cluster_snapshot& snapshot, document_form form)
       : snapshot_(snapshot), form_(form), layout_(snapshot.settings->layout) {
     layout_.adopt(snapshot.view);
-    for (auto& [name, copy] : reports) reports_[name] = copy.getRoot<message::NodeReport>();
     const auto& current = form == document_form::with_status ? snapshot.replied : snapshot.current;
     std::vector<node_observation> observations;
     for (const auto& name : snapshot.nodes) {
       observations.push_back({name});
-      if (reports_.contains(name) && std::ranges::count(current, name) > 0)
+      const auto* known = snapshot.record.find(name);
+      if (known == nullptr) continue;
+      reports_[name] = opened_.emplace_back(known->report).body<message::NodeReport>();
+      if (std::ranges::count(current, name) > 0)
         observations.back().status = reports_[name].getStatus();
     }
     health_ = assess_cluster(layout_, observations);
@@ -346,61 +345,23 @@ class cluster_renderer {
   const cluster_snapshot& snapshot_;
   document_form form_;
   cluster_layout layout_;
+  std::deque<opened_frame> opened_;
   std::map<std::string, report_reader> reports_;
   cluster_health health_;
 };
 
-/// Reads every field of `value`. Throws kj::Exception if a pointer does not match the schema.
-void read_all_fields(const capnp::DynamicValue::Reader& value) {
-  if (value.getType() == capnp::DynamicValue::LIST)
-    for (auto each : value.as<capnp::DynamicList>()) read_all_fields(each);
-  if (value.getType() != capnp::DynamicValue::STRUCT) return;
-  const auto fields = value.as<capnp::DynamicStruct>();
-  const auto declared = fields.getSchema().getNonUnionFields();
-  for (auto field : declared)
-    if (fields.has(field)) read_all_fields(fields.get(field));
-}
-
-/// Copies the reports of `snapshot`. With `validates`, omits the malformed reports.
-report_copies copy_reports(const cluster_snapshot& snapshot, bool validates) {
-  report_copies copies;
-  for (const auto& name : snapshot.nodes) {
-    const auto* known = snapshot.record.find(name);
-    if (known == nullptr) continue;
-    try {
-      copies[name].setRoot(opened_frame{known->report}.body<message::NodeReport>());
-      if (validates) read_all_fields(copies[name].getRoot<message::NodeReport>().asReader());
-    } catch (const kj::Exception&) {
-      copies.erase(name);
-    }
-  }
-  return copies;
-}
-
-template <class Result>
-Result render_snapshot(const cluster_snapshot& snapshot, document_form form,
-                       Result (cluster_renderer::*render)() const) {
-  try {
-    auto reports = copy_reports(snapshot, false);
-    return (cluster_renderer{snapshot, reports, form}.*render)();
-  } catch (const kj::Exception&) {  // Validation costs more than rendering, and is rarely needed.
-    auto reports = copy_reports(snapshot, true);
-    return (cluster_renderer{snapshot, reports, form}.*render)();
-  }
-}
-
 }  // namespace
 
 std::string cluster_json(const cluster_snapshot& snapshot, document_form form) {
-  return render_snapshot(snapshot, form, &cluster_renderer::render);
+  return cluster_renderer{snapshot, form}.render();
 }
 
 std::string node_list_json(const cluster_snapshot& snapshot) {
-  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::render_node_list);
+  return cluster_renderer{snapshot, document_form::for_reader}.render_node_list();
 }
 
 std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
-  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::findings);
+  return cluster_renderer{snapshot, document_form::for_reader}.findings();
 }
 
 }  // namespace understudy

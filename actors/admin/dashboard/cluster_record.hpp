@@ -40,7 +40,6 @@ class cluster_record {
 
   /// Adds the message::NodeReport `report` of `node` from the collection `round`. Returns false,
   /// and changes nothing, if the report is too large or not newer than the node's last report.
-  /// @throws kj::Exception if the report is malformed. Nothing has changed then.
   bool add(const std::string& node, const frame& report, std::uint64_t round, std::int64_t now_ms);
 
   /// Drops the reports of the nodes that are not in `view`. Keeps their requests and outages.

@@ -4,6 +4,7 @@
 
 #include "actors/admin/http/admin_responses.hpp"
 #include "actors/cluster/backup/backup_agent.hpp"
+#include "messages/well_formed.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 
 #include <capnp/serialize.h>
@@ -42,10 +43,13 @@ audit_record::outcome audited_outcome(const std::string& body) {
 
 }  // namespace
 
-void handle_http_request(routed_request& call) try {
+void handle_http_request(routed_request& call) {
   const auto& node = *call.node;
   auto& request = call.request;
   const auto& reply = call.reply;
+  if (!is_well_formed(capnp::Schema::from<message::BackupRequest>(), as_words(request.body)))
+    return reply.send(
+        http_error(400, "the body is malformed; use the commands `backup` and `restore`"));
   std::shared_ptr<audit_record> record;
   if (const auto* action = audited_action(request.body))
     record = std::make_shared<audit_record>(node, call.access.user_name(), request.peer, action);
@@ -55,9 +59,6 @@ void handle_http_request(routed_request& call) try {
                      if (record) record->finish(audited_outcome(body));
                      reply.send({200, std::move(body), capnp_content_type});
                    }});
-} catch (const kj::Exception&) {
-  call.reply.send(
-      http_error(400, "the body is malformed; use the commands `backup` and `restore`"));
 }
 
 }  // namespace understudy::backup

@@ -142,7 +142,7 @@ class backup_agent final : public node_actor {
   }
 
  private:
-  void on_call(const backup_call& call) try {
+  void on_call(const backup_call& call) {
     capnp::FlatArrayMessageReader reader{as_words(call.request)};
     const auto request = reader.getRoot<BackupRequest>();
     const auto step = request.getStep();
@@ -156,8 +156,6 @@ class backup_agent final : public node_actor {
     if (step != BackupRequest::Step::CLOSE) return run_in_partitions(request, call.respond);
     reserved_.reset();
     call.respond(serialize<BackupReply>([](auto) {}));
-  } catch (const kj::Exception& e) {
-    call.respond(error_reply(std::string{"malformed request: "} + e.getDescription().cStr()));
   }
 
   std::string describe() const {

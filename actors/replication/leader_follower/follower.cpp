@@ -144,7 +144,8 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
   auto content = log_appender::read_request(request, f);
-  if (!content || is_restoring_vote(self)) return;
+  if (!content) return report_dropped(self->node(), f, "malformed");
+  if (is_restoring_vote(self)) return;
   if (from.epoch < self->epoch()) return reject_deposed_leader(self, from.node);
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);

@@ -69,16 +69,12 @@ class replica final : public node_actor {
   bool can_execute() const { return core_->is_serving() && !core_->is_merging(); }
 
   void execute(const execute_batch& command) {
-    try {
-      if (can_execute() && !command.options.reject_all)
-        return requests_.submit(*this, command.batch, command.client,
-                                std::bind_front(&replica::execute_slice, this, command.options));
-      opened_frame opened{command.batch};
-      whole_batch slice{opened.body<message::SubmitBatch>(), command.client};
-      execute_slice(command.options, slice);
-    } catch (const kj::Exception&) {
-      report_dropped(node(), command.batch, "malformed");
-    }
+    if (can_execute() && !command.options.reject_all)
+      return requests_.submit(*this, command.batch, command.client,
+                              std::bind_front(&replica::execute_slice, this, command.options));
+    opened_frame opened{command.batch};
+    whole_batch slice{opened.body<message::SubmitBatch>(), command.client};
+    execute_slice(command.options, slice);
   }
 
   void execute_slice(multi_writer::execute_options options, request_slice& slice) {

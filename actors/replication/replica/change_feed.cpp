@@ -59,8 +59,7 @@ void change_feed::resume() {
   if (std::exchange(suspended_, false)) call_hook(/*is_reset=*/true, {});
 }
 
-/// Converts the hook's exceptions, because the dispatcher would mistake a kj::Exception for a
-/// malformed message and let the replica continue.
+/// An exception of the hook restarts the replica, with a reason that names the hook.
 void change_feed::call_hook(bool is_reset, std::span<const record_change> changes) const try {
   if (hook_) hook_({*node_, service_, partition_, is_reset, changes, *records_});
 } catch (...) {

@@ -244,7 +244,7 @@ void redis_broker::schedule_cancel(client_id id) {
 }
 
 void redis_broker::on_frame(const understudy::frame& received) {
-  if (frame_handlers_.dispatch(received) != understudy::dispatch_result::handled)
+  if (!frame_handlers_.dispatch(received))
     understudy::report_dropped(*local_node(), received, "unknown_type");
   io_.flush();
 }

@@ -116,8 +116,7 @@ class node_actor : public loop_actor {
   /// @param fill a function `fill(Request::Builder)` that writes the request.
   /// @param on_reply a function `on_reply(const result<ask_reply<Reply>>&)`, which runs in this
   ///   actor after ask() has returned, unless the actor terminates first. The error is that of
-  ///   send_frame() if the request was not sent, or `errc::timed_out`. If reading a malformed reply
-  ///   throws kj::Exception, the function runs again with `errc::corrupted`.
+  ///   send_frame() if the request was not sent, or `errc::timed_out`.
   /// @returns the request. To repeat the request, or to reach further nodes, pass this frame to
   ///   node_context::send().
   template <class Request, class Reply, class Fill, class OnReply>

@@ -159,14 +159,10 @@ TEST_F(Ask, DoesNotTakeALateReplyInTheMailboxForAnUnknownType) {
   EXPECT_EQ(dropped("no_actor"), 1);
 }
 
-TEST_F(Ask, ReportsAnUnsentRequestAndAMalformedReplyAtOnce) {
-  reply_to<message::Hello>(ask("a"), [](message::Hello::Builder hello) {
-    for (auto pointer : capnp::AnyStruct::Builder{std::move(hello)}.getPointerSection())
-      pointer.initAs<message::Heartbeat>();
-  });
+TEST_F(Ask, ReportsAnUnsentRequestAtOnce) {
   world.network().send_result = errc::unreachable;
   ask("b");
-  EXPECT_EQ(trace, "a:corrupted b:unreachable ");
+  EXPECT_EQ(trace, "b:unreachable ");
 }
 
 TEST_F(Ask, EndsWithTheActor) {
@@ -228,14 +224,14 @@ TEST_F(NodeActor, LogsTheIdOfAFrameTypeThatTheProgramLacks) {
   EXPECT_EQ(lines[0].fields.at("type"), "@0xabcdef0123456789");
 }
 
-TEST_F(NodeActor, DropsAndCountsMalformedFrame) {
+// frame::decode() would have rejected this frame, but cannot see into nested messages.
+TEST_F(NodeActor, ExitsIfAHandlerReadsAMalformedMessage) {
   frame_builder builder{{capnp::typeId<message::Hello>(), {node_id_of("c"), {}}, node_key, {}}};
   // Puts a list where Hello has a text field.
   builder.body<message::SubmitBatch>().initRequests(1);
   world.node()->registry->deliver(builder.finish());
   world.run();
-  EXPECT_EQ(dropped("malformed"), 1);
-  EXPECT_FALSE(exit_reason);
+  EXPECT_TRUE(exit_reason);
 }
 
 TEST_F(NodeActor, ExitsWithExceptionTextAndUnregisters) {

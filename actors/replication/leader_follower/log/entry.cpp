@@ -4,6 +4,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
+#include "messages/well_formed.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -308,11 +309,12 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
     entry.bytes = {text_of(bytes), std::make_shared<const frame>(from)};
   else
     entry.bytes = std::make_shared<const std::string>(text_of(bytes));
+  // A malformed entry in the log would end the replica again after each restart.
+  if (!is_well_formed(capnp::Schema::from<message::LogEntry>(), as_words(*entry.bytes)))
+    return std::nullopt;
   entry_reader opened{entry};
   auto root = opened.get();
   if (root.getIndex() == 0) return std::nullopt;
-  // Validates all pointers now, so that a malformed entry throws before being applied.
-  (void)root.totalSize();
   entry.index = {root.getIndex()};
   entry.epoch = {root.getEpoch()};
   return entry;

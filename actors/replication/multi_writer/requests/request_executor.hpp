@@ -67,7 +67,7 @@ class request_executor {
         may_start_work_(std::move(may_start_work)) {}
 
   /// Executes the requests of `slice` in order. `stable` is omitted from the session token, because
-  /// all replicas have these entries. Throws kj::Exception if the batch itself is malformed.
+  /// all replicas have these entries.
   executed_batch execute(request_slice& slice, const execute_options& options,
                          const crdt::version_vector& stable);
   /// Runs one periodic task. Returns true if the task has more work to do immediately.

@@ -44,8 +44,7 @@ class request_queue {
   ~request_queue() { clear(); }
 
   /// Calls `execute` for the slices of the SubmitBatch `batch`, always in the context of `self`,
-  /// which must own this queue. The first slice runs immediately unless the node is busy. Throws
-  /// kj::Exception if the batch is malformed.
+  /// which must own this queue. The first slice runs immediately unless the node is busy.
   void submit(node_actor& self, const frame& batch, const sender& client, slice_function execute);
   /// Runs `request` in the context of `self`: immediately, unless the node is busy.
   void submit(node_actor& self, single_request request);

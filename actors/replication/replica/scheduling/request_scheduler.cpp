@@ -334,13 +334,8 @@ void request_scheduler::run_slice(fair_queue& source, duration length) {
   queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock,
                      started_at + length};
   slice.progress = batch->progress;
-  bool drops_rest = true;
-  try {
-    batch->execute(slice);
-    drops_rest = slice.taken() == 0;
-  } catch (const kj::Exception&) {
-    report_dropped(node, batch->encoded, "malformed");
-  }
+  batch->execute(slice);
+  const bool drops_rest = slice.taken() == 0;
   charge(node, started_at);
   batch->progress = slice.progress;
   batch->progress.is_continued = true;

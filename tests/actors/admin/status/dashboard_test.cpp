@@ -308,21 +308,5 @@ TEST_F(ClusterRecord, ShowsTheAuditLogOnlyToOperators) {
   EXPECT_THAT(json({"a"}, false), HasSubstr("boom")) << "as in the verdict";
 }
 
-TEST_F(ClusterRecord, RendersTheOtherNodesIfOneReportIsMalformed) {
-  record.add("a", report_of("a"), 1, now_ms);
-  record.add("b",
-             report_of("b",
-                       [](message::NodeReport::Builder out) {
-                         // Replaces the text `version` by a struct.
-                         capnp::AnyStruct::Builder{out.getStatus()}
-                             .getPointerSection()[4]
-                             .initAs<message::ReportCursor>()
-                             .setSecond(1);
-                       }),
-             1, now_ms);
-  EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("name":"b","state":"unreachable")"));
-  EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("stale":false)"));
-}
-
 }  // namespace
 }  // namespace understudy

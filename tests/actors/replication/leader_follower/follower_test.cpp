@@ -7,6 +7,7 @@
 #include "tests/actors/replication/leader_follower/fake_log.hpp"
 #include "tests/actors/replication/leader_follower/role_fixture.hpp"
 
+#include <capnp/any.h>
 #include <gtest/gtest.h>
 
 #include "messages/leader_follower.capnp.h"
@@ -167,6 +168,38 @@ TEST_F(Follower, ConfirmsOnlyRoundsSentByCurrentLeader) {
   EXPECT_TRUE(confirmed_rounds("c").empty()) << "the entry is not durable yet";
   log_->make_durable();
   EXPECT_EQ(confirmed_rounds("c"), std::vector<std::uint64_t>{1});
+}
+
+// Each pointer is in bounds, so only the schema reveals that a list holds a struct.
+TEST_F(Follower, IgnoresAnAppendThatIsOnlyPartlyReadable) {
+  const auto damage = [](capnp::AnyStruct::Builder fields) {
+    auto pointers = fields.getPointerSection();
+    pointers[pointers.size() - 1].initAs<message::VoteRequest>();
+  };
+  const auto send = [this](auto fill) {
+    const envelope head{0, {node_id_of("b"), replica_key_}, replica_key_, {5}};
+    const auto sent = make_frame<message::AppendRequest>(head, fill);
+    if (frame received; frame::decode(sent.payload(), {}, received) == frame_error::none)
+      post(role_, received);
+    node_.run();
+    return log_->vote().epoch;
+  };
+  EXPECT_EQ(send(damage), epoch{}) << "the list of voters";
+
+  capnp::MallocMessageBuilder builder;
+  auto entry = builder.initRoot<message::LogEntry>();
+  entry.setIndex(1);
+  entry.setEpoch(5);
+  const auto with_entry = [&](message::AppendRequest::Builder request) {
+    request.initEntries(1).set(0, capnp::messageToFlatArray(builder).asBytes());
+  };
+  damage(kj::cp(entry));
+  EXPECT_EQ(send(with_entry), epoch{}) << "the marks in the nested entry";
+  EXPECT_EQ(log_->last_index(), log_index{});
+
+  entry.initDurableMarks(0);
+  EXPECT_EQ(send(with_entry), epoch{5});
+  EXPECT_EQ(log_->last_index(), log_index{1});
 }
 
 // If a vote were sent before being durable, the follower could vote twice after a crash (Raft

@@ -22,16 +22,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-void follow(follower_actor* self, node_id leader) {
-  auto& s = self->state;
-  if (self->leader() != leader) {
-    s.log_matched = false;
-    self->announce_leader(leader);
-    follower_reads::serve_ready(self, s.reads);
-  }
-  election_timer::on_leader_contact(self);
-}
-
 /// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
 /// of another. It has no leader nevertheless once that leader is silent.
 void add_leader_silence(follower_actor* self, replica_facts& facts) {
@@ -90,9 +80,6 @@ void restore_salvaged_vote(follower_actor* self) {
     self->store().last_vote_intact = true;
   });
 }
-bool is_restoring_vote(follower_actor* self) {
-  return self->store().salvaged.has_value();
-}
 
 /// Compares the replica with the leader's commit index. That index is meaningful only once the
 /// leader has committed an entry of its own epoch.
@@ -121,6 +108,7 @@ void record_leader_status(follower_actor* self, message::AppendRequest::Reader r
 /// Returns true if the log can take the entries of `request` now. Otherwise sends the rejection.
 bool admit_entries(follower_actor* self, const log_appender::append_request& request,
                    node_id leader) {
+  if (request.entries.empty()) return true;
   auto& s = self->state;
   const auto bytes = log_appender::log_bytes_of(request.entries);
   // A snapshot installation would discard the entries without recording them in the loss journal.
@@ -132,57 +120,76 @@ bool admit_entries(follower_actor* self, const log_appender::append_request& req
   return false;
 }
 
-/// Makes a leader of an earlier epoch step down, by the epoch in the rejection.
-///
-/// The rejection has round 0, because the request's round number belongs to the old epoch. If the
-/// same node leads the current epoch, an echo could confirm a round that has not been sent yet.
-void reject_deposed_leader(follower_actor* self, node_id leader) {
-  log_appender::send_rejection(self, leader, self->log().last_index().next(), 0, false);
+/// Follows the sender of an append or a snapshot chunk. Returns false if the message must be
+/// ignored, because its epoch has ended, or because restore_salvaged_vote() has not finished.
+bool follow(follower_actor* self, const sender& leader) {
+  if (self->store().salvaged) return false;
+  if (leader.epoch < self->epoch()) {
+    // The epoch in the rejection makes the sender step down. The round is 0: if the same node leads
+    // the current epoch, an echo of the old round could confirm one that has not been sent yet.
+    log_appender::send_rejection(self, leader.node, self->log().last_index().next(), 0, false);
+    return false;
+  }
+  if (leader.epoch > self->epoch()) adopt_epoch(self, {leader.epoch, {}});
+  if (self->leader() != leader.node) {
+    self->state.log_matched = false;
+    self->announce_leader(leader.node);
+    follower_reads::serve_ready(self, self->state.reads);
+  }
+  election_timer::on_leader_contact(self);
+  return true;
+}
+
+/// Commits and acknowledges after an append has shown that the log matches up to `verified`.
+void on_log_matched(follower_actor* self, const log_appender::append_request& request,
+                    node_id leader, log_index verified) {
+  auto& s = self->state;
+  auto& store = self->store();
+  s.verified_index = s.log_matched ? std::max(s.verified_index, verified) : verified;
+  s.log_matched = true;
+  s.matched_at = s.last_contact;
+  s.round = std::max(s.round, request.round);
+  store.commit_up_to(std::min(request.commit, verified));
+  self->maintain_state();
+  follower_reads::serve_ready(self, s.reads);
+  track_catch_up(self, request.commit);
+  if (can_quiesce(self, request, verified)) s.quiescent = true;
+  // New entries are acknowledged later, by on_durable(). A heartbeat is acknowledged immediately
+  // with the current durable index.
+  if (store.log->durable_index() >= verified || request.entries.empty())
+    log_appender::send_ack(self, leader, log_appender::durable_match(self), request.round);
+}
+
+/// Runs the log consistency check, and appends the entries if it passes (Raft thesis, 3.5).
+void append_or_reject(follower_actor* self, const log_appender::append_request& request,
+                      node_id leader) {
+  const auto& store = self->store();
+  const auto verdict =
+      rules::match_previous(*store.log, request.previous, request.previous_epoch, store.commit);
+  if (verdict.diverged)
+    return truncation_journal::handle_divergence(self, store.log->first_index());
+  if (!verdict.accepted) {
+    track_catch_up(self, request.commit);
+    return log_appender::send_rejection(self, leader, verdict.hint, request.round, false);
+  }
+  if (const auto verified = log_appender::append_entries(self, request))
+    on_log_matched(self, request, leader, *verified);
 }
 
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
-  auto content = log_appender::read_request(request, f);
+  const auto content = log_appender::read_request(request, f);
   if (!content) return report_dropped(self->node(), f, "malformed");
-  if (is_restoring_vote(self)) return;
-  if (from.epoch < self->epoch()) return reject_deposed_leader(self, from.node);
-  if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
-  follow(self, from.node);
+  if (!follow(self, from)) return;
   record_leader_status(self, request);
   if (self->state.diverged || !witness::check_directory_kind(self, request.getWitness()) ||
       !rollback_detector::check_local_disk(self, request.getDurablePositions()))
     return;
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
   grant_lease(self);
-  auto& s = self->state;
   election_timer::unquiesce(self);
-  auto& store = self->store();
-  if (!content->entries.empty() && !admit_entries(self, *content, from.node)) return;
-  auto verdict =
-      rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
-  if (verdict.diverged)
-    return truncation_journal::handle_divergence(self, store.log->first_index());
-  if (!verdict.accepted) {
-    track_catch_up(self, content->commit);
-    return log_appender::send_rejection(self, from.node, verdict.hint, content->round, false);
-  }
-  const auto last_matched = log_appender::append_entries(self, *content);
-  if (!last_matched) return;
-  const auto verified = *last_matched;
-  s.verified_index = s.log_matched ? std::max(s.verified_index, verified) : verified;
-  s.log_matched = true;
-  s.matched_at = s.last_contact;
-  s.round = std::max(s.round, content->round);
-  store.commit_up_to(std::min(content->commit, verified));
-  self->maintain_state();
-  follower_reads::serve_ready(self, s.reads);
-  track_catch_up(self, content->commit);
-  if (can_quiesce(self, *content, verified)) s.quiescent = true;
-  // New entries are acknowledged later, by on_durable(). A heartbeat is acknowledged immediately
-  // with the current durable index.
-  if (store.log->durable_index() >= verified || content->entries.empty())
-    log_appender::send_ack(self, from.node, log_appender::durable_match(self), content->round);
+  if (admit_entries(self, *content, from.node)) append_or_reject(self, *content, from.node);
 }
 
 void on_durable(follower_actor* self) {
@@ -193,37 +200,40 @@ void on_durable(follower_actor* self) {
   log_appender::send_ack(self, self->leader(), log_appender::durable_match(self), s.round);
 }
 
+/// Stores the vote for `request`, and sends it once it is durable (Raft thesis, 3.8).
+void grant_vote(follower_actor* self, const rules::ballot& request) {
+  const auto on_vote_durable = [self, request] {
+    if (self->epoch() != request.epoch) return;
+    send_vote_reply(self, request, false, true);
+    if (!self->is_ending()) election_timer::reset(self);
+  };
+  if (request.epoch > self->epoch())
+    adopt_epoch(self, {request.epoch, request.candidate}, on_vote_durable);
+  else
+    self->store_vote({request.epoch, request.candidate}, on_vote_durable);
+  election_timer::reset(self);
+}
+
 void handle_vote_request(follower_actor* self, message::VoteRequest::Reader request,
                          const sender& from) {
   const auto ballot = read_ballot(request, from);
+  const auto reply = [&](bool is_granted) {
+    send_vote_reply(self, ballot, request.getPreVote(), is_granted);
+  };
   if (self->state.diverged || !self->store().recovery.can_vote() ||
       !rollback_detector::check_local_disk(self, request.getDurablePositions()))
-    return send_vote_reply(self, ballot, request.getPreVote(), false);
+    return reply(false);
   const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
-  if (request.getPreVote())
-    return send_vote_reply(
-        self, ballot, true,
-        rules::should_grant_pre_vote(
-            self->epoch(), self->log_end(),
-            election_timer::is_leader_alive(self, from.node) || lease_granted, ballot));
-  election_timer::unquiesce(self);
-  if (ballot.epoch < self->epoch() || lease_granted)
-    return send_vote_reply(self, ballot, false, false);
-  const auto is_newer_epoch = ballot.epoch > self->epoch();
-  if (!rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
-    if (is_newer_epoch) adopt_epoch(self, {ballot.epoch, {}});
-    return send_vote_reply(self, ballot, false, false);
+  if (request.getPreVote()) {
+    const bool has_leader = election_timer::is_leader_alive(self, from.node) || lease_granted;
+    return reply(rules::should_grant_pre_vote(self->epoch(), self->log_end(), has_leader, ballot));
   }
-  const auto on_vote_durable = [self, ballot] {
-    if (self->epoch() != ballot.epoch) return;
-    send_vote_reply(self, ballot, false, true);
-    if (!self->is_ending()) election_timer::reset(self);
-  };
-  if (is_newer_epoch)
-    adopt_epoch(self, {ballot.epoch, ballot.candidate}, on_vote_durable);
-  else
-    self->store_vote({ballot.epoch, ballot.candidate}, on_vote_durable);
-  election_timer::reset(self);
+  election_timer::unquiesce(self);
+  if (ballot.epoch < self->epoch() || lease_granted) return reply(false);
+  if (rules::should_grant_vote(self->log().vote(), self->log_end(), ballot))
+    return grant_vote(self, ballot);
+  if (ballot.epoch > self->epoch()) adopt_epoch(self, {ballot.epoch, {}});
+  reply(false);
 }
 
 /// Forwards a local client's frame unchanged to the leader, which replies directly to the client. A
@@ -235,13 +245,6 @@ void forward_to_leader(follower_actor* self, const frame& f, const sender& from)
   election_timer::unquiesce(self);
   if (is_local && !leader.is_none() && self->node().send(leader, f) == errc::none) return;
   redirect(*self, f, from, is_local ? node_id{} : leader);
-}
-
-template <class Body>
-typed_handler forwarding_handler(follower_actor* self) {
-  return on_frame<Body>([self](const frame& f, const sender& from) {
-    if (!try_proxy(*self, f, from)) forward_to_leader(self, f, from);
-  });
 }
 
 /// Serves or forwards a batch of client requests.
@@ -266,10 +269,7 @@ void handle_read_index_reply(follower_actor* self, message::ReadIndexReply::Read
 
 void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk,
                            const sender& from) {
-  if (is_restoring_vote(self)) return;
-  if (from.epoch < self->epoch()) return reject_deposed_leader(self, from.node);
-  if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
-  follow(self, from.node);
+  if (!follow(self, from)) return;
   election_timer::unquiesce(self);
   // Overload alone can push a follower beyond the retained log, and must not make its node unready.
   // A snapshot matters only once the follower has been unable to take entries for as long as a
@@ -355,7 +355,9 @@ caf::behavior follower(follower_actor* self) {
       on<message::Admitted>(std::bind_front(handle_admitted, self)),
       on_frame<message::SubmitBatch>(std::bind_front(serve_or_forward, self)),
       on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
-      forwarding_handler<message::OpenSession>(self),
+      on_frame<message::OpenSession>([self](const frame& f, const sender& from) {
+        if (!try_proxy(*self, f, from)) forward_to_leader(self, f, from);
+      }),
   }};
   return self->serve_role(
       std::move(table),

@@ -143,37 +143,55 @@ void discount_local_pause(leader_actor* self, duration pause) {
   s.transfer.discount_local_pause(pause);
 }
 
+/// Returns how long a leader may go without contact to a majority: the longest election timeout.
+duration quorum_timeout_of(leader_actor* self) {
+  return 2 * self->node().timing.election_timeout_min;
+}
+
+/// Steps down and returns false if no majority has responded lately (Raft thesis, 6.2).
+///
 /// Suppose that slow handlers occupy all nodes, and that b and c finish before the leader a. They
 /// then neither report that they are busy, nor have a heartbeat to answer. If they were busy during
-/// a's pause, a therefore gives them until `grace_end` to respond.
+/// a's `pause`, a therefore gives them until `grace_end` to respond.
+bool check_quorum(leader_actor* self, duration pause, time_point& grace_end) {
+  const auto timeout = quorum_timeout_of(self);
+  if (replicator::has_quorum_contact(self, timeout + pause))
+    grace_end = std::max(grace_end, self->now() + std::min(pause, timeout));
+  if (self->now() < grace_end || replicator::has_quorum_contact(self, timeout)) return true;
+  self->transition_to(role::follower,
+                      "no contact with a majority for " + std::to_string(timeout / 1ms) + " ms");
+  return false;
+}
+
+/// Lets the leader's components retry and time out, once for each heartbeat.
+void tick_components(leader_actor* self) {
+  auto& s = self->state;
+  const auto timeout = quorum_timeout_of(self);
+  s.balancer.tick();
+  for (auto& f : s.followers) {
+    f.progress.retry_full_disk();
+    if (replicator::time_since_contact(self, f) > timeout) f.progress.reset_inflight();
+  }
+  s.conf_changes.erase_removed_followers(timeout);
+  s.quorum_loss.check_followers(self);
+  s.is_moving = replica_mover::is_moving(*self);
+  snapshot_sender::tick(self, timeout);
+  s.conf_changes.resume();
+  replica_mover::advance(self);
+  if (in_sync::update_set(self)) s.pipeline.release_replies();
+  rollback_detector::tick(self);
+}
+
+/// Sends heartbeats until the leader steps down or the group quiesces.
 void schedule_heartbeat(leader_actor* self, time_point grace_end = {}) {
   const duration interval = self->node().timing.leader_heartbeat;
   self->after(interval, [self, grace_end, due = self->now() + interval]() mutable {
     if (self->is_ending()) return;
     const auto pause = self->now() - due;
     discount_local_pause(self, pause);
-    const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
-    if (replicator::has_quorum_contact(self, quorum_timeout + pause))
-      grace_end = std::max(grace_end, self->now() + std::min(pause, quorum_timeout));
-    if (self->now() >= grace_end && !replicator::has_quorum_contact(self, quorum_timeout))
-      return self->transition_to(role::follower, "no contact with a majority for " +
-                                                     std::to_string(quorum_timeout / 1ms) + " ms");
-    auto& s = self->state;
-    if (!s.transfer.tick()) return;
-    s.balancer.tick();
-    for (auto& f : s.followers) {
-      f.progress.retry_full_disk();
-      if (replicator::time_since_contact(self, f) > quorum_timeout) f.progress.reset_inflight();
-    }
-    s.conf_changes.erase_removed_followers(quorum_timeout);
-    s.quorum_loss.check_followers(self);
-    s.is_moving = replica_mover::is_moving(*self);
-    snapshot_sender::tick(self, quorum_timeout);
-    s.conf_changes.resume();
-    replica_mover::advance(self);
-    if (in_sync::update_set(self)) s.pipeline.release_replies();
-    rollback_detector::tick(self);
-    if (s.quiescence.try_quiesce()) return;
+    if (!check_quorum(self, pause, grace_end) || !self->state.transfer.tick()) return;
+    tick_components(self);
+    if (self->state.quiescence.try_quiesce()) return;
     replicator::broadcast_heartbeat(self, true);
     replicator::send_missing_entries(self);
     schedule_heartbeat(self, grace_end);
@@ -284,6 +302,19 @@ entry_content make_epoch_start_entry(leader_actor* self) {
   return content;
 }
 
+/// Registers the work that must not stand still while this replica leads (progress_watch.hpp).
+void watch_leader_progress(leader_actor* self) {
+  const auto watch = [self](const char* what, auto sample) {
+    watch_progress(*self, self->key(), what,
+                   [self, sample] { return self->is_ending() ? std::nullopt : sample(); });
+  };
+  self->inspect_backlog("entries and replies of a leader",
+                        [self] { return self->is_ending() || !self->state.pipeline.is_idle(); });
+  watch("requests", [self] { return self->state.requests.progress(); });
+  watch("commits", [self] { return self->state.pipeline.progress(); });
+  watch("appends", [self] { return replicator::send_progress(self); });
+}
+
 }  // namespace
 
 leader_state::leader_state(leader_actor* self)
@@ -317,17 +348,7 @@ void leader_state::check_invariants(const replica_store& store) const {
 caf::behavior leader(leader_actor* self) {
   init_leader_state(self);
   auto& s = self->state;
-  self->inspect_backlog("entries and replies of a leader",
-                        [self] { return self->is_ending() || !self->state.pipeline.is_idle(); });
-  watch_progress(*self, self->key(), "requests", [self] {
-    return self->is_ending() ? std::nullopt : self->state.requests.progress();
-  });
-  watch_progress(*self, self->key(), "commits", [self] {
-    return self->is_ending() ? std::nullopt : self->state.pipeline.progress();
-  });
-  watch_progress(*self, self->key(), "appends", [self] {
-    return self->is_ending() ? std::nullopt : replicator::send_progress(self);
-  });
+  watch_leader_progress(self);
   self->attach_log([self, &s] {
     s.pipeline.flush();
     // Witnesses receive entries only after the entries are durable.

@@ -161,22 +161,32 @@ void commit_pipeline::advance_commit() {
   self_->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
     s.uncommitted->on_applied(entry.index);
   });
-  if (index && !backlog_.empty()) {
-    while (!backlog_.empty() && backlog_.front().index <= *index) {
-      commit_time_ = self_->now() - backlog_.front().appended_at;
-      self_->group().commit_times.observe(commit_time_);
-      backlog_bytes_ -= backlog_.front().bytes;
-      backlog_entries_max_ = committable_entries(backlog_.front().ahead + 1, commit_time_,
-                                                 self_->node().timing.request_timeout);
-      backlog_.pop_front();
-    }
-    count_memory();
-    if (backlog_.empty() && !s.batch->empty()) schedule_flush();
-  }
+  if (index && !backlog_.empty()) shrink_backlog(*index);
   s.conf_changes.on_commit();
   self_->maintain_state();
   s.rounds.confirm(replicator::confirmed_round(self_));
   release_replies();
+}
+
+/// Removes the entries up to `commit` from the backlog, and measures how long their commit took.
+void commit_pipeline::shrink_backlog(log_index commit) {
+  for (; !backlog_.empty() && backlog_.front().index <= commit; backlog_.pop_front()) {
+    const auto& entry = backlog_.front();
+    commit_time_ = self_->now() - entry.appended_at;
+    self_->group().commit_times.observe(commit_time_);
+    backlog_bytes_ -= entry.bytes;
+    backlog_entries_max_ =
+        committable_entries(entry.ahead + 1, commit_time_, self_->node().timing.request_timeout);
+  }
+  count_memory();
+  if (backlog_.empty() && !self_->state.batch->empty()) schedule_flush();
+}
+
+/// Makes `reply` wait for the next heartbeat round, unless a lease confirms the leadership.
+void commit_pipeline::confirm_leadership(pending_reply& reply) {
+  if (replicator::holds_lease(self_)) return coverage_mark(coverage_point::read_by_lease);
+  reply.round = self_->state.rounds.last_sent() + 1;
+  heartbeat_requested_ = true;
 }
 
 void commit_pipeline::enqueue_reply(pending_reply reply) {
@@ -193,16 +203,9 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   // committed (Raft thesis, 6.4).
   reply.index = std::max(reply.index, s.epoch_start_index);
   // If the reply waits for an entry that is appended after the request arrived, the commit of that
-  // entry confirms the leadership. Other replies need a lease or a new heartbeat round, except in
-  // async mode.
-  if (reply.index > self_->log().last_index() || reply.mode == acknowledgement::async) {
-    // The reply waits only for its index.
-  } else if (replicator::holds_lease(self_)) {
-    coverage_mark(coverage_point::read_by_lease);
-  } else {
-    reply.round = s.rounds.last_sent() + 1;
-    heartbeat_requested_ = true;
-  }
+  // entry confirms the leadership.
+  if (reply.index <= self_->log().last_index() && reply.mode != acknowledgement::async)
+    confirm_leadership(reply);
   replies_.push(std::move(reply), self_->store().commit);
   schedule_flush();
 }

@@ -97,6 +97,8 @@ class commit_pipeline {
   bool can_append_batch();
   bool defer_for_group_commit();
   void release_entries_if_due();
+  void shrink_backlog(log_index commit);
+  void confirm_leadership(pending_reply& reply);
   reply_watermarks watermarks() const;
 
   leader_actor* self_;

@@ -1,88 +1,79 @@
 #pragma once
-/// The precomputed DNS answers of a zone. All answers are encoded whenever the set of healthy
-/// backends changes, so that a query costs only a lookup and a copy. A table is immutable after
-/// construction, and any number of threads may read the table concurrently.
+/// The records of a DNS zone, for one set of healthy backends. A table is immutable, and any number
+/// of threads may read it.
 
-#include "runtime/dns/record_encoder.hpp"
+#include "runtime/dns/ldns.hpp"
 #include "runtime/dns/zone.hpp"
 
 #include <atomic>
-#include <cstdint>
+#include <map>
 #include <memory>
-#include <string>
-#include <string_view>
-#include <unordered_map>
-#include <vector>
 
 namespace understudy::dns {
 
-enum class record_type : std::uint16_t {
-  a = 1,
-  ns = 2,
-  soa = 6,
-  hinfo = 13,
-  aaaa = 28,
-  srv = 33,
-  opt = 41,
-  any = 255,
+enum class rcode : std::uint8_t {
+  no_error = 0,
+  form_error = 1,
+  server_failure = 2,
+  name_error = 3,
+  not_implemented = 4,
+  refused = 5,
+  bad_version = 16,
+};
+
+/// The contents of a response. The records belong to the table.
+struct lookup_result {
+  rcode code = rcode::no_error;
+  std::vector<const ldns_rr*> answers = {};
+  std::vector<const ldns_rr*> additionals = {};
+  const ldns_rr* authority = nullptr;  ///< The SOA record of a negative answer (RFC 2308).
+  bool truncated = false;
 };
 
 class answer_table {
  public:
-  /// The precomputed DNS answers for one name and record type. Each element of `rotations` lists
-  /// the backends in a different order, and successive queries cycle through the elements.
-  struct answer_set {
-    record_type type;
-    bool servfail = false;  ///< True if all backends are down and the response is SERVFAIL.
-    std::vector<encoded_sections> rotations;
-  };
-  struct name_entry {
-    std::vector<answer_set> types;
+  /// `healthy[i]` is the health of `config.backends[i]`, and `serial` is the serial number of the
+  /// SOA record. The names and addresses in `config` must be valid.
+  answer_table(const zone& config, const std::vector<bool>& healthy, std::uint32_t serial);
 
-    const answer_set* find(record_type type) const;
-  };
-
-  /// Builds the table for a zone. `healthy[i]` is the health of `config.backends[i]`, and `serial`
-  /// is the serial number of the SOA record.
-  static std::shared_ptr<const answer_table> build(const zone& config,
-                                                   const std::vector<bool>& healthy,
-                                                   std::uint32_t serial);
-
-  /// Returns the entry for `wire_name`, a lowercase name in DNS wire format, or null if the name
-  /// does not exist.
-  const name_entry* find(std::string_view wire_name) const {
-    auto it = names_.find(wire_name);
-    return it == names_.end() ? nullptr : &it->second;
-  }
-  /// Returns true if the table is authoritative for `wire_name`, which must be well-formed.
-  bool is_in_zone(std::string_view wire_name) const;
-  /// Returns the encoded authority section, with the SOA record, for NXDOMAIN and NODATA responses.
-  /// The same bytes can be appended to the question section of any query in the zone.
-  const encoded_sections& negative_answer() const { return negative_answer_; }
+  /// Answers a question of class IN. The counter `rotation` selects the order of the backends, and
+  /// is incremented if the answer has several possible orders.
+  lookup_result look_up(const ldns_rdf* name, ldns_rr_type type, std::uint32_t& rotation) const;
 
  private:
-  friend class table_builder;
-  struct hash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view text) const {
-      return std::hash<std::string_view>{}(text);
+  using record_ptr = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
+  struct entry {
+    const ldns_rr* record;
+    const ldns_rr* additional;  ///< The address of the host that an NS or SRV record names.
+  };
+  /// The records of one name and type.
+  struct record_set {
+    std::vector<entry> entries;
+    std::vector<std::uint16_t> weights;            ///< Empty if the order is fixed.
+    std::vector<std::vector<std::size_t>> orders;  ///< Indexes into `entries`.
+    bool servfail = false;
+  };
+  /// Ignores case, and sorts each name directly before its descendants (RFC 4034, 6.1).
+  struct canonical_order {
+    bool operator()(const ldns_rdf* a, const ldns_rdf* b) const {
+      return ldns_dname_compare(a, b) < 0;
     }
   };
 
-  std::string zone_;  ///< The zone's name in DNS wire format.
-  encoded_sections negative_answer_;
-  std::unordered_map<std::string, name_entry, hash, std::equal_to<>> names_;
+  const ldns_rr* parse(const std::string& name, std::uint32_t ttl_s, const std::string& data);
+  record_set& set_of(const ldns_rr* record);
+  void add_fixed(const ldns_rr* record, const ldns_rr* additional = nullptr);
+  void add_weighted(const ldns_rr* record, const ldns_rr* additional, std::uint16_t weight);
+  void add_backends(const zone& config, const std::vector<bool>& healthy);
+
+  /// Owns each record, under its text. Equal records therefore have the same address.
+  std::map<std::string, record_ptr> records_;
+  std::map<const ldns_rdf*, std::map<ldns_rr_type, record_set>, canonical_order> names_;
+  const ldns_rr* negative_soa_;
+  const ldns_rr* any_answer_;  ///< The minimal answer of RFC 8482.
 };
 
-/// Publishes the current answer table to the responder threads. Thread-safe. get() returns null
-/// until the first table is set.
-class answer_table_holder {
- public:
-  std::shared_ptr<const answer_table> get() const { return table_.load(); }
-  void set(std::shared_ptr<const answer_table> next) { table_.store(std::move(next)); }
-
- private:
-  std::atomic<std::shared_ptr<const answer_table>> table_;
-};
+/// Publishes the current table to the responder threads. Null until the first table exists.
+using answer_table_holder = std::atomic<std::shared_ptr<const answer_table>>;
 
 }  // namespace understudy::dns

@@ -1,5 +1,6 @@
 #pragma once
-/// Computes the response to a DNS query. The module performs no I/O.
+/// Computes the response to a DNS query. ldns parses the query and encodes the response. The module
+/// performs no I/O.
 ///
 /// - Names outside the zone, classes other than IN, zone transfers and other meta types get
 ///   REFUSED.
@@ -10,12 +11,13 @@
 ///   datagram, the response is empty and marked as truncated, and the client retries over TCP.
 
 #include "runtime/dns/answer_table.hpp"
-#include "runtime/dns/query.hpp"
 
 #include <cstdint>
 #include <span>
 
 namespace understudy::dns {
+
+using packet_bytes = std::span<const std::uint8_t>;
 
 /// The maximum size in bytes of a UDP response, even if the client allows more. This size avoids IP
 /// fragmentation.
@@ -33,9 +35,8 @@ struct response {
 };
 
 /// Writes the response to the DNS query `packet` into `out`, which must hold datagram_max bytes for
-/// UDP and message_max bytes for TCP. The counter `rotation` selects the order of the backends in
-/// the answer, and is incremented if the answer has several possible orders. Responds with SERVFAIL
-/// if `table` is null.
+/// UDP and message_max bytes for TCP. Passes `rotation` to answer_table::look_up(). Responds with
+/// SERVFAIL if `table` is null.
 response respond(const answer_table* table, packet_bytes packet, transport protocol,
                  std::uint32_t& rotation, std::span<std::uint8_t> out);
 

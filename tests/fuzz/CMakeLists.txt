@@ -117,6 +117,6 @@ fuzz_target(http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
             SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_dns understudy::ldns
-            PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp
-                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/core/config/ip_prefix.cpp
+            PRODUCT runtime/dns/answer_table.cpp runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp
+                    runtime/core/config/ip_prefix.cpp
             LIBRARIES -lldns -lfmt)

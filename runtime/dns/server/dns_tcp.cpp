@@ -52,7 +52,6 @@ class tcp_responder {
       connections_.remove_if([this](const connection& c) {
         return c.closed || now_ - c.last_active > options_.idle_timeout;
       });
-      counters_.flush();
     }
   }
 
@@ -108,7 +107,7 @@ class tcp_responder {
 
   void answer(connection& c, dns::packet_bytes query) {
     counters_.count_query();
-    const auto table = answers_->get();
+    const auto table = answers_->load();
     const auto summary =
         dns::respond(table.get(), query, dns::transport::tcp, rotation_, response_);
     if (summary.size == 0) {

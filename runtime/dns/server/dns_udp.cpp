@@ -166,12 +166,11 @@ struct udp_responder {
     while (!stop.stop_requested()) {
       const auto count = datagrams.receive(socket);
       if (count == 0) continue;
-      const auto table = answers->get();
+      const auto table = answers->load();
       const auto now = limiter.is_enabled() ? std::chrono::steady_clock::now()
                                             : std::chrono::steady_clock::time_point{};
       for (unsigned i = 0; i < count; ++i) answer(i, table.get(), check_rate(i, now));
       datagrams.send(socket);
-      counters.flush();
     }
   }
 };

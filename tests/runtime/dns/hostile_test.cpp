@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <random>
 
 namespace understudy::dns::test {
@@ -43,7 +44,7 @@ TEST_F(MalformedQuery, QueryNeedsExactlyOneCompleteQuestion) {
   EXPECT_EQ(send_query().code, rcode::form_error);
 }
 
-TEST_F(MalformedQuery, CompressedOrOverlongNamesGetFormerr) {
+TEST_F(MalformedQuery, LoopingOrOverlongNamesGetFormerr) {
   query[12] = 0xc0;
   query[13] = 12;
   EXPECT_EQ(send_query().code, rcode::form_error);
@@ -55,6 +56,15 @@ TEST_F(MalformedQuery, CompressedOrOverlongNamesGetFormerr) {
   longest.insert(longest.end(), {0, 0, 1, 0, 1});
   query = longest;
   EXPECT_EQ(send_query().code, rcode::form_error);
+}
+
+// Compressing such a name would take ldns milliseconds, so few packets could stop the server.
+TEST_F(MalformedQuery, NamesWithManyLabelsAreNotCompressed) {
+  std::string name = "example.test.";
+  for (int i = 0; i < 120; ++i) name.insert(0, "a.");
+  const auto got = run_query(table.get(), make_query(name, LDNS_RR_TYPE_A));
+  EXPECT_EQ(got.code(), LDNS_RCODE_NXDOMAIN);
+  EXPECT_EQ(std::ranges::count(got.raw, 0xc0), 0) << "0xc0 starts a compression pointer";
 }
 
 TEST_F(MalformedQuery, TwoOptRecordsGetFormerr) {

@@ -18,7 +18,7 @@ std::shared_ptr<const answer_table> table_of(const zone& z, const std::vector<st
   std::vector<bool> healthy;
   for (const auto& each : z.backends)
     healthy.push_back(std::find(dead.begin(), dead.end(), each.name) == dead.end());
-  return answer_table::build(z, healthy, 7);
+  return std::make_shared<answer_table>(z, healthy, 7);
 }
 
 bytes make_query(const std::string& name, ldns_rr_type type, ldns_rr_class klass) {

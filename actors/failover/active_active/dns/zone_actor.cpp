@@ -213,7 +213,7 @@ void zone_actor::update_name_servers() {
 }
 
 void zone_actor::publish_answers() {
-  setup_.answers->set(answer_table::build(setup_.zone, healthy_, serial_));
+  setup_.answers->store(std::make_shared<answer_table>(setup_.zone, healthy_, serial_));
   // Ignore write errors, because the node can serve the zone without the serial file.
   node().ports.executor->run(lane::bulk,
                              [disk = node().ports.disk, serial = std::to_string(serial_) + "\n"] {

@@ -73,7 +73,7 @@ bytes framed(const bytes& query) {
 class DnsTcp : public testing::Test {
  protected:
   void open(const dns_tcp_options& options) {
-    answers_->set(dns::test::table_of(dns::test::sample_zone()));
+    answers_->store(dns::test::table_of(dns::test::sample_zone()));
     auto opened = open_dns_tcp({"127.0.0.1", 0}, options, answers_, std::make_shared<metrics>());
     ASSERT_TRUE(opened) << opened.error().text;
     server_ = std::move(*opened);

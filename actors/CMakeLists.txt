@@ -38,7 +38,7 @@ target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHA
 
 # The DNS server of <understudy/dns.hpp>. Few programs need it, so the others neither compile it nor link ldns.
 if(UNDERSTUDY_DNS)
-  understudy_library(dns LINK understudy::actors understudy::live LINK_PRIVATE understudy::ldns understudy::xxhash)
+  understudy_library(dns LINK understudy::actors understudy::live LINK_PRIVATE understudy::ldns understudy::xxhash CapnProto::kj-async)
 endif()
 
 understudy_library(testkit LINK understudy::node understudy::simulator)

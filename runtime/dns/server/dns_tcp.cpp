@@ -1,143 +1,109 @@
 #include "runtime/dns/server/dns_tcp.hpp"
 
-#include "runtime/dns/respond.hpp"
+#include "runtime/core/net/kj_support.hpp"
 
-#include <algorithm>
+#include <kj/async-io.h>
+#include <kj/debug.h>
+
 #include <array>
-#include <cerrno>
 #include <list>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
-#include <string>
-#include <sys/socket.h>
-#include <vector>
 
 namespace understudy {
 
 namespace {
 
-using steady_time = std::chrono::steady_clock::time_point;
-
 constexpr std::size_t tcp_query_max = 4096;
-constexpr std::size_t output_bytes_max = 64u << 10;
 constexpr std::size_t length_prefix_bytes = 2;
-constexpr int poll_timeout_ms = 250;  ///< Bounds the delay in closing idle connections.
+/// The pause after a failed accept(), for example while the process has no free descriptor.
+constexpr auto accept_pause = 50 * kj::MILLISECONDS;
 
-struct connection {
-  owned_socket socket;
-  steady_time last_active;
-  std::vector<std::uint8_t> in;
-  std::string out;
-  bool closed = false;
-};
-
+/// Serves one listening socket, on the thread that has constructed the responder.
 class tcp_responder {
  public:
-  tcp_responder(int listener, const dns_tcp_options& options,
-                std::shared_ptr<const dns::answer_table_holder> answers, metrics& registry)
-      : listener_(listener),
-        options_(options),
-        answers_(std::move(answers)),
-        counters_(registry, "tcp"),
-        response_(dns::message_max) {}
+  tcp_responder(const dns_tcp_options& options, const dns::answer_table_holder& answers,
+                metrics& registry)
+      : options_(options), answers_(answers), counters_(registry, "tcp") {}
 
-  void run(const std::stop_token& stop) {
+  /// Returns after a stop has been requested and `socket` has been shut down.
+  void run(int socket, const std::stop_token& stop) {
+    auto listener = io_.lowLevelProvider->wrapListenSocketFd(socket);
     while (!stop.stop_requested()) {
-      wait();
-      now_ = std::chrono::steady_clock::now();
-      auto it = connections_.begin();
-      for (std::size_t i = 1; i < poll_set_.size(); ++i, ++it) serve(*it, poll_set_[i].revents);
-      if (poll_set_[0].revents != 0) accept_all();
-      connections_.remove_if([this](const connection& c) {
-        return c.closed || now_ - c.last_active > options_.idle_timeout;
-      });
+      try {
+        admit(listener->accept().wait(io_.waitScope));
+        yield().wait(io_.waitScope);
+      } catch (const kj::Exception&) {
+        if (!stop.stop_requested()) timer_.afterDelay(accept_pause).wait(io_.waitScope);
+      }
     }
   }
 
  private:
-  void wait() {
-    poll_set_.assign(1, {listener_, POLLIN, 0});
-    for (const auto& c : connections_) {
-      const short reads = c.out.size() < output_bytes_max ? POLLIN : 0;
-      const short writes = c.out.empty() ? 0 : POLLOUT;
-      poll_set_.push_back({c.socket.get(), static_cast<short>(reads | writes), 0});
-    }
-    if (::poll(poll_set_.data(), poll_set_.size(), poll_timeout_ms) < 0)
-      for (auto& each : poll_set_) each.revents = 0;
+  struct connection {
+    kj::Own<kj::AsyncIoStream> stream;  ///< Null once the connection is closed.
+    std::array<std::uint8_t, tcp_query_max> query;
+    kj::Promise<void> task = nullptr;  ///< Declared last, so that it is cancelled first.
+  };
+  using position = std::list<connection>::iterator;
+
+  /// Lets the other sockets have their turn. KJ polls only when no promise is ready, which a client
+  /// that sends without a pause could prevent.
+  kj::Promise<void> yield() { return timer_.afterDelay(0 * kj::SECONDS); }
+
+  void admit(kj::Own<kj::AsyncIoStream> stream) {
+    const int on = 1;
+    stream->setsockopt(IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    while (!connections_.empty() && !connections_.front().stream.get()) connections_.pop_front();
+    if (connections_.size() >= options_.connections_max) connections_.pop_front();
+    const auto added = connections_.emplace(connections_.end());
+    added->stream = kj::mv(stream);
+    added->task = serve(added).eagerlyEvaluate([this, added](kj::Exception&&) {
+      added->stream = nullptr;
+      connections_.splice(connections_.begin(), connections_, added);
+    });
   }
 
-  void accept_all() {
-    for (;;) {
-      owned_socket accepted{::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
-      if (!accepted) return;
-      int on = 1;
-      (void)::setsockopt(accepted.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      if (connections_.size() >= options_.connections_max)
-        connections_.erase(std::min_element(connections_.begin(), connections_.end(),
-                                            [](const connection& a, const connection& b) {
-                                              return a.last_active < b.last_active;
-                                            }));
-      connections_.push_back({std::move(accepted), now_, {}, {}});
-    }
+  /// Answers one query after the other. Ends only with an exception.
+  kj::Promise<void> serve(position client) {
+    auto answered = yield().then([this, client] { return read_and_answer(client); });
+    return timer_.timeoutAfter(options_.idle_timeout.count() * kj::MILLISECONDS, kj::mv(answered))
+        .then([this, client] { return serve(client); });
   }
 
-  void serve(connection& c, short events) {
-    if ((events & (POLLERR | POLLNVAL)) != 0) c.closed = true;
-    if (!c.closed && (events & (POLLIN | POLLHUP)) != 0) read(c);
-    if (!c.closed && !c.out.empty()) write(c);
+  kj::Promise<void> read_and_answer(position client) {
+    auto* bytes = client->query.data();
+    return client->stream->read(bytes, length_prefix_bytes).then([=, this]() -> kj::Promise<void> {
+      const std::size_t size = ldns_read_uint16(bytes);
+      if (size > tcp_query_max) return KJ_EXCEPTION(FAILED, "the query is too large");
+      return client->stream->read(bytes, size).then([=, this] {
+        return answer(client, {bytes, size});
+      });
+    });
   }
 
-  void read(connection& c) {
-    std::array<std::uint8_t, tcp_query_max> buffer;
-    const auto count = ::recv(c.socket.get(), buffer.data(), buffer.size(), 0);
-    if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) c.closed = true;
-    if (count <= 0) return;
-    c.in.insert(c.in.end(), buffer.data(), buffer.data() + count);
-    std::size_t offset = 0;
-    while (!c.closed && c.in.size() - offset >= length_prefix_bytes) {
-      const std::size_t size = static_cast<std::size_t>(c.in[offset] << 8 | c.in[offset + 1]);
-      if (size > tcp_query_max) c.closed = true;
-      if (size > tcp_query_max || c.in.size() - offset < length_prefix_bytes + size) break;
-      answer(c, {c.in.data() + offset + length_prefix_bytes, size});
-      offset += length_prefix_bytes + size;
-    }
-    c.in.erase(c.in.begin(), c.in.begin() + static_cast<std::ptrdiff_t>(offset));
-  }
-
-  void answer(connection& c, dns::packet_bytes query) {
+  kj::Promise<void> answer(position client, dns::packet_bytes query) {
     counters_.count_query();
-    const auto table = answers_->load();
-    const auto summary =
-        dns::respond(table.get(), query, dns::transport::tcp, rotation_, response_);
-    if (summary.size == 0) {
-      c.closed = true;
-      return;
-    }
-    counters_.count_response(summary);
-    c.last_active = now_;
-    c.out += static_cast<char>(summary.size >> 8);
-    c.out += static_cast<char>(summary.size & 0xff);
-    c.out.append(reinterpret_cast<const char*>(response_.data()), summary.size);
+    const auto sent = dns::respond(answers_.load().get(), query, dns::transport::tcp, rotation_,
+                                   std::span{response_}.subspan(length_prefix_bytes));
+    if (sent.size == 0) return KJ_EXCEPTION(FAILED, "the packet is no query");
+    counters_.count_response(sent);
+    connections_.splice(connections_.end(), connections_, client);
+    ldns_write_uint16(response_.data(), static_cast<std::uint16_t>(sent.size));
+    auto bytes = kj::heapArray(response_.data(), length_prefix_bytes + sent.size);
+    auto written = client->stream->write(bytes.begin(), bytes.size());
+    return written.attach(kj::mv(bytes));
   }
 
-  void write(connection& c) {
-    const auto count = ::send(c.socket.get(), c.out.data(), c.out.size(), MSG_NOSIGNAL);
-    if (count < 0 && errno != EAGAIN && errno != EINTR) c.closed = true;
-    if (count <= 0) return;
-    c.out.erase(0, static_cast<std::size_t>(count));
-    c.last_active = now_;
-  }
-
-  int listener_;
-  dns_tcp_options options_;
-  std::shared_ptr<const dns::answer_table_holder> answers_;
+  const dns_tcp_options options_;
+  const dns::answer_table_holder& answers_;
   dns_counters counters_;
-  std::vector<std::uint8_t> response_;
+  std::array<std::uint8_t, length_prefix_bytes + dns::message_max> response_;
   std::uint32_t rotation_ = 0;
-  steady_time now_{};
+  kj::AsyncIoContext io_ = start_kj_event_loop();
+  kj::Timer& timer_ = io_.provider->getTimer();
+  /// First the closed connections, which admit() removes, then the others from the longest idle.
   std::list<connection> connections_;
-  std::vector<pollfd> poll_set_;
 };
 
 }  // namespace
@@ -151,9 +117,10 @@ result<std::unique_ptr<dns_server>> open_dns_tcp(
   auto per_socket = options;
   per_socket.connections_max = (options.connections_max + bound->size() - 1) / bound->size();
   for (auto& socket : *bound) {
-    auto responder = std::make_shared<tcp_responder>(socket.get(), per_socket, answers, *registry);
-    server->add(std::move(socket),
-                [responder, registry](std::stop_token stop) { responder->run(stop); });
+    const int listener = socket.get();
+    server->add(std::move(socket), [=](const std::stop_token& stop) {
+      tcp_responder{per_socket, *answers, *registry}.run(listener, stop);
+    });
   }
   return server;
 }

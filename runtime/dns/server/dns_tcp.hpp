@@ -6,8 +6,8 @@
 /// - At `connections_max`, the least recently active connection is closed to admit a new
 ///   connection.
 /// - A query may have at most 4 KiB.
-/// - The server stops reading from a client that has 64 KiB of unsent responses.
-/// - A connection is closed after `idle_timeout` without a complete query or a successful write.
+/// - The server reads a client's next query only after the socket has taken the previous response.
+/// - A connection is closed after `idle_timeout` in which no query was answered.
 
 #include <understudy/config.hpp>
 

@@ -117,6 +117,19 @@ TEST_F(DnsTcp, ClosesTheLongestIdleConnectionAtTheLimit) {
   }
 }
 
+TEST_F(DnsTcp, AClosedConnectionDoesNotCountTowardTheLimit) {
+  open({.connections_max = 2, .idle_timeout = 60s});
+  client idle{port()};
+  client closed{port()};
+  ASSERT_TRUE(closed.send({0xff, 0xff}));
+  ASSERT_TRUE(closed.closed_by_server());
+  client added{port()};
+  for (auto* each : {&added, &idle}) {
+    ASSERT_TRUE(each->send(query_));
+    EXPECT_EQ(each->read_rcode(), 0);
+  }
+}
+
 TEST_F(DnsTcp, IdleConnectionsDoNotLockOutNewClients) {
   open({.connections_max = 16, .idle_timeout = 60s});
   std::vector<std::unique_ptr<client>> silent;

@@ -3,6 +3,7 @@
 #include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -10,11 +11,31 @@ namespace understudy::detail {
 
 shared_function<void()> actor_scope::after(duration delay, task work) {
   if (is_closed()) return {};
-  return [this, stop = stop_.get_token(), id = timers_.add(delay, std::move(work))] {
+  constexpr std::chrono::years delay_max{100};  // Prevents an overflow.
+  const std::pair key{host_.now() + std::clamp<duration>(delay, {}, delay_max), ++last_id_};
+  timers_.emplace(key, std::move(work));
+  request_wake_up();
+  return [this, stop = stop_.get_token(), key] {
     if (stop.stop_requested()) return;
     if (running_actor != &stop_) throw std::logic_error{"only its own actor can cancel() a timer"};
-    timers_.cancel(id);
+    (void)timers_.extract(key);  // Unlike erase(), lets the captures' destructors cancel timers.
   };
+}
+
+/// The node's clock cannot cancel a timer, so an idle timeout that each request moves would leave
+/// an entry there for each request. The clock therefore gets only wake-ups that precede all pending
+/// ones. Each runs at most one timer, so that the host checks its lease in between.
+void actor_scope::request_wake_up() {
+  if (timers_.empty()) return;
+  const auto due = timers_.begin()->first.first;
+  if (!wake_ups_.empty() && *wake_ups_.begin() <= due) return;
+  wake_ups_.insert(due);
+  host_.after(due - host_.now(), [this, due] {
+    wake_ups_.erase(due);
+    if (!timers_.empty() && timers_.begin()->first.first <= due)
+      timers_.extract(timers_.begin()).mapped()();
+    request_wake_up();
+  });
 }
 
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,

@@ -8,7 +8,6 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/application/plain/timer_queue.hpp"
 #include "runtime/caf/child_actor.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
@@ -21,6 +20,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string_view>
 #include <vector>
@@ -70,6 +70,7 @@ class actor_scope {
   };
 
   bool is_closed() const { return stop_.stop_requested(); }
+  void request_wake_up();
   void finish_job(std::uint64_t id, const job_body& ended);
   call_outcome overloaded(const char* cause) const;
   void on_child_message(std::uint64_t id, caf::message& content);
@@ -80,7 +81,8 @@ class actor_scope {
   std::function<bool()> may_act_;
   std::stop_source stop_;
   std::optional<time_point> stopping_since_;
-  timer_queue timers_{host_};
+  std::map<std::pair<time_point, std::uint64_t>, task> timers_;  ///< By due time and id.
+  std::set<time_point> wake_ups_;  ///< The pending timers of the node's clock.
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
   std::map<std::uint64_t, child> children_;

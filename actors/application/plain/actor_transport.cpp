@@ -157,12 +157,7 @@ actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>();
-  // If the actor terminates first, a coroutine that awaits the call must be released.
-  std::shared_ptr<detail::call_state> guarded{state.get(),
-                                              [state](auto*) { state->drop_callback(); }};
-  outcome_handler callback = [guarded = std::move(guarded)](call_outcome&& result) {
-    guarded->complete(std::move(result));
-  };
+  outcome_handler callback = [state](call_outcome&& result) { state->complete(std::move(result)); };
   callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
   submit(std::move(request), std::move(callback));
   return state;

@@ -3,9 +3,6 @@
 
 #include "runtime/core/calls/call_transport.hpp"
 
-#include <coroutine>
-#include <memory>
-
 namespace understudy {
 
 /// The return type of a coroutine that awaits calls and jobs, and whose end nobody awaits. The

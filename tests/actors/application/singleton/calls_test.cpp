@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "runtime/node/telemetry/telemetry.hpp"
+#include "tests/support/outside_call.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,12 +19,17 @@ namespace {
 using namespace std::chrono_literals;
 using testing::HasSubstr;
 
+struct call_desk;
+
 /// What the instances of a `call_desk` share with the test.
 struct call_record {
   std::map<std::uint64_t, int> executions;  ///< By Take.request.
   bool fails_to_start = false;
   duration work{};  ///< The time that the handler of Take needs.
   std::vector<span> spans;
+  /// If set, replaces the handler of TakeLater.
+  std::function<void(call_desk&, responder<Ticket>)> take_later;
+  int jobs = 0;  ///< The jobs that have run.
 };
 
 struct call_desk : actor {
@@ -41,6 +47,7 @@ struct call_desk : actor {
   }
   void on(TakeLater::Reader take, responder<Ticket> response) {
     ++record->executions[take.getRequest()];
+    if (record->take_later) return record->take_later(*this, response);
     after(std::chrono::milliseconds{take.getAfterMillis()}, [response] { response.reply(); });
   }
   /// Drops the responder, unless a reply of some size is asked for.
@@ -55,6 +62,13 @@ struct call_desk : actor {
   }
   void on(Crash::Reader) { throw std::runtime_error{"crashed on purpose"}; }
 
+  void reply_from_job(const responder<Ticket>& response) {
+    run_job([&jobs = record->jobs] { ++jobs; }).then([response](const auto& job) {
+      job.done() ? response.reply() : response.reject(job.error_message());
+    });
+  }
+
+  using actor::after, actor::call, actor::run_job;
   call_record* record;
 };
 
@@ -97,6 +111,17 @@ class ActorCalls : public testing::TestWithParam<call_placement> {
     cluster.advance(100ms);
     EXPECT_EQ(record.executions[last_request], 1);
     return held;
+  }
+  outside_call connect(const std::string& user) {
+    return {cluster.node(home), "desk", GetParam().is_singleton ? "" : host, user, ++last_request};
+  }
+  template <class Request = Take>
+  call_result<Ticket> send(const outside_call& from, std::chrono::milliseconds timeout = {}) {
+    return from.send<Request, Ticket>([&](auto request) { request.setRequest(from.id); },
+                                      {.timeout = timeout});
+  }
+  static auto count(const std::vector<call_result<Ticket>>& calls, outcome_kind kind) {
+    return std::ranges::count_if(calls, [&](const auto& each) { return each.outcome() == kind; });
   }
   bool ends_as_unknown(const call_result<Ticket>& call, duration limit) {
     return cluster.advance_until([&] { return call.completed(); }, limit) &&
@@ -329,6 +354,161 @@ TEST(ActorCallsWithoutAPause, FailASimulationWithAdvice) {
   EXPECT_THAT(
       [&] { (void)cluster.client_at("a").call<Take>(ref<restless_caller>{"a"}).wait(); },
       testing::ThrowsMessage<simulation_failure>(HasSubstr("call each other without a pause")));
+}
+
+// -- Overload
+
+TEST_P(ActorCalls, OfOneUserDoNotWaitBehindTheFloodOfAnother) {
+  record.work = 5ms;
+  std::vector<call_result<Ticket>> flood;
+  for (int i = 0; i < 400; ++i) flood.push_back(send(connect("mallory"), 1s));
+  const auto other = send(connect("ann"));
+  ASSERT_TRUE(cluster.advance_until([&] { return other.done(); }, 5s));
+  EXPECT_LT(record.executions.size(), 10u);
+  cluster.advance(3s);
+  EXPECT_GT(count(flood, outcome_kind::done), 100);
+  EXPECT_EQ(count(flood, outcome_kind::done) + count(flood, outcome_kind::rejected), 400);
+  EXPECT_EQ(count(flood, outcome_kind::done) + 1, std::ssize(record.executions));
+}
+
+TEST_P(ActorCalls, RunForAClientThatHasLeftOnlyIfTheNodeKeepsUp) {
+  record.work = 5ms;
+  for (int i = 0; i < 400; ++i) {
+    const auto from = connect("mallory");
+    send(from, 60s);
+    from.disconnect();
+  }
+  cluster.advance(5s);
+  EXPECT_GT(record.executions.size(), 0u);
+  EXPECT_LT(record.executions.size(), 100u);
+}
+
+TEST_P(ActorCalls, DoNotReachTheNextInstanceAfterTheirClientHasLeft) {
+  record.fails_to_start = true;
+  (void)client().call<Crash>(desk).wait();
+  const auto from = connect("ann");
+  const auto call = send(from, 60s);
+  from.disconnect();
+  cluster.advance(1s);
+  record.fails_to_start = false;
+  cluster.advance(10s);
+  EXPECT_TRUE(call.rejected());
+  EXPECT_TRUE(record.executions.empty());
+}
+
+TEST_P(ActorCalls, ThatAreQueuedWhenTheActorCrashesReachTheNextInstance) {
+  record.work = 5ms;
+  record.take_later = [](auto&, auto) { throw std::runtime_error{"crashed on purpose"}; };
+  std::vector<call_result<Ticket>> calls;
+  for (int i = 0; i < 50; ++i) calls.push_back(send(connect("ann")));
+  send<TakeLater>(connect("mallory"));
+  cluster.advance(3s);
+  EXPECT_EQ(count(calls, outcome_kind::done), 50);
+}
+
+TEST_P(ActorCalls, OfActorsDoNotHoldUpTheQueueOfOutsideCalls) {
+  record.work = 5ms;
+  std::vector<call_result<Ticket>> outside;
+  for (int i = 0; i < 5; ++i) outside.push_back(send(connect("ann")));
+  for (int i = 0; i < 200; ++i) take();
+  ASSERT_TRUE(cluster.advance_until([&] { return count(outside, outcome_kind::done) == 5; }, 5s));
+  EXPECT_LT(record.executions.size(), 20u);
+}
+
+TEST_P(ActorCalls, UseHalfOfAnOverloadedWorkersCapacityAndAreOtherwiseRejected) {
+  record.take_later = &call_desk::reply_from_job;
+  for (const duration length : {500ms, 3000ms}) {
+    cluster.world().set_job_duration(length);
+    record.jobs = 0;
+    std::vector<call_result<Ticket>> calls;
+    for (int i = 0; i < 180; ++i) {
+      calls.push_back(take_after({}, 5s));
+      cluster.advance(length / 6);  // Four jobs run at a time.
+    }
+    cluster.advance(5s);
+    EXPECT_GE(record.jobs, 60);
+    EXPECT_EQ(count(calls, outcome_kind::done), record.jobs);
+    EXPECT_EQ(count(calls, outcome_kind::rejected), 180 - record.jobs);
+  }
+}
+
+TEST_P(ActorCalls, TakeOnlyTheJobsAlongThatTheyStillNeed) {
+  using response = responder<Ticket>;
+  const auto from_job = [](call_desk& self, response to) { self.reply_from_job(to); };
+  const auto from_callback = [&](call_desk& self, response to) {
+    self.call<Take>(desk).then([&self, to](const auto&) { self.reply_from_job(to); });
+  };
+  const auto from_coroutine = [&](call_desk& self, response to) -> coroutine {
+    co_await self.call<Take>(desk);
+    self.reply_from_job(to);
+  };
+  const auto from_timer = [](call_desk& self, response to) {
+    self.after(1ms, [&self, to] { self.reply_from_job(to); });
+  };
+  const auto before_reply = [](call_desk& self, response to) {
+    self.reply_from_job(to);
+    to.reply();
+  };
+  const auto before_rejection = [](call_desk& self, response to) {
+    self.reply_from_job(to);
+    to.reject("no");
+  };
+  const auto after_rejection = [](call_desk& self, response to) {
+    to.reject("no");
+    self.reply_from_job(to);
+  };
+  const std::pair<decltype(record.take_later), int> cases[] = {
+      {from_job, 0},     {from_callback, 0},    {from_coroutine, 0}, {from_timer, 1},
+      {before_reply, 1}, {before_rejection, 0}, {after_rejection, 1}};
+  cluster.world().set_job_duration(1s);
+  for (const auto& each : cases)
+    for (const bool disconnects : {false, true}) {
+      record.jobs = 0;
+      record.take_later = from_job;
+      for (unsigned i = 0; i < call_desk::concurrency; ++i) take_after({}, 5s);
+      cluster.advance(100ms);
+      record.take_later = each.first;
+      const auto from = connect("ann");
+      const auto call = send<TakeLater>(from, disconnects ? 60s : 800ms);
+      if (disconnects) from.disconnect();
+      cluster.advance(2500ms);
+      EXPECT_EQ(record.jobs - 4, each.second) << &each - cases << " " << disconnects;
+      EXPECT_TRUE(each.second == 1 || call.rejected()) << &each - cases << " " << disconnects;
+    }
+}
+
+TEST_P(ActorCalls, StartNoJobAfterTheirTimeoutEvenInAFreeSlot) {
+  cluster.world().set_job_duration(1s);
+  record.take_later = [](call_desk& self, responder<Ticket> to) {
+    self.run_job([] {}).then([&self, to](const auto&) { self.reply_from_job(to); });
+  };
+  take_after({}, 500ms);
+  cluster.advance(3s);
+  EXPECT_EQ(record.jobs, 0);
+}
+
+TEST_P(ActorCalls, FreeTheirBodyAlthoughTheResponderIsKept) {
+  if (!GetParam().is_local) return;
+  auto body = std::make_shared<capnp::MallocMessageBuilder>();
+  body->initRoot<TakeLater>().setAfterMillis(100'000);
+  const std::weak_ptr watched = body;
+  connect("ann").post_to_gateway(
+      execute_batch{{{capnp::typeId<TakeLater>(), std::move(body), [](auto) {}}}, "desk"});
+  cluster.advance(6s);
+  EXPECT_EQ(record.executions[0], 1);
+  EXPECT_TRUE(watched.expired());
+}
+
+TEST_P(ActorCalls, AreRarelyDelayedByABadRequestEveryFiveSeconds) {
+  int slow_count = 0;
+  for (int i = 0; i < 1200; ++i) {
+    if (i % 100 == 0) (void)client().call<Crash>(desk);
+    take().then([&, sent_at = cluster.now()](auto) { slow_count += cluster.now() - sent_at > 1s; });
+    cluster.advance(50ms);
+  }
+  EXPECT_THAT(cluster.world().timeline().text(), HasSubstr(" attempt=3 ")) << "the failures count";
+  cluster.advance(6s);
+  EXPECT_LT(slow_count, 120);
 }
 
 // -- Metrics and traces

@@ -1,0 +1,44 @@
+#pragma once
+/// Calls a plain actor in a simulation as the HTTP server does for a client outside the cluster.
+
+#include <understudy/caller.hpp>
+
+#include "actors/client/gateway.hpp"
+#include "runtime/simulation/sim_node.hpp"
+
+namespace understudy::test {
+
+/// One connection of the user `user` to the node `entry`.
+struct outside_call {
+  sim::node& entry;
+  std::string actor;
+  std::string host;  ///< The node of an actor that runs on each node.
+  std::string user;
+  std::uint64_t id;  ///< Unique among the connections to `entry`, and not 0.
+
+  template <class Request, class Reply, class Fill>
+  call_result<Reply> send(Fill fill, const submit_options& options = {}) const {
+    const auto state = std::make_shared<detail::call_state>();
+    // The node may end before its actor proxy has taken the call.
+    const std::shared_ptr<detail::call_state> open{
+        state.get(), [state](auto*) { state->complete({outcome_kind::unknown}); }};
+    execute_request request{.type = capnp::typeId<Request>(),
+                            .body = std::make_shared<capnp::MallocMessageBuilder>(16),
+                            .callback = [open](call_outcome ended) { open->complete(ended); },
+                            .options = options,
+                            .flow = {.user = request_flow::user_of(user), .caller = id},
+                            .node = host};
+    fill(request.body->initRoot<Request>());
+    post_to_gateway(execute_batch{{std::move(request)}, actor});
+    return call_result<Reply>{state};
+  }
+  void disconnect() const { post_to_gateway(cancel_call{id}); }
+
+  template <class Message>
+  void post_to_gateway(Message message) const {
+    if (!entry.running()) return;
+    entry.call([&] { post(entry.context()->registry->find(gateway_key(actor)), message); });
+  }
+};
+
+}  // namespace understudy::test

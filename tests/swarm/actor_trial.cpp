@@ -1,8 +1,10 @@
 #include "tests/swarm/actor_trial.hpp"
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
+#include "tests/support/outside_call.hpp"
 
 #include <fmt/ranges.h>
 
@@ -98,25 +100,37 @@ void actor_trial::send_random_chore() {
   const auto length = is_long ? random_.between(usual, 2 * usual) : random_.between(0s, slack());
   const auto timeout =
       is_long ? 3 * usual : one_of<duration>(random_, {{}, {}, slack(), usual / 2});
-  send(from, host, act, length, timeout);
+  std::optional<outsider> outside;
+  if (plan_.has_outside_calls && random_.bernoulli(0.5))
+    outside = {one_of(random_, names{"ann", "bob"}), random_.bernoulli(0.3)};
+  send(from, host, act, length, timeout, outside);
 }
 
 std::uint64_t actor_trial::send(const std::string& from, const std::string& host, Chore::Act act,
-                                duration length, duration timeout) {
+                                duration length, duration timeout,
+                                const std::optional<outsider>& outside) {
   const auto id = sent_->size();
   const auto fill = [&](Chore::Builder out) {
     out.setId(id);
     out.setAct(act);
     out.setMillis(static_cast<std::uint32_t>(length / 1ms));
+    out.setIsSlow(outside && outside->is_slow);
   };
   const submit_options options{.timeout = std::chrono::milliseconds{timeout / 1ms}};
   const auto start = world().now();
   const auto deadline =
       start + (timeout > 0s ? timeout : world().node(from).context()->timing.request_timeout);
   auto& client = cluster_.client(from);
-  const auto result = host.empty() ? client.call<Chore>(ref<chief>{}, fill, options)
-                                   : client.call<Chore>(ref<worker>{host}, fill, options);
-  sent_->push_back({host.empty() ? "chief" : "worker", act, start, deadline, is_calm_, result});
+  const test::outside_call connection{world().node(from), host.empty() ? "chief" : "worker", host,
+                                      outside ? outside->user : "", id + 1};
+  const auto result = outside        ? connection.send<Chore, Total>(fill, options)
+                      : host.empty() ? client.call<Chore>(ref<chief>{}, fill, options)
+                                     : client.call<Chore>(ref<worker>{host}, fill, options);
+  sent_->push_back({connection.actor, act, start, deadline, is_calm_, result});
+  if (outside && outside->disconnects) {
+    connection.disconnect();
+    sent_->back().left_at = std::min(deadline, start + wait_after_disconnect);
+  }
   result.then([weak = std::weak_ptr{sent_}, id, &sim = world()](const auto&) {
     if (const auto sent = weak.lock()) (*sent)[id].ended_at = sim.now();
   });
@@ -298,6 +312,10 @@ std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chor
                ? "a call does not wait for the next instance"
                : "";
   }
+  if (trace.started_at > sent.left_at + slack())
+    return "a handler starts for a caller that has left";
+  if (trace.job_started_at > sent.left_at + slack())
+    return "a job starts for a caller that has left";
   const auto gone_at = ledger_.lives[trace.executors.front()].ended_at.value_or(duration::max());
   const auto known_at = trace.answered_at.value_or(gone_at);
   if (ended_at - slack() > known_at) return "a call waits although its outcome is known";
@@ -322,6 +340,13 @@ bool actor_trial::finish(duration limit) {
     if (drill == "calls") {
       schedule_work(storm_length_ / 2, plan_.calls / 2);
       world().run_for(storm_length_ * 3 / 4);
+    } else if (drill.ends_with("overloaded")) {
+      // With a low `requests_max`, the callers' nodes keep the load from the chief.
+      const bool takes_load = cluster_.config().find_singleton("chief")->requests_max >=
+                              singleton_config{}.requests_max;
+      const auto host = actor == "chief" && takes_load ? "" : one_of(random_, cluster_.members());
+      drill_busy_jobs(host);
+      drill_flood(host);
     } else if (drill.ends_with("lost")) {
       drill_lost_node(actor, limit);
     } else {
@@ -406,6 +431,64 @@ void actor_trial::drill_crash_loop(const std::string& actor, bool is_everywhere)
   const auto is_back = [&] { return running(actor, actor == "chief" ? "" : host) != nullptr; };
   if (!world().run_until(is_back, actor_restarts.backoff_max + slack()))
     require_of_actors("an actor is not back within the longest backoff after the cure");
+}
+
+/// Asks the worker on `host`, or the chief, for 1.5 times as many jobs as it can run.
+void actor_trial::drill_busy_jobs(const std::string& host) {
+  const duration timeout = cluster_.config().timing.request_timeout;
+  const auto is_idle = [&] {
+    const auto* life = running(host.empty() ? "chief" : "worker", host);
+    return life != nullptr && life->job_count == 0;
+  };
+  world().run_for(2 * timeout);  // The longest job of an earlier object.
+  if (!world().run_until(is_idle, 2 * timeout * worker::queued_jobs_max))
+    require_of_actors("a job has no outcome");
+  const auto length = random_.between(timeout / 20, timeout / 4);
+  const auto capacity = static_cast<int>(4 * timeout / length * worker::concurrency);
+  std::vector<std::uint64_t> ids;
+  for (int i = 0; i < capacity * 3 / 2; ++i) {
+    const auto from = one_of(random_, cluster_.members());
+    const auto outside = random_.bernoulli(0.5) ? std::optional{outsider{"ann"}} : std::nullopt;
+    ids.push_back(send(from, host, Chore::Act::REPLY_FROM_JOB, length, timeout, outside));
+    if (i == capacity)  // Only the first of these jobs may be dropped.
+      for (const auto act : {Chore::Act::REPLY_FROM_COROUTINE, Chore::Act::JOB_FROM_TIMER,
+                             Chore::Act::JOB_AFTER_REPLY})
+        send(from, host, act, {}, timeout, outsider{"bob", /*disconnects=*/true});
+    world().run_for(length / worker::concurrency * 2 / 3);
+  }
+  world().run_for(timeout + slack());
+  int served = 0;
+  for (const auto id : ids) {
+    // The actor also replies if the chore's job is rejected.
+    if (!(*sent_)[id].result.done())
+      require_of_actors("an overloaded actor neither serves nor rejects a call\n  " +
+                        (*sent_)[id].result.error_message());
+    served += ledger_.chores[id].job_started_at.has_value();
+  }
+  if (served < capacity / 2)
+    require_of_actors(fmt::format("an overloaded actor serves {} of {} calls", served, capacity));
+}
+
+/// One user floods the worker on `host`, or the chief, and abandons every second call.
+void actor_trial::drill_flood(const std::string& host) {
+  const duration timeout = cluster_.config().timing.request_timeout;
+  const auto from = one_of(random_, cluster_.members());
+  const auto count =
+      static_cast<std::uint64_t>(2 * (wait_after_disconnect + slack()) / slow_chore_time);
+  for (std::uint64_t i = 0; i < count; ++i)
+    send(from, host, Chore::Act::REPLY, {}, 3 * timeout,
+         outsider{"mallory", i % 2 == 1, /*is_slow=*/true});
+  const auto other = send(from, host, Chore::Act::REPLY, {}, timeout, outsider{"ann"});
+  const auto& sent = (*sent_)[other];
+  (void)world().run_until([&] { return sent.ended_at.has_value(); }, timeout + slack());
+  std::uint64_t ahead = 0;
+  for (auto id = other - count; id < other; ++id)
+    if (const auto& each = ledger_.chores[id]; !each.executors.empty())
+      ahead += each.started_at < ledger_.chores[other].started_at;
+  if (!sent.result.done() || ahead >= count / 2)
+    require_of_actors(fmt::format(
+        "one user's call waits behind the flood of another\n  {} of {} calls ran first: {}", ahead,
+        count, sent.result.error_message()));
 }
 
 /// Kills a node whose actor owes a reply.

@@ -33,6 +33,13 @@ class actor_trial {
     bool is_calm = false;
     call_result<Total> result;
     std::optional<duration> ended_at = {};
+    duration left_at = deadline;  ///< The time from which no work may start for the call.
+  };
+  /// The sender of a chore, if that is a client outside the cluster.
+  struct outsider {
+    std::string user;
+    bool disconnects = false;
+    bool is_slow = false;
   };
   /// The last time at which a node's event loop could not run.
   struct disturbance {
@@ -46,7 +53,8 @@ class actor_trial {
   void send_random_chore();
   /// Calls the worker on `host`, or the chief if `host` is empty. Returns the id of the chore.
   std::uint64_t send(const std::string& from, const std::string& host, Chore::Act act,
-                     duration length, duration timeout);
+                     duration length, duration timeout,
+                     const std::optional<outsider>& outside = {});
   void break_start(const std::string& actor, const names& hosts, duration length);
   // Checks under all faults
   void track_disturbances();
@@ -63,6 +71,8 @@ class actor_trial {
   std::string find_unsettled_actor();
   std::string find_misplaced_chief();
   void drill_crash_loop(const std::string& actor, bool is_everywhere);
+  void drill_busy_jobs(const std::string& host);
+  void drill_flood(const std::string& host);
   void drill_lost_node(const std::string& actor, duration limit);
 
   /// Returns the running object of `actor` on `host`, or on any node if `host` is empty, or null.

@@ -62,7 +62,11 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   const auto id = chore.getId();
   const auto act = chore.getAct();
   const std::chrono::milliseconds length{chore.getMillis()};
-  if (life() != nullptr) ledger_->chores[id].executors.push_back(*index_);
+  if (life() != nullptr) {
+    ledger_->chores[id].executors.push_back(*index_);
+    ledger_->chores[id].started_at = ledger_->world->now();
+  }
+  if (chore.getIsSlow()) simulate_work(slow_chore_time);
   idle_timeout_.cancel();
   idle_timeout_ = after(length, [this, number = ++chore_count_] {
     if (number != chore_count_) ledger_->violation = "a cancelled timer runs";
@@ -77,12 +81,12 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   const auto idle = [&] {
     return call<Idle>(ref<clerk>{node().name}, [&](auto out) { out.setMillis(chore.getMillis()); });
   };
-  if (act >= Chore::Act::REPLY_FROM_COROUTINE) {
+  if (act >= Chore::Act::REPLY_FROM_COROUTINE && act <= Chore::Act::THROW_IN_COROUTINE) {
     const auto check_alive = while_alive("a coroutine", [] {});
     const auto at_end = kj::defer(while_alive("a coroutine's destructor", [] {}));
     co_await idle();
     check_alive();
-    co_await start_job({}, false);
+    co_await start_job(id, {}, false);
     check_alive();
     if (chore.getId() != id) ledger_->violation = "the request of a coroutine has changed";
   }
@@ -100,8 +104,18 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
     case Chore::Act::THROW_IN_TIMER: after(length, while_alive("a timer", finish)); break;
     case Chore::Act::REPLY_FROM_JOB:
     case Chore::Act::THROW_IN_JOB:
-      start_job(length, act == Chore::Act::THROW_IN_JOB)
+      start_job(id, length, act == Chore::Act::THROW_IN_JOB)
           .then(while_alive("a job's callback", [finish](const auto&) { finish(); }));
+      break;
+    case Chore::Act::JOB_FROM_TIMER:
+      after({}, [this, length, finish] {
+        start_job(std::nullopt, length, false);
+        after({}, finish);
+      });
+      break;
+    case Chore::Act::JOB_AFTER_REPLY:
+      finish();
+      start_job(std::nullopt, length, false);
       break;
     case Chore::Act::REPLY_FROM_CALL:
     case Chore::Act::THROW_IN_CALL:
@@ -113,11 +127,22 @@ void chore_actor::record_answer(std::uint64_t id) {
   if (life() != nullptr) ledger_->chores[id].answered_at = ledger_->world->now();
 }
 
-job_result<std::monostate> chore_actor::start_job(duration length, bool throws) {
-  return run_job([length, throws] {
+job_result<std::monostate> chore_actor::start_job(std::optional<std::uint64_t> chore,
+                                                  duration length, bool throws) {
+  auto* ledger = life() != nullptr ? ledger_ : nullptr;
+  const auto job = run_job([ledger, chore, length, throws] {
+    if (ledger != nullptr && ledger->world != nullptr && chore)
+      ledger->chores[*chore].job_started_at = ledger->world->now();
     simulate_work(length);
     if (throws) throw_as_planned();
   });
+  if (ledger == nullptr) return job;
+  const bool must_run = life()->job_count++ < concurrency + queued_jobs_max && !chore;
+  job.then([this, must_run](const auto& ended) {
+    if (life() != nullptr) --life()->job_count;
+    if (must_run && !ended.done()) ledger_->violation = "a job that needs no caller is rejected";
+  });
+  return job;
 }
 
 void clerk::start() {

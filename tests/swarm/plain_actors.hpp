@@ -21,6 +21,8 @@ namespace understudy::swarm {
 /// The text of every exception of these actors.
 inline constexpr const char* planned_exception = "failing on purpose";
 
+inline constexpr duration slow_chore_time = std::chrono::milliseconds{5};
+
 /// One object of a plain actor.
 struct actor_life {
   std::string actor;
@@ -34,6 +36,7 @@ struct actor_life {
   /// True if the object has ended or was stopped with its process, or after a fault that the
   /// cluster answers by moving singletons.
   bool has_outside_cause = false;
+  unsigned job_count = 0;                ///< The jobs that have no outcome yet.
   std::set<std::string> reachable = {};  ///< Only for a clerk: the last set of watch_nodes().
 };
 
@@ -42,6 +45,8 @@ struct chore_trace {
   std::vector<std::size_t> executors;  ///< Indexes into actor_ledger::lives.
   /// When the executor has replied, rejected the chore, or dropped its responder.
   std::optional<duration> answered_at;
+  duration started_at{};
+  std::optional<duration> job_started_at;  ///< Only for a job that belongs to the request.
 };
 
 struct actor_ledger {
@@ -92,7 +97,9 @@ class chore_actor : public recorded_actor {
 
  private:
   void record_answer(std::uint64_t id);
-  job_result<std::monostate> start_job(duration length, bool throws);
+  /// Starts a job on behalf of the open request `chore`, or one that must run in any case.
+  job_result<std::monostate> start_job(std::optional<std::uint64_t> chore, duration length,
+                                       bool throws);
 
   timer_handle idle_timeout_;  ///< Each chore replaces it.
   std::uint64_t chore_count_ = 0;

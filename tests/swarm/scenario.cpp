@@ -155,14 +155,16 @@ actor_plan draw_actor_plan(choices& draw) {
   actor_plan plan{.calls = draw.pick("chores", 40, {0, 10, 200}),
                   .acts = {},
                   .has_long_timeouts = draw.on("long_timeouts"),
+                  .has_outside_calls = draw.on("outside_calls"),
                   .crashes = draw.pick("actor_crashes", 0, {1, 3, 12}),
                   .broken_starts = draw.pick("broken_starts", 0, {1, 3}, 0.4),
                   .drills = {}};
   for (const auto each : capnp::Schema::from<Chore::Act>().getEnumerants())
     if (draw.on(std::string{"chore."} + each.getProto().getName().cStr()))
       plan.acts.push_back(static_cast<Chore::Act>(each.getOrdinal()));
-  for (const std::string each : {"calls", "worker_fails", "chief_fails", "chief_fails_everywhere",
-                                 "worker_lost", "chief_lost"})
+  for (const std::string each :
+       {"calls", "worker_fails", "chief_fails", "chief_fails_everywhere", "worker_lost",
+        "chief_lost", "worker_overloaded", "chief_overloaded"})
     if (draw.on("drill." + each, each == "calls" ? 0.6 : 0.2)) plan.drills.push_back(each);
   return plan;
 }
@@ -170,10 +172,10 @@ actor_plan draw_actor_plan(choices& draw) {
 std::string describe_actors(const actor_plan& plan) {
   names acts;
   for (const auto each : plan.acts) acts.emplace_back(kj::str(each).cStr());
-  return fmt::format("{} chores{}: {}; {} crashes of actors, {} broken starts; drills: {}\n",
+  return fmt::format("{} chores{}{}: {}; {} crashes of actors, {} broken starts; drills: {}\n",
                      plan.calls, plan.has_long_timeouts ? " with long timeouts" : "",
-                     fmt::join(acts, ", "), plan.crashes, plan.broken_starts,
-                     fmt::join(plan.drills, ", "));
+                     plan.has_outside_calls ? ", also from outside" : "", fmt::join(acts, ", "),
+                     plan.crashes, plan.broken_starts, fmt::join(plan.drills, ", "));
 }
 
 }  // namespace

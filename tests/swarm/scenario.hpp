@@ -40,8 +40,9 @@ struct actor_plan {
   int calls = 0;
   std::vector<Chore::Act> acts;
   bool has_long_timeouts = false;
-  int crashes = 0;        ///< The number of faults of the kind `crash_actor`.
-  int broken_starts = 0;  ///< The number of periods in which start() throws.
+  bool has_outside_calls = false;  ///< True if some chores come from clients outside the cluster.
+  int crashes = 0;                 ///< The number of faults of the kind `crash_actor`.
+  int broken_starts = 0;           ///< The number of periods in which start() throws.
   names drills;
 };
 

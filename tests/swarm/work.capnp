@@ -68,6 +68,7 @@ struct Chore {
   id @0 :UInt64;
   act @1 :Act;
   millis @2 :UInt32;  # The delay of a timer, or the length of a job.
+  isSlow @3 :Bool;    # The handler takes slow_chore_time.
 
   enum Act {
     reply @0;
@@ -83,6 +84,8 @@ struct Chore {
     replyFromCoroutine @10;
     rejectInCoroutine @11;
     throwInCoroutine @12;
+    jobFromTimer @13;
+    jobAfterReply @14;
   }
 }
 struct Idle { millis @0 :UInt32; }

@@ -47,6 +47,7 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   add_key("weight", "The node's relative share of the replicas (default: 1)");
   add_key("priority", "The node's preference in elections, 1 to 100 (default: 1)");
   add_key("memory_max", "The node's memory limit, such as 2GiB");
+  add_key("threads", "The number of threads for CAF actors (default: the cores)");
   add_key("http_threads", "The number of threads that serve --admin (default: by the cores)");
   add_key("interface", "The network interface for virtual addresses");
   add_key("audit_file", "The file for the audit lines (default: the standard output)");

@@ -4,9 +4,13 @@
 #include "runtime/caf/post.hpp"
 
 #include <caf/actor_system_config.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/io/middleman.hpp>
 #include <caf/io/network/multiplexer.hpp>
 
+#include <algorithm>
+#include <latch>
+#include <unistd.h>
 #include <utility>
 
 #if UNDERSTUDY_CAF_1
@@ -23,7 +27,7 @@ namespace understudy {
 
 namespace {
 
-std::unique_ptr<caf::actor_system_config> loop_config() {
+std::unique_ptr<caf::actor_system_config> loop_config(unsigned workers) {
   register_caf_types();
   auto config = std::make_unique<caf::actor_system_config>();
   config->load<caf::io::middleman>();
@@ -34,9 +38,8 @@ std::unique_ptr<caf::actor_system_config> loop_config() {
   const std::string prefix;
   config->set("scheduler.policy", caf::atom("sharing"));
 #endif
-  // The node's actors run on the event loop, so one scheduler thread suffices for CAF's internal
-  // actors. The work-sharing policy avoids the polling that work stealing requires.
-  config->set(prefix + "scheduler.max-threads", 1);
+  // With work sharing, an idle worker sleeps. With work stealing, it would poll.
+  config->set(prefix + "scheduler.max-threads", std::max(static_cast<int>(workers), 1));
   config->set(prefix + "middleman.workers", 0);
   // Limit the messages per resume, so that an actor that sends messages to itself cannot starve the
   // sockets.
@@ -120,7 +123,16 @@ void call_on_loop(actor_loop& loop, std::function<void()> f) {
   static_cast<caf::io::network::multiplexer&>(loop).post(std::move(f));
 }
 
-loop_system::loop_system() : config_(loop_config()), actors_(make_loop_actors(*config_)) {}
+loop_system::loop_system(unsigned workers)
+    : config_(loop_config(workers)), actors_(make_loop_actors(*config_)) {
+  // A thread can change only its own nice value. Each of these actors occupies another worker.
+  const auto all_running = std::make_shared<std::latch>(workers);
+  for (unsigned i = 0; i < workers; ++i)
+    actors_->spawn([all_running] {
+      [[maybe_unused]] const int niceness = ::nice(10);
+      all_running->arrive_and_wait();
+    });
+}
 
 loop_system::~loop_system() = default;
 

@@ -29,7 +29,10 @@ void post_after_poll(actor_loop& loop, caf::actor to, task msg);
 /// An actor system with an I/O event loop. The destructor waits until all actors have terminated.
 class loop_system {
  public:
-  loop_system();
+  /// Gives CAF's scheduler `workers` threads for the application's CAF actors. They have the low
+  /// CPU priority of jobs, so that they cannot delay the event loop or the storage. With 0, the
+  /// scheduler has one thread, for CAF's internal actors.
+  explicit loop_system(unsigned workers);
   ~loop_system();
   loop_system(const loop_system&) = delete;
   loop_system& operator=(const loop_system&) = delete;

@@ -236,7 +236,8 @@ std::string read_domain(const toml_reader& from, const char* key) {
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
-  std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight", "http_threads"};
+  std::vector<std::string> keys{"priority", "memory_max", "zone",        "host",
+                                "weight",   "threads",    "http_threads"};
   if (out.is_received || uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
@@ -250,6 +251,7 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     node.zone = read_domain(from, "zone");
     node.host = read_domain(from, "host");
     node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
+    node.threads = static_cast<unsigned>(from.integer_or("threads", 1, 1024, 0));
     node.http_threads = static_cast<unsigned>(from.integer_or("http_threads", 1, 64, 0));
     if (node.http_threads != 0 && node.admin.port == 0)
       from.fail("http_threads", "the node serves no HTTP; add the key admin, or remove this key");

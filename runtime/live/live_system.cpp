@@ -8,7 +8,7 @@
 
 namespace understudy {
 
-live_system::live_system(bool owns_process) {
+live_system::live_system(bool owns_process, unsigned workers) : loop_system(workers) {
   if (!owns_process) return;
   retain_freed_memory(true);
   raise_descriptor_limit();

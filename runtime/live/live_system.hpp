@@ -11,8 +11,8 @@ class live_system : public loop_system {
  public:
   /// Starts the event loop, raises the limit of open files as far as permitted, and ignores
   /// SIGPIPE. Otherwise a handler that prints to a closed pipe would terminate the process.
-  /// Without `owns_process`, only starts the event loop.
-  explicit live_system(bool owns_process = true);
+  /// Without `owns_process`, only starts the event loop. See loop_system for `workers`.
+  explicit live_system(bool owns_process = true, unsigned workers = 0);
 };
 
 }  // namespace understudy

@@ -32,6 +32,8 @@ class node_assembly {
   virtual std::shared_ptr<admin_api> make_api(const node_ptr& node) = 0;
   /// Returns the number of threads that serve the admin address.
   virtual unsigned http_threads() const { return 1; }
+  /// Returns the number of workers that the node adds to CAF's scheduler. Called first.
+  virtual unsigned threads() const { return 0; }
 };
 
 using assembly_factory = std::function<std::unique_ptr<node_assembly>(const node_config&)>;

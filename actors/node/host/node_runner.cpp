@@ -26,6 +26,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <cmath>
 #include <deque>
 #include <filesystem>
 #include <map>
@@ -107,6 +108,16 @@ class app_assembly final : public node_assembly {
   }
 
   unsigned http_threads() const override { return http_threads_of(local_); }
+
+  unsigned threads() const override {
+    const auto needs_workers = [](const app_actor& each) {
+      return each.receiver && each.receiver->is_caf_actor;
+    };
+    if (local_.threads != 0 || std::ranges::none_of(application_.actors, needs_workers))
+      return local_.threads;
+    return static_cast<unsigned>(
+        std::ceil(cores_ / static_cast<double>(sharing_nodes() * options_.processes)));
+  }
 
  private:
   /// Returns the number of nodes that share the cgroup of this process, apart from `--processes`.
@@ -237,12 +248,15 @@ void prepare_new_start(const node_context& node, const cluster_config& started) 
 /// Starts the nodes of this process and runs until all nodes have exited.
 class node_runner {
  public:
-  node_runner(node_owner& owner, const assembly_factory& assemble, const cluster_config& config,
-              const run_options& options)
-      : assemble_(assemble), config_(config), options_(options), shutdown_(owner) {}
+  node_runner(node_owner& owner, const cluster_config& config, const run_options& options,
+              unsigned threads)
+      : config_(config),
+        options_(options),
+        shutdown_(owner),
+        system_(!options.embedding, threads) {}
 
   /// Opens the resources of `node`. Returns false if the owner has cancelled the start.
-  result<bool> prepare(const node_config& node);
+  result<bool> prepare(const node_config& node, std::unique_ptr<node_assembly> assembly);
   int run();
 
  private:
@@ -250,19 +264,19 @@ class node_runner {
   bool all_up();
   bool awaits_auto_init(const node_context& node) const;
 
-  const assembly_factory& assemble_;
   const cluster_config& config_;
   const run_options& options_;
   shutdown_coordinator shutdown_;
-  live_system system_{!options_.embedding};
+  live_system system_;
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
   const std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
 };
 
-result<bool> node_runner::prepare(const node_config& node) {
+result<bool> node_runner::prepare(const node_config& node,
+                                  std::unique_ptr<node_assembly> assembly) {
   running_node n;
-  n.assembly = assemble_(node);
+  n.assembly = std::move(assembly);
   live_node_options options;
   options.style = {options_.log.json, options_.log.level, node.name, options_.log.on_line};
   if (options_.embedding) options.on_stall = options_.embedding->on_stall;
@@ -345,10 +359,14 @@ bool node_runner::awaits_auto_init(const node_context& node) const {
 
 result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
                             const cluster_config& config, const run_options& options) {
-  node_runner runner{owner, assemble, config, options};
-  for (const auto& node : config.nodes) {
-    if (!options.node.empty() && node.name != options.node) continue;
-    const auto prepared = runner.prepare(node);
+  std::vector<std::pair<const node_config&, std::unique_ptr<node_assembly>>> own;
+  unsigned threads = 0;
+  for (const auto& node : config.nodes)
+    if (options.node.empty() || node.name == options.node)
+      threads += own.emplace_back(node, assemble(node)).second->threads();
+  node_runner runner{owner, config, options, threads};
+  for (auto& [node, assembly] : own) {
+    const auto prepared = runner.prepare(node, std::move(assembly));
     if (!prepared)
       return failure{prepared.error().code, "node " + node.name + ": " + prepared.error().text};
     if (!*prepared) return exit_ok;

@@ -79,6 +79,7 @@ struct receiver_info {
   bool public_state = false;
   bool tolerates_repeats = false;
   bool is_singleton = false;  ///< True for a plain actor that runs on one node of the cluster.
+  bool is_caf_actor = false;  ///< True for a plain actor that runs an ordinary CAF actor.
   /// True if the program contains a send() or timer() that involves this entity type.
   bool uses_messages = false;
   const state_usage* usage = nullptr;  ///< Set for an entity type.

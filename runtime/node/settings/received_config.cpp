@@ -20,7 +20,7 @@ toml::table own_node_table(const own_settings& own) {
   for (const auto& [key, text] : own.keys) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if ((key == "weight" || key == "priority" || key == "memory_max" || key == "http_threads") &&
+    if ((key == "weight" || key == "priority" || key == "memory_max" || key.ends_with("threads")) &&
         error == std::errc{} && *end == '\0')
       table.insert_or_assign(key, number);
     else
@@ -103,9 +103,10 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
     const toml_reader from{table, "node", received_file};
     for (const auto* key : {"address", "data"})
       if (!from.has(key)) from.fail(key, "missing; a node that joins needs --address and --data");
-    return read_node_table(
-        from, schema.frontend_keys,
-        {"priority", "memory_max", "zone", "host", "weight", "interface", "http_threads"}, {});
+    return read_node_table(from, schema.frontend_keys,
+                           {"priority", "memory_max", "zone", "host", "weight", "interface",
+                            "threads", "http_threads"},
+                           {});
   } catch (const config_error& error) {
     return without_position(error);
   }

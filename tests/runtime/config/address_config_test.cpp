@@ -101,7 +101,8 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(
       error_of(config_with("", 3, "interface = \"eth0\"\n")),
       "kv.toml:8: node.interface: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, audit_file, priority, memory_max, zone, host, weight or http_threads");
+      "certificate_name, audit_file, priority, memory_max, zone, host, weight, threads or "
+      "http_threads");
 }
 
 }  // namespace

@@ -39,7 +39,8 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(
       after_node("rack = \"x\"\n"),
       "demo.toml:8: node.rack: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, audit_file, priority, memory_max, zone, host, weight, http_threads or "
+      "certificate_name, audit_file, priority, memory_max, zone, host, weight, threads, "
+      "http_threads or "
       "redis");
 }
 
@@ -92,6 +93,8 @@ TEST(ConfigError, RejectsInvalidMemoryLimits) {
 
 TEST(ConfigError, RejectsHttpThreadsThatWouldHaveNoEffect) {
   const std::string admin = "admin = \"127.0.0.1:8101\"\n";
+  EXPECT_EQ(after_node("threads = 8\n"), "accepted");
+  EXPECT_EQ(after_node("threads = 0\n"), "demo.toml:8: node.threads: must be from 1 to 1024, is 0");
   EXPECT_EQ(after_node(admin + "http_threads = 4\n"), "accepted");
   EXPECT_EQ(after_node(admin + "http_threads = 0\n"),
             "demo.toml:9: node.http_threads: must be from 1 to 64, is 0");

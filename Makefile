@@ -17,7 +17,7 @@ CLUSTER ?= apps/demo/$(PATTERN:leader-follower=demo).toml
 PREFIX ?= /usr/local
 # With ON, `make build` and `make test` treat warnings as errors.
 WERROR ?= ON
-PROGRAMS = kv auction orders chat counter embedded tags throttle workers guard balance lab
+PROGRAMS = kv auction orders chat counter embedded serials tags throttle workers guard balance lab
 
 # Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. Each target installs only what it needs.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \

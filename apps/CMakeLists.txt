@@ -5,7 +5,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)  # The names of the programs could collide with tho
   return()
 endif()
 
-foreach(sample auction chat counter embedded orders tags throttle workers)
+foreach(sample auction chat counter embedded orders serials tags throttle workers)
   add_subdirectory(samples/${sample})
 endforeach()
 add_subdirectory(kv)

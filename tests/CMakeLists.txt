@@ -22,7 +22,7 @@ understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application acto
                 LINK understudy::client understudy::compare orders_schemas)
 understudy_test(apps_test LABEL sim FOLDERS apps SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
                 LINK understudy::balance_parts understudy::guard_parts auction_schemas counter_schemas orders_schemas
-                     throttle_schemas workers_schemas)
+                     serials_schemas throttle_schemas workers_schemas)
 understudy_test(swarm_test LABEL sim FOLDERS swarm OPTIMIZED)
 
 # The folders whose label differs from that of their program. ThreadSanitizer runs only those labelled unit.

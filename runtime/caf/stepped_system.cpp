@@ -3,6 +3,7 @@
 // CAF's own deterministic scheduler has one clock for the whole actor system, whereas each
 // simulated process needs its own time and its own timers, which end with the process. CAF has no
 // public way to replace the clock, so this file uses `caf::detail`.
+#include "runtime/caf/caf_message.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/systems.hpp"
 

@@ -16,6 +16,7 @@
 namespace understudy {
 
 class local_message;
+enum class call_error : std::uint8_t;
 
 /// A closure without parameters or result. Copies of a task share the closure.
 class task {
@@ -57,5 +58,6 @@ CAF_BEGIN_TYPE_ID_BLOCK(understudy, UNDERSTUDY_FIRST_TYPE_ID)
 CAF_ADD_TYPE_ID(understudy, (understudy::frame))
 CAF_ADD_TYPE_ID(understudy, (understudy::task))
 CAF_ADD_TYPE_ID(understudy, (understudy::local_message))
+CAF_ADD_TYPE_ID(understudy, (understudy::call_error))
 CAF_END_TYPE_ID_BLOCK(understudy)
 #endif

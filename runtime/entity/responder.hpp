@@ -35,15 +35,17 @@ class responder {
   /// Returns the id of an entity's open request: at most 32 letters and digits, unique among the
   /// entity's requests. Returns an empty string in a plain actor.
   const std::string& id() const { return id_; }
-  /// Sends the reply that `fill(Reply::Builder)` writes.
+  /// Sends the reply that `fill(Reply::Builder)` writes, or a copy of the Reader `fill`.
   template <class Fill = detail::no_fill>
   void reply(Fill fill = {}) const {
-    if (entity_ != nullptr)
-      return void(
-          fill(entity_->add_reply(id_, capnp::Schema::from<Reply>()).template initAs<Reply>()));
     capnp::MallocMessageBuilder message{64};
-    fill(message.initRoot<Reply>());
-    complete_(true, to_bytes(message), {});
+    auto root = entity_ != nullptr ? entity_->add_reply(id_, capnp::Schema::from<Reply>())
+                                   : message.getRoot<capnp::AnyPointer>();
+    if constexpr (std::is_same_v<Fill, typename Reply::Reader>)
+      root.template setAs<Reply>(fill);
+    else
+      fill(root.template initAs<Reply>());
+    if (entity_ == nullptr) complete_(true, to_bytes(message), {});
   }
   /// Rejects the request with the explanation `text`, and with `code` as rejected::code(). In an
   /// entity, throws `rejected`.

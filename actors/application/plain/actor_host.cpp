@@ -47,7 +47,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   object_->lifetime_ = &scope_.lifetime();
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
-  gate_.emplace(*this, *object_->transport_, std::bind_front(&actor_host::admit, this));
+  object_->gate_ =
+      &gate_.emplace(scope_, *object_->transport_, std::bind_front(&actor_host::admit, this));
   set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
 }
 
@@ -109,7 +110,8 @@ void actor_host::announce(bool is_live) {
 
 void actor_host::admit(const std::shared_ptr<actor_request>& request) {
   const auto user = request->user();
-  if (user == 0 && queued_count_ == 0) return handle_request(request);
+  // The gate paces the requests of a CAF actor, and their work does not run on the event loop.
+  if (receiver_.is_caf_actor || (user == 0 && queued_count_ == 0)) return handle_request(request);
   const auto run = [this, request](const rejection* refusal) {
     --queued_count_;
     if (refusal != nullptr)

@@ -16,7 +16,7 @@
 #include "actors/application/calls/call_order.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
-#include "actors/application/plain/start_gate.hpp"
+#include "actors/application/plain/request_gate.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/supervision/child_registry.hpp"
@@ -64,7 +64,7 @@ class actor_host : public node_actor, public answering_actor {
   const char* label_ = intern_handler_label("actor " + receiver_.name);
   std::optional<actor_transport> transport_;
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
-  std::optional<start_gate> gate_;
+  std::optional<request_gate> gate_;
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
   understudy::epoch epoch_;

@@ -81,31 +81,6 @@ void actor_scope::watch_nodes(node_watcher::callback f) {
                               });
 }
 
-child_actor actor_scope::spawn_child(const child_actor::factory& spawn,
-                                     caf::message_handler handlers) {
-  if (is_closed() || !may_act_()) return {};
-  const auto id = ++last_id_;
-  const child_actor spawned{
-      host_.handle(),
-      spawn,
-      {[this, id](caf::message& content) { on_child_message(id, content); },
-       [this, id](const std::string& failure) { on_child_end(id, failure); }}};
-  children_.emplace(id, child{spawned, std::move(handlers)});
-  return spawned;
-}
-
-void actor_scope::on_child_message(std::uint64_t id, caf::message& content) {
-  const auto sender = children_.find(id);
-  if (sender != children_.end() && !sender->second.handlers(content))
-    throw std::runtime_error{"spawn_child() got no handler for the child's message " +
-                             to_string(content)};
-}
-
-void actor_scope::on_child_end(std::uint64_t id, const std::string& failure) {
-  if (const auto ended = children_.extract(id)) ended.mapped().handle.kill();
-  if (!failure.empty()) throw std::runtime_error{"a child has failed: " + failure};
-}
-
 void actor_scope::log(std::string_view text) const {
   host_.node().ports.log->write(severity::info, "actor_log",
                                 {{"actor", receiver_.name}, {"text", entities::shortened(text)}});
@@ -119,7 +94,6 @@ void actor_scope::close() {
   jobs_.clear();
   timers_.clear();
   node_watchers_.clear();
-  for (const auto& [id, each] : std::exchange(children_, {})) each.handle.kill();
 }
 
 }  // namespace understudy::detail

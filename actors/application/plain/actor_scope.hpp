@@ -1,5 +1,5 @@
 #pragma once
-/// Owns the timers, jobs, node watches and children that one object of a plain actor has started,
+/// Owns the timers, jobs and node watches that one object of a plain actor has started,
 /// and ends them with the object (structured concurrency). Lives inside the actor's host.
 ///
 /// The callbacks stay here, and tasks of the host run them. The callbacks
@@ -8,12 +8,10 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/caf/child_actor.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/node_watcher.hpp"
 
-#include <caf/message_handler.hpp>
 #include <kj/function.h>
 
 #include <cstdint>
@@ -45,6 +43,7 @@ class actor_scope {
     return kj::defer([outer = std::exchange(running_actor, &stop_)] { running_actor = outer; });
   }
   const std::stop_source& lifetime() const { return stop_; }
+  node_actor& host() const { return host_; }
   const node_context& node() const { return host_.node(); }
 
   // These implement the members of `actor` with the same names.
@@ -54,27 +53,19 @@ class actor_scope {
   /// belongs to request_scope::current() if that request is open; see job_runner.hpp.
   void run_job(kj::Function<void(std::stop_token)> work, bool observes_stop, job_callback on_end);
   void watch_nodes(node_watcher::callback f);
-  child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers);
   void log(std::string_view text) const;
 
   /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
   void begin_stop() { stopping_since_ = host_.now(); }
-  /// Tells the jobs to stop, kills the children, and destroys all callbacks and coroutines. Call
+  /// Tells the jobs to stop, and destroys all callbacks and coroutines. Call
   /// when the actor ends. Nothing starts afterwards.
   void close();
 
  private:
-  struct child {
-    child_actor handle;
-    caf::message_handler handlers;
-  };
-
   bool is_closed() const { return stop_.stop_requested(); }
   void request_wake_up();
   void finish_job(std::uint64_t id, const job_body& ended);
   call_outcome overloaded(const char* cause) const;
-  void on_child_message(std::uint64_t id, caf::message& content);
-  void on_child_end(std::uint64_t id, const std::string& failure);
 
   node_actor& host_;
   const receiver_info& receiver_;
@@ -85,7 +76,6 @@ class actor_scope {
   std::set<time_point> wake_ups_;  ///< The pending timers of the node's clock.
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
-  std::map<std::uint64_t, child> children_;
   std::vector<node_watcher> node_watchers_;
 };
 

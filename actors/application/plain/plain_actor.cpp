@@ -62,8 +62,13 @@ void actor::watch_nodes(node_watcher::callback f) {
   scope_for_callback("watch_nodes()").watch_nodes(std::move(f));
 }
 
-child_actor actor::spawn_child(const child_actor::factory& spawn, caf::message_handler handlers) {
-  return scope_->spawn_child(spawn, std::move(handlers));
+// Through the clock, a simulation runs the task in the actor's own node.
+shared_function<void(shared_function<void()>)> actor::poster() const {
+  auto& host = scope("poster()").host();
+  return [&host, address = host.address()](shared_function<void()> f) {
+    if (const auto alive = caf::actor_cast<caf::actor>(address))
+      host.node().ports.clock->after({}, alive, task{std::move(f)});
+  };
 }
 
 detail::call_transport& actor::transport() {

@@ -20,12 +20,10 @@
 #include <understudy/actor.hpp>
 #include <understudy/caller.hpp>
 
-#include "runtime/caf/child_actor.hpp"    // IWYU pragma: export
 #include "runtime/entity/responder.hpp"   // IWYU pragma: export
 #include "runtime/node/node_watcher.hpp"  // IWYU pragma: export
 
 #include <caf/actor_system.hpp>
-#include <caf/message_handler.hpp>
 #include <kj/function.h>
 
 #include <functional>
@@ -89,6 +87,8 @@ namespace detail {
 
 class actor_host;
 class actor_scope;
+class caf_host;
+class request_gate;
 
 /// @internal Calls `job`, with `stop` if it takes a token. Returns its result, or std::monostate.
 template <class Job>
@@ -175,7 +175,7 @@ struct temporary_job_result : job_result<Value> {
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other
-/// threads. Timers, calls, watches, jobs and children end with the object, or have their results
+/// threads. Timers, calls, watches and jobs end with the object, or have their results
 /// dropped. docs/write/actors.md is the guide.
 class actor : public caller {
  public:
@@ -243,16 +243,14 @@ class actor : public caller {
   /// node alone, and then after each change. A node that restarts always leaves the set first.
   void watch_nodes(node_watcher::callback f);
 
-  /// Starts an ordinary CAF actor, which is killed when this actor ends. If the child ends with an
-  /// error, or either side has no handler for a message of the other, this actor fails.
-  /// @param spawn a function `spawn(caf::actor_system&, const caf::actor& parent)` that spawns the
-  ///   child and returns its handle.
-  /// @param handlers run in this actor, for the results of child_actor::send() and for the messages
-  ///   that the child sends to `parent`. Their own results are ignored.
-  child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers = {});
+  /// Returns a function `post(f)` by which any thread, such as a library's, runs `f()` in this
+  /// actor. One thread's functions run in order, without a limit on their number. Once the actor
+  /// has ended, they are dropped.
+  shared_function<void(shared_function<void()>)> poster() const;
 
  private:
   friend class detail::actor_host;
+  friend class detail::caf_host;
   /// Throws std::logic_error, which names `member`, unless this thread is running this actor.
   detail::actor_scope& scope(const char* member) const;
   /// Like scope(), and logs the use in a destructor, after which no callback runs.
@@ -264,6 +262,7 @@ class actor : public caller {
   detail::actor_scope* scope_ = nullptr;
   const std::stop_source* lifetime_ = nullptr;  ///< Identifies the actor in `running_actor`.
   detail::call_transport* transport_ = nullptr;
+  detail::request_gate* gate_ = nullptr;
   singleton_context start_context_;
 };
 
@@ -285,6 +284,7 @@ receiver_info describe_actor(std::string name) {
   auto info = describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
     f(static_cast<T&>(*static_cast<actor*>(run.actor)));
   });
+  info.is_caf_actor = std::is_base_of_v<caf_host, T>;
   info.concurrency = T::concurrency;
   info.queued_jobs_max = T::queued_jobs_max;
   return info;

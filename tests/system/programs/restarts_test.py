@@ -227,6 +227,7 @@ ROWS = {
     "kv": Kv,
     "orders": service("apps/samples/orders/orders.toml", lambda n: ("orders/product/tea/Restock", {"count": 5}),
                       lambda call: call("orders/product/tea"), lambda n: {"stock": 5 * n}),
+    "serials": service("apps/samples/serials/serials.toml", None, lambda call: sorted(call("dispenser/Next", {})), lambda n: ["node", "number"]),
     "starter": Starter,
     "tags": service("apps/samples/tags/tags.toml", lambda n: ("tags/item/hat/Tag", {"add": [f"{n:02}"]}),
                     lambda call: sorted(call("tags/item/hat").get("tags", [])), lambda n: [f"{i + 1:02}" for i in range(n)]),

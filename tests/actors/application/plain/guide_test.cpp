@@ -1,9 +1,9 @@
-// The examples of docs/write/actors.md that apps/samples/workers does not have.
+// The examples of docs/write/actors.md and caf-users.md that no sample has.
 #include <understudy/alone.hpp>
+#include <understudy/caf.hpp>
 #include <understudy/testing.hpp>
 
-#include <caf/event_based_actor.hpp>
-
+#include <iostream>
 #include <set>
 
 #include "tests/actors/application/plain/plain.capnp.h"
@@ -65,29 +65,31 @@ TEST(Scheduler, LogsATakeover) {
   EXPECT_EQ(it.call<Locate>().reply().getEpoch(), 7u);
 }
 
-caf::behavior adder(int fee) {
-  return {[fee](int amount) { return std::int64_t{amount} + fee; }};
+caf::behavior double_it() {
+  return {[](us::caf_message<Add> add) {
+    return us::caf_message<Add>{[&](auto sum) { sum.setAmount(2 * add->getAmount()); }};
+  }};
 }
 
-struct accountant : us::actor {
-  using requests = us::list<Add>;
-  us::child_actor child;
-  std::int64_t last_sum = 0;
+void ask_once(caf::event_based_actor* self, caf::actor buddy) {
+  self->request(buddy, 10s, us::caf_message<Add>{[](auto add) { add.setAmount(21); }})
+      .then([](us::caf_message<Add> sum) { std::cout << sum->getAmount() << '\n'; });
+}
 
-  void start() override {
-    child = spawn_child(
-        [](caf::actor_system& system, const caf::actor&) { return system.spawn(adder, 1); },
-        {[this](std::int64_t sum) { last_sum = sum; }});
-  }
-  void on(Add::Reader add) { child.send(add.getAmount()); }
-};
+using doubler = us::caf_actor<Add(Add)>;  // Reply(Request), or void(Request), for each request
+using asker = us::caf_actor<>;
 
-TEST(Accountant, GetsTheSumFromItsChild) {
-  us::alone<accountant> it{"a"};
-  it.call<Add>([](auto add) { add.setAmount(41); });
-  EXPECT_EQ(it->last_sum, 42);
-  it.call<Add>([](auto add) { add.setAmount(INT32_MAX); });
-  EXPECT_EQ(it->last_sum, 2'147'483'648);
+us::app hello_app() {
+  return {.name = "hello",
+          .actors = {us::on_one_node<doubler>("doubler", double_it),
+                     us::on_each_node<asker>("asker", ask_once, us::ref<doubler>{})}};
+}
+
+TEST(CafActors, ReachASingletonFromEachNodeAndMayThenQuit) {
+  testing::internal::CaptureStdout();
+  us::simulated_cluster cluster{{.seed = us::test_seed()}, hello_app};
+  cluster.advance(30s);
+  EXPECT_EQ(testing::internal::GetCapturedStdout(), "42\n42\n42\n");
 }
 
 }  // namespace

@@ -303,6 +303,22 @@ TEST(MisusedMembers, ThrowInAJobOnAnotherThreadAndAfterTheEnd) {
   EXPECT_THAT([&] { lone.it->now(); }, is_misuse);
 }
 
+TEST(Poster, RunsTheFunctionsOfAnotherThreadInTheActorUntilItEnds) {
+  lone_puppet lone;
+  us::shared_function<void(us::shared_function<void()>)> post;
+  lone.run([&](puppet& self) { post = self.poster(); });
+  const auto post_text = [&](const char* text) {
+    std::jthread{[&] { post([&lone, text] { lone.it->log(text); }); }}.join();
+  };
+  post_text("first");
+  post_text("second");
+  lone.it.advance({});
+  lone.it.stop();
+  post_text("late");
+  lone.it.advance(1s);
+  EXPECT_THAT(lone.it.log_lines(), testing::ElementsAre("first", "second"));
+}
+
 TEST(MisusedMembers, AreLoggedInADestructor) {
   lone_puppet lone;
   lone.run([](puppet& self) {

@@ -23,7 +23,7 @@ struct puppet : us::actor {
   using requests = us::list<Play, Locate>;
   static constexpr unsigned concurrency = 2;
   static constexpr unsigned queued_jobs_max = 3;
-  using actor::after, actor::log, actor::node, actor::now, actor::run_job, actor::spawn_child,
+  using actor::after, actor::log, actor::node, actor::now, actor::run_job, actor::poster,
       actor::start_context, actor::watch_nodes;
 
   explicit puppet(script_list all) : scripts(std::move(all)) {}

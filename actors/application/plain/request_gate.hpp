@@ -5,11 +5,15 @@
 /// Calls hold nothing back, because two actors that call each other in start() would wait for each
 /// other. The instance counts as running meanwhile, so neither its supervisor nor `/readyz`
 /// notices.
+///
+/// The gate also holds requests while an ordinary CAF actor is busy (caf_host.hpp). The users of
+/// the waiting requests take turns, so that one user's flood does not stop the others.
 
 #include <understudy/actor.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_request.hpp"
+#include "actors/application/plain/actor_scope.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 
@@ -18,13 +22,15 @@
 namespace understudy::detail {
 
 /// The transport of the object while its start() runs.
-class start_gate final : public call_transport {
+class request_gate final : public call_transport {
  public:
   using request_ptr = std::shared_ptr<actor_request>;
 
-  /// `host` must own this object. `next` carries the calls and watches. `handle` runs a request.
-  start_gate(node_actor& host, call_transport& next, std::function<void(const request_ptr&)> handle)
-      : host_(host), next_(next), handle_(std::move(handle)) {}
+  /// The host of `scope` must own this object. `next` carries the calls and watches. `handle` runs
+  /// a request.
+  request_gate(actor_scope& scope, call_transport& next,
+               std::function<void(const request_ptr&)> handle)
+      : scope_(scope), next_(next), handle_(std::move(handle)) {}
 
   std::shared_ptr<call_state> start_call(call_request request) override {
     if (request.body) return next_.start_call(std::move(request));
@@ -40,26 +46,29 @@ class start_gate final : public call_transport {
   /// Handles `request` now or in its turn, or rejects it shortly before its deadline.
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);
-    waiting_[++last_number_] = request;
+    if (waiting_.empty()) last_turns_.clear();
+    auto& turn = last_turns_[request->user()];
+    turn = std::max(turn, waiting_.empty() ? 0 : waiting_.begin()->first.first) + 1;
+    const std::pair place{turn, ++last_number_};
     // At its deadline, the call would end as unknown.
     const auto rest = request->deadline() - host_.now();
     const auto margin = std::min<duration>(rest, host_.node().timing.request_timeout) / 10;
-    host_.after(rest - margin, [this, number = last_number_] {
-      if (awaited_.empty() || !waiting_.contains(number)) return;
-      waiting_.extract(number).mapped()->finish(
-          call_outcome{outcome_kind::rejected, message::Reason::UNREACHABLE,
+    const auto time_out = [this, place] {
+      if (awaited_.empty() || !waiting_.contains(place)) return;
+      const auto& [reason, awaited] = awaited_.begin()->second;
+      waiting_.extract(place).mapped().request->finish(
+          call_outcome{outcome_kind::rejected, reason,
                        "request timed out: " + (host_.name() + (" on " + host_.node().name)) +
-                           " still waits for the " + awaited_.begin()->second + " in its start()"});
-    });
+                           " still waits for " + awaited});
+    };
+    waiting_[place] = {request, scope_.after(rest - margin, task{time_out})};
   }
   /// Drops the waiting requests, which go back to their callers' nodes for the next instance.
   void clear() { waiting_.clear(); }
-
- private:
-  /// Closes the gate until the returned function has been called, on any thread.
-  shared_function<void()> await(const char* what, const call_address& source) {
-    awaited_[++last_number_] =
-        what + (" of " + class_name(source.receiver_class)) + " " + quote_key(source.key);
+  /// Closes the gate until the returned function has been called, on any thread. A request that
+  /// times out meanwhile is rejected for `reason`, with a text that names `awaited`.
+  shared_function<void()> hold(message::Reason reason, std::string awaited) {
+    awaited_[++last_number_] = {reason, std::move(awaited)};
     // The task runs after the object's own callback.
     return [this, host = host_.address(), number = last_number_] {
       post(caf::actor_cast<caf::actor>(host), task{[this, number] {
@@ -68,18 +77,34 @@ class start_gate final : public call_transport {
            }});
     };
   }
+
+ private:
+  struct waiter {
+    request_ptr request;
+    shared_function<void()> cancel_timeout;
+  };
+
+  shared_function<void()> await(const std::string& what, const call_address& source) {
+    return hold(message::Reason::UNREACHABLE, "the " + what + " of " +
+                                                  class_name(source.receiver_class) + " " +
+                                                  quote_key(source.key) + " in its start()");
+  }
   /// Each request gets a task of its own, so that the host checks its lease in between.
   void release_next() {
     if (!awaited_.empty() || waiting_.empty()) return;
-    handle_(waiting_.extract(waiting_.begin()).mapped());
+    const auto next = waiting_.extract(waiting_.begin());
+    next.mapped().cancel_timeout();
+    handle_(next.mapped().request);
     host_.defer([this] { release_next(); });
   }
 
-  node_actor& host_;
+  actor_scope& scope_;
+  node_actor& host_ = scope_.host();
   call_transport& next_;
   std::function<void(const request_ptr&)> handle_;
-  std::map<std::uint64_t, std::string> awaited_;  ///< The names of the watches and reads.
-  std::map<std::uint64_t, request_ptr> waiting_;
+  std::map<std::uint64_t, std::pair<message::Reason, std::string>> awaited_;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, waiter> waiting_;  ///< By turn and number.
+  std::map<std::uint32_t, std::uint64_t> last_turns_;                  ///< By user.
   std::uint64_t last_number_ = 0;
 };
 

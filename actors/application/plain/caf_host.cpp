@@ -1,0 +1,88 @@
+#include "actors/application/plain/caf_host.hpp"
+
+#include <understudy/caf.hpp>
+
+#include "actors/application/plain/actor_scope.hpp"
+#include "actors/application/plain/request_gate.hpp"
+#include "runtime/service/execute.hpp"
+
+namespace understudy::detail {
+
+caf_call::~caf_call() {
+  fail({is_started_ ? outcome_kind::unknown : outcome_kind::rejected, message::Reason::NONE,
+        "the owner of the handle has ended, or has lost its lease"});
+}
+
+void caf_call::reply(caf::message content) {
+  const auto sender = std::exchange(mail_.sender, nullptr);
+  if (mail_.id.is_request() || !content.empty())
+    send_mail(sender, {nullptr, mail_.id.response_id(), std::move(content)});
+}
+
+// An error that nobody has requested would end its receiver.
+void caf_call::fail(const call_outcome& outcome) {
+  if (!mail_.id.is_request()) mail_.sender = nullptr;
+  const auto kind =
+      outcome.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown;
+  if (mail_.sender) reply(caf::make_message(make_error(kind, outcome.text, outcome.code)));
+}
+
+// If the host has ended or has lost its lease, it drops the task, and so rejects the call.
+caf::actor caf_link::make_handle(starter start) const {
+  return make_callback_actor(*system, [link = *this, start](caf_mail mail) {
+    if (mail.id.is_response()) return;
+    post(caf::actor_cast<caf::actor>(link.host),
+         task{[&object = *link.object, start, call = std::make_shared<caf_call>(std::move(mail))] {
+           if (!start(object, call))
+             call->fail({outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
+                         "the message is not one caf_message<T> that the receiver lists"});
+         }});
+  });
+}
+
+void caf_host::start() {
+  auto& host = scope("start()").host();
+  link_ = {&host.system(), host.address(), this};
+  const auto child = spawn_({node().name, start_context(), link_});
+  if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
+  child_ = child.address();
+  host.attach_functor([child] { kill_now(child); });
+  child->attach_functor([link = link_, may_quit = !takes_requests_](const caf::error& reason) {
+    const bool has_quit = !reason || reason == caf::exit_reason::normal;
+    if (has_quit && may_quit) return;
+    const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
+    post(caf::actor_cast<caf::actor>(link.host), task{[text] { throw std::runtime_error{text}; }});
+  });
+  hold_requests_until_idle();
+}
+
+void caf_host::forward(caf::message request, on_response on_reply) {
+  ask(std::move(request), [this, on_reply, open = request_scope::current()](const auto& response) {
+    if (!response.template match_elements<caf::error>()) return on_reply(response);
+    auto ended = outcome_of_error(*link_.system, response.template get_as<caf::error>(0));
+    ended.text = cut_rejection_text(ended.text);
+    ended.code = checked_error_code(std::move(ended.code));
+    open->finish(std::move(ended));
+  });
+  hold_requests_until_idle();
+}
+
+// An error means that the CAF actor has ended. The requests then wait for the next instance.
+void caf_host::hold_requests_until_idle() {
+  ask(make_ping(), [release = gate_->hold(message::Reason::OVERLOADED, "its CAF actor")](
+                       const caf::message& response) {
+    if (!response.match_elements<caf::error>()) release();
+  });
+}
+
+// The sender owns `f`. If the CAF actor drops its promise, that destroys the request's responder.
+void caf_host::ask(caf::message request, on_response f) {
+  const auto sender = make_callback_actor(*link_.system, [host = link_.host, f](caf_mail mail) {
+    if (mail.id.is_response())
+      post(caf::actor_cast<caf::actor>(host), task{[f, content = mail.content] { f(content); }});
+  });
+  send_mail(caf::actor_cast<caf::strong_actor_ptr>(child_),
+            {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,132 @@
+#pragma once
+/// The plain actor around an ordinary CAF actor; see <understudy/caf.hpp>.
+///
+///   caller --call--> caf_host --request--> CAF actor --request--> handle --> caf_host --call-->
+///
+/// Every message between the CAF actor and the cluster passes the host, on the event loop. It thus
+/// obeys the rules of a plain actor, such as the order of calls and a singleton's lease.
+///
+/// A CAF mailbox has no limit, and knows no deadlines. The host therefore follows each request with
+/// a ping, and closes its request_gate until the ping's response. Waiting for the request's own
+/// response would block an actor that keeps promises.
+
+#include <understudy/plain_actor.hpp>
+
+#include "runtime/caf/callback_actor.hpp"
+
+namespace understudy {
+struct caf_context;
+}
+
+namespace understudy::detail {
+
+/// A message to a handle. A request gets exactly one response, at the latest from the destructor.
+class caf_call {
+ public:
+  explicit caf_call(caf_mail mail) : mail_(std::move(mail)) {}
+  caf_call(const caf_call&) = delete;
+  ~caf_call();
+
+  /// Returns the request if it is a `Request`, and then counts it as possibly executed.
+  template <class Request>
+  std::optional<caf_message<Request>> take() {
+    if (!mail_.content.match_elements<caf_message<Request>>()) return std::nullopt;
+    is_started_ = true;
+    return mail_.content.get_as<caf_message<Request>>(0);
+  }
+  void reply(caf::message content);
+  void fail(const call_outcome& outcome);
+
+ private:
+  caf_mail mail_;
+  bool is_started_ = false;
+};
+
+/// Starts `call` if its request is a `Request`, and then returns true.
+template <class Request, class T>
+bool call_as(caller& from, const ref<T>& to, std::chrono::milliseconds timeout,
+             const std::shared_ptr<caf_call>& call) {
+  if constexpr (is_schema_struct<Request>) {
+    using reply = reply_of<T, Request>;
+    if (const auto request = call->take<Request>()) {
+      from.call<Request>(to, **request, {.timeout = timeout}).then([call](const auto& result) {
+        if (!result.done()) return call->fail(result.state()->result());
+        if constexpr (std::is_same_v<reply, no_reply>)
+          call->reply({});
+        else
+          call->reply(caf::make_message(caf_message<reply>{result.reply()}));
+      });
+      return true;
+    }
+  }
+  return false;
+}
+template <class... Requests, class... Args>
+bool call_listed(list<Requests...>, Args&... args) {
+  return (call_as<Requests>(args...) || ...);
+}
+
+/// Reaches a caf_host from any thread.
+struct caf_link {
+  using starter = shared_function<bool(caller&, const std::shared_ptr<caf_call>&)>;
+  /// Returns an actor that passes each message to `start`, in the host.
+  caf::actor make_handle(starter start) const;
+
+  caf::actor_system* system = nullptr;
+  caf::actor_addr host = {};
+  caller* object = nullptr;  ///< Valid only in a task of `host`.
+};
+
+/// Converts to `caf::actor`, and to any typed handle.
+struct any_handle {
+  template <class Handle, class = typename Handle::signatures>
+  operator Handle() const {  // NOLINT(google-explicit-constructor)
+    return caf::actor_cast<Handle>(handle);
+  }
+  caf::actor handle;
+};
+
+class caf_host : public actor {
+ public:
+  using on_response = shared_function<void(const caf::message&)>;
+
+  void start() override;
+  /// Sends `request` to the CAF actor. Passes the response to `on_reply`, unless it is an error.
+  void forward(caf::message request, on_response on_reply);
+
+ protected:
+  caf_host(bool takes_requests, std::function<caf::actor(const caf_context&)> spawn)
+      : takes_requests_(takes_requests), spawn_(std::move(spawn)) {}
+
+ private:
+  /// Sends `request` to the CAF actor, and runs `f` in this actor.
+  void ask(caf::message request, on_response f);
+  void hold_requests_until_idle();
+
+  bool takes_requests_;
+  std::function<caf::actor(const caf_context&)> spawn_;
+  caf_link link_;
+  caf::actor_addr child_;  ///< Weak, because a test's object outlives its actor system.
+};
+
+/// The handler of the class `Host` for one signature.
+template <class Host, class Signature>
+struct caf_handler;
+template <class Host, class Reply, class Request>
+struct caf_handler<Host, Reply(Request)> {
+  using request = Request;
+  using reply = std::conditional_t<std::is_void_v<Reply>, no_reply, Reply>;
+
+  void on(typename Request::Reader body, responder<reply> response) {
+    const auto on_reply = [response](const caf::message& content) {
+      if (std::is_void_v<Reply>) return response.reply();
+      if (!content.match_elements<caf_message<reply>>())
+        throw std::runtime_error{"the CAF actor has not replied with a caf_message<" +
+                                 class_name(typeid(reply).name()) + ">"};
+      response.reply(*content.get_as<caf_message<reply>>(0));
+    };
+    static_cast<Host*>(this)->forward(caf::make_message(caf_message<Request>{body}), on_reply);
+  }
+};
+
+}  // namespace understudy::detail

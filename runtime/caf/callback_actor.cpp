@@ -1,0 +1,120 @@
+// Implements callback_actor.hpp and caf_message.hpp.
+#include "runtime/caf/callback_actor.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/mailbox_element.hpp>
+#include <caf/make_actor.hpp>
+#include <caf/scheduled_actor.hpp>
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+#if UNDERSTUDY_CAF_1
+struct callback_actor final : caf::abstract_actor {
+  callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
+      : abstract_actor(config), receive(std::move(f)) {}
+  bool enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
+    receive({std::move(mail->sender), mail->mid, std::move(mail->payload)});
+    return true;
+  }
+  const char* name() const override { return "understudy.handle"; }
+  void force_close_mailbox() override {}
+  void setup_metrics() {}
+
+  std::function<void(caf_mail)> receive;
+};
+#else
+struct callback_actor final : caf::monitorable_actor {
+  callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
+      : monitorable_actor(config), receive(std::move(f)) {}
+  void enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
+    receive({std::move(mail->sender), mail->mid, mail->move_content_to_message()});
+  }
+
+  std::function<void(caf_mail)> receive;
+};
+#endif
+
+}  // namespace
+
+#if UNDERSTUDY_CAF_1
+
+caf::type_id_t detail::add_caf_type(const caf::detail::meta_object& type) {
+  static caf::type_id_t next = caf::id_block::understudy::end;
+  caf::detail::set_global_meta_objects(next, caf::make_span(&type, 1));
+  return next++;
+}
+
+caf::error make_error(call_error kind, std::string text, std::string code) {
+  return {kind, caf::make_message(std::move(text), std::move(code))};
+}
+
+void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
+  if (to) to->enqueue(caf::make_mailbox_element(mail.sender, mail.id, mail.content), nullptr);
+}
+
+caf::message make_ping() {
+  return caf::make_message(caf::sys_atom_v, caf::get_atom_v, "info");
+}
+
+#else
+
+caf::error make_error(call_error kind, std::string text, std::string code) {
+  return {static_cast<std::uint8_t>(kind), caf::atom("understudy"),
+          caf::make_message(std::move(text), std::move(code))};
+}
+
+void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
+  if (to) to->enqueue(mail.sender, mail.id, mail.content, nullptr);
+}
+
+caf::message make_ping() {
+  return caf::make_message(caf::sys_atom::value, caf::get_atom::value, "info");
+}
+
+#endif
+
+caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf_mail)> f) {
+  caf::actor_config config;
+  return caf::make_actor<callback_actor, caf::actor>(system.next_actor_id(), system.node(), &system,
+                                                     config, std::move(f));
+}
+
+caf::actor keep_exception_text(caf::actor unstarted) {
+#if !UNDERSTUDY_CAF_1
+  static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(unstarted))
+      ->set_exception_handler([](std::exception_ptr& thrown) {
+        try {
+          std::rethrow_exception(thrown);
+        } catch (const std::exception& e) {
+          return caf::make_error(caf::sec::runtime_error, e.what());
+        } catch (...) {
+          return caf::make_error(caf::sec::runtime_error);
+        }
+      });
+#endif
+  return unstarted;
+}
+
+call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error) {
+  const auto is_like = [&](const caf::error& other) {
+    return error.category() == other.category();
+  };
+  const auto part = [&](std::size_t index) {
+    const auto& context = error.context();
+    return index < context.size() && context.match_element<std::string>(index)
+               ? context.get_as<std::string>(index)
+               : std::string{};
+  };
+  const bool is_ours = is_like(call_error::unknown);
+  auto text = is_ours ? part(0) : exit_reason_text(system, error);
+  if (error == call_error::unknown || is_like(caf::sec::runtime_error) ||
+      is_like(caf::exit_reason::kill))
+    return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
+  return call_outcome::rejected(message::Reason::FAILED, std::move(text), is_ours ? part(1) : "");
+}
+
+}  // namespace understudy

@@ -1,0 +1,39 @@
+#pragma once
+/// Exchanges CAF messages with ordinary CAF actors, from code that is no such actor.
+
+#include "runtime/caf/caf_message.hpp"
+
+#include <caf/actor.hpp>
+#include <caf/message_id.hpp>
+
+#include <functional>
+
+namespace understudy {
+
+/// A CAF message with its envelope.
+struct caf_mail {
+  caf::strong_actor_ptr sender;
+  caf::message_id id;
+  caf::message content;
+};
+
+/// Returns an actor without a mailbox, which passes each message to `f` on the sender's thread.
+/// A sender's messages thus keep their order even across several such actors. The actor needs no
+/// shutdown: it is destroyed with its last handle.
+caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf_mail)> f);
+
+/// Puts `mail` into the mailbox of `to`. Does nothing if `to` is null. Thread-safe.
+void send_mail(const caf::strong_actor_ptr& to, caf_mail mail);
+
+/// Returns a request that CAF itself answers, for any event-based actor, in the mailbox's order.
+caf::message make_ping();
+
+/// Makes the exit reason of `unstarted` carry the text of its exception, as in CAF 1.x. Returns it.
+caf::actor keep_exception_text(caf::actor unstarted);
+
+/// Returns the outcome of a request to which a CAF actor has responded with `error`. An error of
+/// the application is a rejection. CAF's own errors, such as those for an exception or a timeout,
+/// leave the outcome unknown.
+call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error);
+
+}  // namespace understudy

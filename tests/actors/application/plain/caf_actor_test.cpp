@@ -1,0 +1,176 @@
+// Tests <understudy/caf.hpp>. The simulator also fails a run in which an actor outlives its node.
+#include <understudy/caf.hpp>
+
+#include "actors/application/singleton/lease.hpp"
+#include "tests/actors/application/plain/puppet.hpp"
+
+namespace plain::caf_actors {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+
+using adder = us::caf_actor<Add(Add), void(Locate)>;
+using doubler = us::caf_actor<Add(Add)>;
+using asker = us::caf_actor<>;
+using number = us::caf_message<Add>;
+
+auto amount_of(int value) {
+  return [value](Add::Builder add) { add.setAmount(value); };
+}
+
+struct relay : caf::event_based_actor {
+  relay(caf::actor_config& config, caf::actor to)
+      : event_based_actor(config), next(std::move(to)) {}
+  caf::behavior make_behavior() override {
+    return {[this](number add) { return delegate(next, add); }};
+  }
+  caf::actor next;
+};
+
+TEST(CafActors, PassEachOutcomeOnWhenTheyDelegate) {
+  const auto spawn = [](caf::actor_system& system, caf::actor next) {
+    return system.spawn<relay>(next);
+  };
+  us::alone<adder> it{"a", spawn, us::ref<doubler>{}};
+  auto next = it.probe(us::ref<doubler>{});
+  const std::array calls{it.call<Add>(), it.call<Add>(), it.call<Add>()};
+  next.expect<Add>().reply(amount_of(7));
+  next.expect<Add>().reject("too much", "limit");
+  next.expect<Add>().fail("crashed");
+  EXPECT_EQ(calls[0].reply().getAmount(), 7);
+  EXPECT_TRUE(calls[1].rejected());
+  EXPECT_EQ(calls[1].error_message() + calls[1].error_code(), "too muchlimit");
+  EXPECT_EQ(calls[2].outcome(), us::outcome_kind::unknown);
+  EXPECT_EQ(calls[2].error_message(), "crashed");
+}
+
+TEST(CafActors, KeepTheOrderOfTheirCallsAcrossHandles) {
+  const auto count = [](caf::event_based_actor* self, us::caf_context context) {
+    for (int i = 0; i < 5; ++i)
+      self->send(context.handle_of(us::ref<adder>{"b"}), number{amount_of(i)});
+  };
+  us::alone<asker> it{"a", count, us::caf_context{}};
+  auto receiver = it.probe(us::ref<adder>{"b"});
+  for (int i = 0; i < 5; ++i) EXPECT_EQ(receiver.expect<Add>().request().getAmount(), i);
+}
+
+TEST(CafActors, HaveTimersAndTimeoutsInVirtualTime) {
+  std::vector<caf::error> errors;
+  const auto wait = [&](caf::event_based_actor* self, caf::actor silent) -> caf::behavior {
+    self->delayed_send(self, 1h, true);
+    const auto ask = [&errors, self, silent](auto timeout, auto content) {
+      self->request(silent, timeout, content)
+          .then([](number) {}, [&errors](caf::error& error) { errors.push_back(error); });
+    };
+    return {[ask](bool) { ask(1s, number{}), ask(1min, number{}), ask(1min, 0.5); }};
+  };
+  us::alone<asker> it{"a", wait, us::ref<doubler>{}};
+  it.advance(1h - 1ms);
+  EXPECT_TRUE(errors.empty());
+  it.advance(10s);
+  EXPECT_EQ(errors, (std::vector<caf::error>{us::call_error::rejected, caf::sec::request_timeout,
+                                             us::call_error::unknown}));
+}
+
+/// Throws at 1, quits at 2, replies with a wrong type at 3, and drops its promise at 4.
+caf::behavior misbehave(caf::event_based_actor* self) {
+  return {[self](number add) {
+            if (add->getAmount() == 1) throw std::runtime_error{"broken"};
+            auto promise = self->make_response_promise();
+            if (add->getAmount() == 0) promise.deliver(add);
+            if (add->getAmount() == 2) self->quit();
+            if (add->getAmount() == 3) promise.deliver(0.5);
+          },
+          [](us::caf_message<Locate>) {}};
+}
+
+TEST(CafActors, AreReplacedAfterAFailureWhoseCallerGetsUnknown) {
+  for (const auto& placed :
+       {us::on_each_node<adder>("adder", misbehave), us::on_one_node<adder>("adder", misbehave)})
+    for (const int act : {1, 2, 3, 4}) {
+      us::simulated_cluster cluster{{.seed = us::test_seed()}, us::app_factory{[&] {
+                                      return us::app{.name = "adders", .actors = {placed}};
+                                    }}};
+      if (act < 4) cluster.allow_failure(act == 1 ? "broken" : "the CAF actor has");
+      const auto to = placed.is_singleton() ? us::ref<adder>{} : us::ref<adder>{"b"};
+      auto& client = cluster.client_at("a");
+      ASSERT_TRUE(client.call<Locate>(to).wait().done());
+      const auto failed = client.call<Add>(to, amount_of(act));
+      const auto behind = client.call<Add>(to, amount_of(0));
+      cluster.advance(1s);
+      EXPECT_EQ(failed.outcome(), us::outcome_kind::unknown) << act;
+      EXPECT_TRUE(act == 3 || behind.outcome() != us::outcome_kind::unknown) << act;
+      EXPECT_TRUE(client.call<Add>(to, amount_of(0)).wait().done()) << act;
+    }
+}
+
+TEST(CafActors, EndWithALostLeaseAfterWhichTheirHandlesReject) {
+  std::vector<us::caf_context> started;
+  int ended = 0;
+  const auto record = [&](caf::event_based_actor* self, us::caf_context context) {
+    started.push_back(context);
+    self->attach_functor([&ended] { ++ended; });
+    return misbehave(self);
+  };
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{.name = "adders",
+                       .actors = {us::on_one_node<adder>("adder", record, us::caf_context{})}};
+      }}};
+  ASSERT_TRUE(cluster.advance_until([&] { return !started.empty(); }, 10s));
+  const auto old = started[0];
+  std::vector<caf::error> errors;
+  const auto ask = [&](caf::event_based_actor* self) {
+    self->request(old.handle_of(us::ref<adder>{}), 1min, number{})
+        .then([](number) {}, [&](caf::error& error) { errors.push_back(error); });
+  };
+  // The first request finds the instance still there, and the second one finds it gone.
+  std::const_pointer_cast<us::singleton_lease>(old.start.lease)->revoke();
+  cluster.node(old.node).call([&] { old.link.system->spawn(ask); });
+  cluster.network().isolate({old.node});
+  ASSERT_TRUE(cluster.advance_until([&] { return started.back().node != old.node; }, 10s));
+  cluster.node(old.node).call([&] { old.link.system->spawn(ask); });
+  EXPECT_EQ(errors, (std::vector<caf::error>(2, us::call_error::rejected)));
+  EXPECT_EQ(ended + 1u, started.size());
+  EXPECT_GT(started.back().start.epoch, old.start.epoch);
+}
+
+/// A handler takes no virtual time, so a callback actor that answers its pings late plays the slow
+/// CAF actor.
+TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
+  struct slow : adder {
+    using adder::adder;
+    void start() override {
+      post = poster();
+      adder::start();
+    }
+    us::shared_function<void(us::shared_function<void()>)> post;
+  };
+  std::vector<int> received;
+  us::caf_mail ping;
+  const auto spawn = [&](caf::actor_system& system) {
+    return us::make_callback_actor(system, [&](us::caf_mail mail) {
+      if (!mail.content.match_elements<number>()) return void(ping = mail);
+      received.push_back(mail.content.get_as<number>(0)->getAmount());
+    });
+  };
+  us::alone<slow> it{"a", spawn};
+  const auto release = kj::defer([&] { ping = {}; });
+  const auto finish_handler = [&] {
+    it->post([&] { us::send_mail(ping.sender, {nullptr, ping.id.response_id(), {}}); });
+    it.advance({});
+  };
+  finish_handler();
+  it.call<Add>(amount_of(1));
+  const auto impatient = it.call<Add>(amount_of(2), {.timeout = 1s});
+  it.advance(2s);
+  EXPECT_TRUE(impatient.rejected());
+  EXPECT_EQ(impatient.reason(), us::message::Reason::OVERLOADED);
+  for (const int each : {3, 4}) it.call<Add>(amount_of(each));
+  finish_handler();
+  EXPECT_THAT(received, ElementsAre(1, 3));
+}
+
+}  // namespace
+}  // namespace plain::caf_actors

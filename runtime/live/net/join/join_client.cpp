@@ -76,19 +76,15 @@ result<joined_cluster> read_join_reply(const frame& f) {
   const failure malformed{errc::invalid_config,
                           "the reply is malformed; run the same version on all nodes"};
   if (f.type() != capnp::typeId<message::JoinReply>()) return malformed;
-  try {
-    opened_frame opened{f};
-    const auto reply = opened.body<message::JoinReply>();
-    if (reply.getRejection().size() > 0)
-      return failure{reply.getMayRetry() ? errc::unreachable : errc::invalid_config,
-                     reply.getRejection()};
-    auto view = decode_view(text_of(reply.getView()));
-    if (!view) return malformed;
-    return joined_cluster{
-        reply.getCluster(), {reply.getClusterId()}, std::move(*view), reply.getCertificates()};
-  } catch (const kj::Exception&) {
-    return malformed;
-  }
+  opened_frame opened{f};
+  const auto reply = opened.body<message::JoinReply>();
+  if (reply.getRejection().size() > 0)
+    return failure{reply.getMayRetry() ? errc::unreachable : errc::invalid_config,
+                   reply.getRejection()};
+  auto view = decode_view(text_of(reply.getView()));
+  if (!view) return malformed;
+  return joined_cluster{
+      reply.getCluster(), {reply.getClusterId()}, std::move(*view), reply.getCertificates()};
 }
 
 result<joined_cluster> exchange_join(io_loop& io, frame_stream& stream, const join_request& request,

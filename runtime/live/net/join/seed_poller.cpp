@@ -47,13 +47,9 @@ seed_answered read_seed_reply(const node_context& self, const endpoint& seed,
   answer.rejection = read_rejection(*reply);
   if (answer.rejection) answer.rejection->foreign_node = {};
   if ((*reply).type() != capnp::typeId<message::PeerAddresses>()) return answer;
-  try {
-    opened_frame opened{*reply};
-    for (const auto each : opened.body<message::PeerAddresses>().getNodes())
-      answer.addresses[node_id_of(each.getName().cStr())] = each.getAddress();
-  } catch (const kj::Exception&) {
-    answer.addresses.clear();
-  }
+  opened_frame opened{*reply};
+  for (const auto each : opened.body<message::PeerAddresses>().getNodes())
+    answer.addresses[node_id_of(each.getName().cStr())] = each.getAddress();
   return answer;
 }
 

@@ -58,39 +58,31 @@ frame make_rejection(const node_context& self, const link_rejection& rejection) 
 
 std::optional<hello> read_hello(const frame& f) {
   if (f.type() != capnp::typeId<message::Hello>()) return std::nullopt;
-  try {
-    opened_frame opened{f};
-    auto body = opened.body<message::Hello>();
-    if (body.getAddress().size() == 0) return std::nullopt;
-    return hello{.version = body.getVersion(),
-                 .cluster = truncated_text(body.getCluster()),
-                 .node = truncated_text(body.getNode()),
-                 .expected_node = truncated_text(body.getExpectedNode()),
-                 .incarnation = body.getIncarnation(),
-                 .id = {body.getClusterId()},
-                 .address = truncated_text(body.getAddress(), address_length_max),
-                 .view_version = body.getViewVersion(),
-                 .wants_addresses = body.getWantsAddresses(),
-                 .restricts_clients = body.getRestrictsClients(),
-                 .directory_id = body.getDirectoryId()};
-  } catch (const kj::Exception&) {
-    return std::nullopt;
-  }
+  opened_frame opened{f};
+  auto body = opened.body<message::Hello>();
+  if (body.getAddress().size() == 0) return std::nullopt;
+  return hello{.version = body.getVersion(),
+               .cluster = truncated_text(body.getCluster()),
+               .node = truncated_text(body.getNode()),
+               .expected_node = truncated_text(body.getExpectedNode()),
+               .incarnation = body.getIncarnation(),
+               .id = {body.getClusterId()},
+               .address = truncated_text(body.getAddress(), address_length_max),
+               .view_version = body.getViewVersion(),
+               .wants_addresses = body.getWantsAddresses(),
+               .restricts_clients = body.getRestrictsClients(),
+               .directory_id = body.getDirectoryId()};
 }
 
 std::optional<link_rejection> read_rejection(const frame& f) {
   if (f.type() != capnp::typeId<message::HelloRejected>()) return std::nullopt;
-  try {
-    opened_frame opened{f};
-    auto body = opened.body<message::HelloRejected>();
-    return link_rejection{truncated_text(body.getReason(), reason_length_max),
-                          body.getForeignCluster() ? f.head().from.node : node_id{},
-                          {body.getClusterId()},
-                          body.getRemovedByView(),
-                          body.getOutdatedDirectory() ? exclusion::directory : exclusion::node};
-  } catch (const kj::Exception&) {
-    return std::nullopt;
-  }
+  opened_frame opened{f};
+  auto body = opened.body<message::HelloRejected>();
+  return link_rejection{truncated_text(body.getReason(), reason_length_max),
+                        body.getForeignCluster() ? f.head().from.node : node_id{},
+                        {body.getClusterId()},
+                        body.getRemovedByView(),
+                        body.getOutdatedDirectory() ? exclusion::directory : exclusion::node};
 }
 
 link_rejection check_former_member(const node_context& self, const hello& handshake) {

@@ -1,10 +1,12 @@
 #include "tests/swarm/actor_trial.hpp"
 
+#include "actors/application/calls/actor_proxy.hpp"
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 #include "tests/support/outside_call.hpp"
+#include "tests/swarm/porter.hpp"
 
 #include <fmt/ranges.h>
 
@@ -103,12 +105,21 @@ void actor_trial::send_random_chore() {
   std::optional<outsider> outside;
   if (plan_.has_outside_calls && random_.bernoulli(0.5))
     outside = {one_of(random_, names{"ann", "bob"}), random_.bernoulli(0.3)};
-  send(from, host, act, length, timeout, outside);
+  if (!plan_.has_porters || random_.bernoulli(0.6))
+    return void(send(from, host, act, length, timeout, outside));
+  const auto manner = random_.bernoulli(0.1) ? random_.between(3, 4) : random_.between(0, 2);
+  ledger_.routes[sent_->size()] = {host, static_cast<relay_manner>(manner),
+                                   random_.between(1ms, usual)};
+  const auto via = one_of(random_, cluster_.members());
+  auto& sent = (*sent_)[send(from, host, act, length, timeout, {}, via)];
+  sent.is_calm = false;  // The ledger does not record the lives of porters.
+  // `settings apply` may double the request timeout.
+  relayed_until_ = std::max(relayed_until_, sent.deadline + 2 * usual + slack());
 }
 
 std::uint64_t actor_trial::send(const std::string& from, const std::string& host, Chore::Act act,
                                 duration length, duration timeout,
-                                const std::optional<outsider>& outside) {
+                                const std::optional<outsider>& outside, const std::string& via) {
   const auto id = sent_->size();
   const auto fill = [&](Chore::Builder out) {
     out.setId(id);
@@ -124,6 +135,7 @@ std::uint64_t actor_trial::send(const std::string& from, const std::string& host
   const test::outside_call connection{world().node(from), host.empty() ? "chief" : "worker", host,
                                       outside ? outside->user : "", id + 1};
   const auto result = outside        ? connection.send<Chore, Total>(fill, options)
+                      : !via.empty() ? client.call<Chore>(ref<porter>{via}, fill, options)
                       : host.empty() ? client.call<Chore>(ref<chief>{}, fill, options)
                                      : client.call<Chore>(ref<worker>{host}, fill, options);
   sent_->push_back({connection.actor, act, start, deadline, is_calm_, result});
@@ -261,6 +273,7 @@ std::string actor_trial::find_needless_move(std::size_t last_index, const actor_
 }
 
 void actor_trial::check_chores() {
+  if (relayed_until_ > world().now()) world().run_for(relayed_until_ - world().now());
   const auto is_open = [](const sent_chore& each) { return !each.ended_at; };
   const auto limit = 3 * cluster_.config().timing.request_timeout * 4 + slack();
   if (!world().run_until([&] { return std::ranges::none_of(*sent_, is_open); }, limit))
@@ -371,6 +384,9 @@ std::string actor_trial::find_unsettled_actor() {
     const auto* watcher = running("clerk", host);
     if (watcher == nullptr || running("worker", host) == nullptr)
       return "an actor does not run on " + host;
+    if (plan_.has_porters &&
+        !world().node(host).context()->registry->find(plain_actor_key("porter")))
+      return "a CAF actor is not replaced on " + host;
     const names seen(watcher->reachable.begin(), watcher->reachable.end());
     if (seen != members)
       return fmt::format("watch_nodes misses a change\n  {} sees {}", host, fmt::join(seen, " "));

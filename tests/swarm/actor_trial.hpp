@@ -52,9 +52,10 @@ class actor_trial {
   void schedule_work(duration length, int calls);
   void send_random_chore();
   /// Calls the worker on `host`, or the chief if `host` is empty. Returns the id of the chore.
+  /// The chore passes the porter on the node `via`, if that is set.
   std::uint64_t send(const std::string& from, const std::string& host, Chore::Act act,
-                     duration length, duration timeout,
-                     const std::optional<outsider>& outside = {});
+                     duration length, duration timeout, const std::optional<outsider>& outside = {},
+                     const std::string& via = {});
   void break_start(const std::string& actor, const names& hosts, duration length);
   // Checks under all faults
   void track_disturbances();
@@ -91,6 +92,7 @@ class actor_trial {
   std::shared_ptr<std::deque<sent_chore>> sent_ = std::make_shared<std::deque<sent_chore>>();
   std::map<std::string, disturbance> disturbances_;
   bool is_calm_ = false;
+  duration relayed_until_{};  ///< A porter's call can outlast the call to the porter.
 };
 
 }  // namespace understudy::swarm

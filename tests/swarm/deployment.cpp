@@ -96,6 +96,7 @@ deployment::deployment(const scenario& plan)
   damage.expires_keys = plan.expires_keys;
   outside.now = [this] { return world_.now(); };
   actors.world = &world_;
+  actors.has_porters = foreign_actors_.has_porters = plan.actors.has_porters;
   addresses.attach(world_);
   add_checks();
   for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});

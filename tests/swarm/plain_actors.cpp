@@ -3,6 +3,7 @@
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
+#include "tests/swarm/porter.hpp"
 
 #include <fmt/format.h>
 
@@ -166,7 +167,7 @@ void clerk::record_change(const std::set<std::string>& reachable) {
 
 bool is_framework_restart(const sim::timeline_entry& entry) {
   return entry.name == "child_restarts" && entry.field("child") != "worker" &&
-         entry.field("child") != "chief";
+         entry.field("child") != "chief" && entry.field("child") != "porter";
 }
 
 void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger) {
@@ -174,6 +175,9 @@ void add_plain_actors(app& application, const cluster_config& config, actor_ledg
   application.actors.push_back(on_each_node<clerk>("clerk", "clerk", &ledger));
   application.actors.push_back(on_each_node<worker>("worker", "worker", &ledger));
   application.actors.push_back(on_one_node<chief>("chief", "chief", &ledger));
+  if (ledger.has_porters)
+    application.actors.push_back(
+        on_each_node<porter>("porter", relay_chores, caf_context{}, &ledger));
 }
 
 }  // namespace understudy::swarm

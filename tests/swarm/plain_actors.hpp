@@ -49,11 +49,22 @@ struct chore_trace {
   std::optional<duration> job_started_at;  ///< Only for a job that belongs to the request.
 };
 
+enum class relay_manner { delegate, then, await, throw_later, quit_later };
+
+/// How a porter passes a Chore on; see porter.hpp.
+struct chore_route {
+  std::string host;  ///< The worker's node, or empty for the chief.
+  relay_manner manner = relay_manner::delegate;
+  duration timeout{};  ///< Of the porter's request().
+};
+
 struct actor_ledger {
   /// Null if the actors record nothing.
   simulation* world = nullptr;
   std::deque<actor_life> lives;
   std::map<std::uint64_t, chore_trace> chores;
+  bool has_porters = false;
+  std::map<std::uint64_t, chore_route> routes;
   /// By actor and node: the time until which start() throws.
   std::map<std::pair<std::string, std::string>, duration> broken_until;
   /// Runs after each start(), with the index of the new life.

@@ -156,6 +156,7 @@ actor_plan draw_actor_plan(choices& draw) {
                   .acts = {},
                   .has_long_timeouts = draw.on("long_timeouts"),
                   .has_outside_calls = draw.on("outside_calls"),
+                  .has_porters = draw.on("caf_actors"),
                   .crashes = draw.pick("actor_crashes", 0, {1, 3, 12}),
                   .broken_starts = draw.pick("broken_starts", 0, {1, 3}, 0.4),
                   .drills = {}};
@@ -172,9 +173,10 @@ actor_plan draw_actor_plan(choices& draw) {
 std::string describe_actors(const actor_plan& plan) {
   names acts;
   for (const auto each : plan.acts) acts.emplace_back(kj::str(each).cStr());
-  return fmt::format("{} chores{}{}: {}; {} crashes of actors, {} broken starts; drills: {}\n",
+  return fmt::format("{} chores{}{}{}: {}; {} crashes of actors, {} broken starts; drills: {}\n",
                      plan.calls, plan.has_long_timeouts ? " with long timeouts" : "",
-                     plan.has_outside_calls ? ", also from outside" : "", fmt::join(acts, ", "),
+                     plan.has_outside_calls ? ", also from outside" : "",
+                     plan.has_porters ? ", also through CAF actors" : "", fmt::join(acts, ", "),
                      plan.crashes, plan.broken_starts, fmt::join(plan.drills, ", "));
 }
 

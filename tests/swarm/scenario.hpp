@@ -41,6 +41,7 @@ struct actor_plan {
   std::vector<Chore::Act> acts;
   bool has_long_timeouts = false;
   bool has_outside_calls = false;  ///< True if some chores come from clients outside the cluster.
+  bool has_porters = false;        ///< True if some chores pass an ordinary CAF actor.
   int crashes = 0;                 ///< The number of faults of the kind `crash_actor`.
   int broken_starts = 0;           ///< The number of periods in which start() throws.
   names drills;

@@ -10,9 +10,8 @@
 
 namespace understudy {
 
-namespace {
-
 #if UNDERSTUDY_CAF_1
+
 struct callback_actor final : caf::abstract_actor {
   callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
       : abstract_actor(config), receive(std::move(f)) {}
@@ -26,21 +25,6 @@ struct callback_actor final : caf::abstract_actor {
 
   std::function<void(caf_mail)> receive;
 };
-#else
-struct callback_actor final : caf::monitorable_actor {
-  callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
-      : monitorable_actor(config), receive(std::move(f)) {}
-  void enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
-    receive({std::move(mail->sender), mail->mid, mail->move_content_to_message()});
-  }
-
-  std::function<void(caf_mail)> receive;
-};
-#endif
-
-}  // namespace
-
-#if UNDERSTUDY_CAF_1
 
 caf::type_id_t detail::add_caf_type(const caf::detail::meta_object& type) {
   static caf::type_id_t next = caf::id_block::understudy::end;
@@ -61,6 +45,16 @@ caf::message make_ping() {
 }
 
 #else
+
+struct callback_actor final : caf::monitorable_actor {
+  callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
+      : monitorable_actor(config), receive(std::move(f)) {}
+  void enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
+    receive({std::move(mail->sender), mail->mid, mail->move_content_to_message()});
+  }
+
+  std::function<void(caf_mail)> receive;
+};
 
 caf::error make_error(call_error kind, std::string text, std::string code) {
   return {static_cast<std::uint8_t>(kind), caf::atom("understudy"),

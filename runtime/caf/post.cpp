@@ -1,5 +1,7 @@
 #include "runtime/caf/post.hpp"
 
+#include "runtime/caf/callback_actor.hpp"
+
 #include <caf/actor_cast.hpp>
 #include <caf/actor_clock.hpp>
 #include <caf/actor_system.hpp>
@@ -9,11 +11,6 @@
 #include <caf/system_messages.hpp>
 
 #include <utility>
-
-#if !UNDERSTUDY_CAF_1
-#include <caf/make_actor.hpp>
-#include <caf/monitorable_actor.hpp>
-#endif
 
 namespace understudy {
 
@@ -28,24 +25,6 @@ caf::mailbox_element_ptr mailbox_element_of(Message msg,
   return caf::make_mailbox_element(nullptr, id, {}, std::move(msg));
 #endif
 }
-
-#if !UNDERSTUDY_CAF_1
-/// Forwards messages to an actor without keeping that actor alive. The timers of CAF 0.17 accept
-/// only strong references.
-class weak_forwarder final : public caf::monitorable_actor {
- public:
-  weak_forwarder(caf::actor_config& config, caf::actor_addr target)
-      : caf::monitorable_actor(config), target_(std::move(target)) {}
-
-  void enqueue(caf::mailbox_element_ptr element, caf::execution_unit* unit) override {
-    if (const auto target = caf::actor_cast<caf::actor>(target_))
-      target->enqueue(std::move(element), unit);
-  }
-
- private:
-  caf::actor_addr target_;
-};
-#endif
 
 }  // namespace
 
@@ -67,9 +46,11 @@ void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const
 #if UNDERSTUDY_CAF_1
   auto receiver = caf::actor_cast<caf::weak_actor_ptr>(to);
 #else
-  caf::actor_config config;
-  auto receiver = caf::make_actor<weak_forwarder, caf::strong_actor_ptr>(
-      system.next_actor_id(), system.node(), &system, config, to.address());
+  // The timers of CAF 0.17 accept only strong references.
+  auto receiver = caf::actor_cast<caf::strong_actor_ptr>(
+      make_callback_actor(system, [target = to.address()](caf_mail mail) {
+        send_mail(caf::actor_cast<caf::strong_actor_ptr>(target), std::move(mail));
+      }));
 #endif
   timers.schedule_message(timers.now() + delay, std::move(receiver),
                           mailbox_element_of(std::move(msg)));

@@ -49,7 +49,11 @@ enum class call_error : std::uint8_t {
 /// Returns the error `kind`, with the explanation `text` and the rejected::code() `code`.
 caf::error make_error(call_error kind, std::string text = {}, std::string code = {});
 
-/// @internal Lets CAF 1.x print the code.
+/// Returns the name of `kind`.
+inline std::string to_string(call_error kind) {
+  return kind == call_error::rejected ? "rejected" : "unknown";
+}
+/// @internal CAF 1.x requires this function of an error code.
 template <class Inspector>
 auto inspect(Inspector& f, call_error& kind) {
   return f.apply(reinterpret_cast<std::uint8_t&>(kind));

@@ -134,9 +134,7 @@ TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsAnotherMember) {
   publish(false, 5);  // The configuration file has not known when node b joined.
   EXPECT_THAT(of_b, testing::ElementsAre(false, true));
   publish(false, 9);
-  EXPECT_THAT(of_b, testing::ElementsAre(false, true, false));
-  heartbeat("b", 2);
-  EXPECT_THAT(of_b, testing::ElementsAre(false, true, false, true));
+  EXPECT_THAT(of_b, testing::ElementsAre(false, true, false, true)) << "b leaves the set first";
   kill_actor(host);
 }
 

@@ -4,6 +4,8 @@
 ///
 /// A loop always runs on a thread that we have started, because a thread of the application may
 /// have a loop of its own, and must keep its signal mask. A loop holds three file descriptors.
+///
+/// Pass callbacks to Promise::then() as rvalues. KJ 0.9 keeps only a reference to a named lambda.
 
 #include "runtime/core/net/kj_support.hpp"
 #include "runtime/core/net/socket.hpp"

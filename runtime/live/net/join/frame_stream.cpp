@@ -66,15 +66,15 @@ kj::Promise<result<frame>> frame_stream::exchange(const frame& request) {
 }
 
 kj::Promise<status> frame_stream::run(const std::function<kj::Promise<void>()>& step) {
-  const auto on_error = [this](kj::Exception&&) -> status {
+  auto on_error = [this](kj::Exception&&) -> status {
     if (tls_ && tls_->state() == tls_state::failed)
       return failure{errc::invalid_config, tls_->error()};
     return failure{errc::unreachable, "the peer closed the connection"};
   };
-  const auto on_deadline = []() -> status { return failure{errc::unreachable, silent_peer_text}; };
+  auto on_deadline = []() -> status { return failure{errc::unreachable, silent_peer_text}; };
   return kj::evalNow(step)
-      .then([]() -> status { return done{}; }, on_error)
-      .exclusiveJoin(io_.at(deadline_).then(on_deadline));
+      .then([]() -> status { return done{}; }, kj::mv(on_error))
+      .exclusiveJoin(io_.at(deadline_).then(kj::mv(on_deadline)));
 }
 
 bool is_accepted_by(const cluster_view& view, const tls_channel& tls) {

@@ -139,7 +139,7 @@ kj::Promise<kj::Own<frame_stream>> accept_stream(io_loop& io,
 /// Sends `reply` for each JoinProbe. Never resolves.
 kj::Promise<void> answer_join_probes(io_loop& io, const std::vector<owned_socket>& listeners,
                                      const frame& reply) {
-  const auto answer = [&](kj::Own<frame_stream> stream) {
+  auto answer = [&](kj::Own<frame_stream> stream) {
     return stream->receive()
         .then([&reply, &seed = *stream](result<frame> probe) -> kj::Promise<status> {
           if (probe && probe->type() == capnp::typeId<message::JoinProbe>())
@@ -148,7 +148,7 @@ kj::Promise<void> answer_join_probes(io_loop& io, const std::vector<owned_socket
         })
         .attach(kj::mv(stream));
   };
-  return accept_stream(io, listeners).then(answer).then([&](status) {
+  return accept_stream(io, listeners).then(kj::mv(answer)).then([&](status) {
     return answer_join_probes(io, listeners, reply);
   });
 }

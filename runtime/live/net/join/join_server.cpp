@@ -122,7 +122,7 @@ kj::Promise<status> dial_back(io_loop& io, const node_context& self,
                    "node " + self.name + " cannot reach the new node (" + reason +
                        "); pass an --address that the other nodes can reach, or open the port"};
   };
-  const auto check_nonce = [=](result<frame> reply) -> status {
+  auto check_nonce = [=](result<frame> reply) -> status {
     if (reply && reply->type() == capnp::typeId<message::JoinProbe>() &&
         opened_frame{*reply}.body<message::JoinProbe>().getNonce() == request.getProbeNonce())
       return done{};
@@ -134,7 +134,7 @@ kj::Promise<status> dial_back(io_loop& io, const node_context& self,
         auto stream = kj::heap<frame_stream>(io, std::move(dialed.socket), std::chrono::seconds{3},
                                              hello_bytes_max);
         const auto probe = make_frame<message::JoinProbe>({0, {self.id, {}}, {}, {}}, [](auto) {});
-        return stream->exchange(probe).attach(kj::mv(stream)).then(check_nonce);
+        return stream->exchange(probe).attach(kj::mv(stream)).then(kj::cp(check_nonce));
       });
 }
 

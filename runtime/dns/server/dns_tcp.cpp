@@ -1,11 +1,11 @@
 #include "runtime/dns/server/dns_tcp.hpp"
 
-#include "runtime/core/net/kj_support.hpp"
+#include "runtime/live/net/io_loop.hpp"
 
-#include <kj/async-io.h>
 #include <kj/debug.h>
 
 #include <array>
+#include <cerrno>
 #include <list>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t tcp_query_max = 4096;
 constexpr std::size_t length_prefix_bytes = 2;
 /// The pause after a failed accept(), for example while the process has no free descriptor.
-constexpr auto accept_pause = 50 * kj::MILLISECONDS;
+constexpr std::chrono::milliseconds accept_pause{50};
 
 /// Serves one listening socket, on the thread that has constructed the responder.
 class tcp_responder {
@@ -28,14 +28,13 @@ class tcp_responder {
 
   /// Returns after a stop has been requested and `socket` has been shut down.
   void run(int socket, const std::stop_token& stop) {
-    auto listener = io_.lowLevelProvider->wrapListenSocketFd(socket);
     while (!stop.stop_requested()) {
-      try {
-        admit(listener->accept().wait(io_.waitScope));
-        yield().wait(io_.waitScope);
-      } catch (const kj::Exception&) {
-        if (!stop.stop_requested()) timer_.afterDelay(accept_pause).wait(io_.waitScope);
-      }
+      owned_socket accepted{::accept4(socket, nullptr, nullptr, SOCK_CLOEXEC)};
+      if (accepted)
+        admit(std::move(accepted));
+      else if (errno != EAGAIN)
+        io_.wait(io_.after(accept_pause));
+      io_.wait(io_.when_readable(socket));
     }
   }
 
@@ -47,18 +46,17 @@ class tcp_responder {
   };
   using position = std::list<connection>::iterator;
 
-  /// Lets the other sockets have their turn. KJ polls only when no promise is ready, which a client
-  /// that sends without a pause could prevent.
-  kj::Promise<void> yield() { return timer_.afterDelay(0 * kj::SECONDS); }
-
-  void admit(kj::Own<kj::AsyncIoStream> stream) {
+  void admit(owned_socket socket) {
     const int on = 1;
-    stream->setsockopt(IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     while (!connections_.empty() && !connections_.front().stream.get()) connections_.pop_front();
     if (connections_.size() >= options_.connections_max) connections_.pop_front();
     const auto added = connections_.emplace(connections_.end());
-    added->stream = kj::mv(stream);
-    added->task = serve(added).eagerlyEvaluate([this, added](kj::Exception&&) {
+    const auto start = [&] {
+      added->stream = io_.stream_of(std::move(socket));
+      return serve(added);
+    };
+    added->task = kj::evalNow(start).eagerlyEvaluate([this, added](kj::Exception&&) {
       added->stream = nullptr;
       connections_.splice(connections_.begin(), connections_, added);
     });
@@ -66,9 +64,13 @@ class tcp_responder {
 
   /// Answers one query after the other. Ends only with an exception.
   kj::Promise<void> serve(position client) {
-    auto answered = yield().then([this, client] { return read_and_answer(client); });
-    return timer_.timeoutAfter(options_.idle_timeout.count() * kj::MILLISECONDS, kj::mv(answered))
-        .then([this, client] { return serve(client); });
+    // KJ polls only when no promise is ready. The timer therefore keeps a client that sends without
+    // a pause from starving the others.
+    auto answered = io_.after({}).then([this, client] { return read_and_answer(client); });
+    auto expired = io_.after(options_.idle_timeout).then([]() -> kj::Promise<void> {
+      return KJ_EXCEPTION(OVERLOADED, "the client is idle");
+    });
+    return answered.exclusiveJoin(kj::mv(expired)).then([this, client] { return serve(client); });
   }
 
   kj::Promise<void> read_and_answer(position client) {
@@ -100,8 +102,7 @@ class tcp_responder {
   dns_counters counters_;
   std::array<std::uint8_t, length_prefix_bytes + dns::message_max> response_;
   std::uint32_t rotation_ = 0;
-  kj::AsyncIoContext io_ = start_kj_event_loop();
-  kj::Timer& timer_ = io_.provider->getTimer();
+  io_loop io_;
   /// First the closed connections, which admit() removes, then the others from the longest idle.
   std::list<connection> connections_;
 };

@@ -22,6 +22,9 @@ constexpr const char* leader_disk_full_text =
 constexpr const char* backlog_full_text =
     "the writes that wait for their commit have reached their limit, which follows memory_max: "
     "send fewer large writes at a time";
+/// See ordered_calls.hpp.
+const auto& overtaken_retry = *new rejection{message::Reason::OUT_OF_ORDER,
+                                             "a later call of this actor has overtaken the retry"};
 
 /// Returns true if a write of `bytes` needs the reserve of a backlog that holds
 /// `backlog_bytes_max`. Every write waits for the commit of all earlier ones, so large writes may
@@ -57,7 +60,7 @@ bool observes_state(const request_reply& reply) {
   return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
          reply.reason == message::Reason::INTERNAL_ERROR ||
          reply.reason == message::Reason::PRECONDITION_FAILED ||
-         reply.reason == message::Reason::OUT_OF_ORDER || reply.is_repeated_write;
+         (reply.is_final && reply.outcome == message::Outcome::REJECTED) || reply.is_repeated_write;
 }
 
 /// Returns the reply to a request that this leader does not execute. A retry whose key may be
@@ -143,9 +146,14 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
       last_run = last_follower = {sequence.value + request.getFollowers()};
       while (last_run > sequence && !uncommitted_.find_reply(session, last_run)) --last_run.value;
     }
-    limits.has_run_follower = request.getFollowers() > 0 && last_run > sequence;
+    const bool has_run_follower = request.getFollowers() > 0 && last_run > sequence;
+    const auto* refusal =
+        has_run_follower || request.getIsOvertaken() ? &overtaken_retry : next->refusal;
     const auto bytes_before = bytes_;
-    replies.push_back(execute_one(session, request, next->refusal, next_index, limits, mode));
+    replies.push_back(execute_one(session, request, refusal, next_index, limits, mode));
+    // Once the follower is committed, no later leader executes the request.
+    replies.back().is_final |= has_run_follower && limits.is_pinned &&
+                               replies.back().outcome == message::Outcome::REJECTED;
     limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
     limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
     limits.replied_bytes += replies.back().bytes().size();
@@ -209,14 +217,6 @@ request_batch::reply_type request_batch::execute_one(session_id session,
             .text = {},
             .body = {},
             .is_final = !limits.is_pinned};
-  if (limits.has_run_follower || request.getIsOvertaken()) {  // See ordered_calls.hpp.
-    auto refused = reject(
-        session, sequence,
-        {message::Reason::OUT_OF_ORDER, "a later call of this actor has overtaken the retry"});
-    // Once the follower is committed, every later leader rejects the request too.
-    refused.is_final = limits.has_run_follower && limits.is_pinned;
-    return refused;
-  }
   if (refusal != nullptr) return reject(session, sequence, *refusal);
   if (auto cause = reject_for_marker(limits.marker_reason, request))
     return reject(session, sequence, std::move(*cause));

@@ -47,7 +47,6 @@ struct batch_limits {
   bool stopping = false;
   bool read_only = false;               ///< If true, requests that may change records are rejected.
   bool is_pinned = false;               ///< True for a retry that is pinned to this leader.
-  bool has_run_follower = false;        ///< True if the log has a reply to a Request.followers.
   const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
   /// The members whose memory limits apply in addition to the leader's limit. May be null.
   const group_configuration* members = nullptr;

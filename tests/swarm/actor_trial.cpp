@@ -6,6 +6,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 #include "tests/support/outside_call.hpp"
+#include "tests/swarm/call_bursts.hpp"
 #include "tests/swarm/porter.hpp"
 
 #include <fmt/ranges.h>
@@ -31,7 +32,8 @@ actor_trial::actor_trial(deployment& cluster, const scenario& plan)
       plan_(plan.actors),
       storm_length_(plan.length),
       ledger_(cluster.actors),
-      random_(choices{plan.seed}.stream("chores")) {
+      random_(choices{plan.seed}.stream("chores")),
+      burst_random_(choices{plan.seed}.stream("bursts")) {
   if (!cluster_.config().find_singleton("chief")) return;
   ledger_.on_start = std::bind_front(&actor_trial::check_start, this);
   world().add_check("actors", [this]() -> std::optional<std::string> {
@@ -75,6 +77,7 @@ void actor_trial::schedule_work(duration length, int calls) {
   };
   const auto any_actor = [this] { return random_.bernoulli(0.5) ? "worker" : "chief"; };
   schedule(plan_.acts.empty() ? 0 : calls, [this] { send_random_chore(); });
+  schedule(plan_.bursts, [this] { start_call_bursts(cluster_, burst_random_); });
   schedule(plan_.crashes, [this, any_actor] {
     world().play({{{.at = {},
                     .lasts = {},
@@ -278,6 +281,7 @@ void actor_trial::check_chores() {
   const auto limit = 3 * cluster_.config().timing.request_timeout * 4 + slack();
   if (!world().run_until([&] { return std::ranges::none_of(*sent_, is_open); }, limit))
     require_of_actors("a call has no outcome");
+  require_of_actors(find_disorder(cluster_));
   for (std::uint64_t id = 0; const auto& sent : *sent_) {
     auto violation = find_wrong_outcome(id, sent);
     if (violation.empty() && sent.is_calm) violation = find_untimely_outcome(id, sent);

@@ -88,6 +88,7 @@ class actor_trial {
   duration storm_length_;
   actor_ledger& ledger_;
   sim::random_stream random_;
+  sim::random_stream burst_random_;
   /// Shared with the callbacks of calls, which the end of the cluster may still complete.
   std::shared_ptr<std::deque<sent_chore>> sent_ = std::make_shared<std::deque<sent_chore>>();
   std::map<std::string, disturbance> disturbances_;

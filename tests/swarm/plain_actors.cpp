@@ -3,6 +3,7 @@
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
+#include "tests/swarm/application.hpp"
 #include "tests/swarm/porter.hpp"
 
 #include <fmt/format.h>
@@ -124,6 +125,14 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   }
 }
 
+void chore_actor::on(Job::Reader job, responder<Total> caller) {
+  if (life() == nullptr) return;
+  auto& planned = ledger_->burst_calls.at(job.getId());
+  planned.starts.push_back({*index_, ++ledger_->turn_count});
+  if (planned.action == burst_call::kind::reject) throw rejected{"the job asks for a rejection"};
+  after(planned.reply_delay, [caller] { caller.reply(); });
+}
+
 void chore_actor::record_answer(std::uint64_t id) {
   if (life() != nullptr) ledger_->chores[id].answered_at = ledger_->world->now();
 }
@@ -154,6 +163,36 @@ void clerk::start() {
 
 void clerk::on(Idle::Reader idle, responder<Total> caller) {
   after(std::chrono::milliseconds{idle.getMillis()}, [caller] { caller.reply(); });
+}
+
+void clerk::on(Haul::Reader burst) {
+  for (std::size_t i = 0; life() != nullptr && i < burst.getCount(); ++i) {
+    auto& planned = ledger_->burst_calls.at(burst.getFirst() + i);
+    ledger_->call_streams[{*index_, planned.receiver + planned.host}].push_back(planned.id);
+    planned.sent_at = ledger_->world->now();
+    planned.result = send(planned);
+  }
+}
+
+call_result<Total> clerk::send(const burst_call& planned) {
+  submit_options options{.timeout = planned.timeout};
+  const auto fill = [&](Job::Builder job) {
+    job.setId(planned.receiver == "tally" ? 0 : planned.id);
+    job.initPadding(planned.bytes);
+    if (planned.action == burst_call::kind::reject) job.setEnding(Job::Ending::REJECT);
+  };
+  if (planned.receiver == "chief") return call<Job>(ref<chief>{}, fill, options);
+  if (planned.receiver == "worker") return call<Job>(ref<worker>{planned.host}, fill, options);
+  const ref<tally> own{fmt::format("clerk{}", *index_)};
+  options.acknowledge = acknowledgement::quorum;
+  if (planned.action == burst_call::kind::read)
+    return call<Get>(
+        own, [&](Get::Builder get) { fill(get.initJob()); }, options);
+  const auto fill_add = [&](Add::Builder add) {
+    fill(add.initJob());
+    add.setAmount(1);
+  };
+  return call<Add>(own, fill_add, options);
 }
 
 void clerk::record_change(const std::set<std::string>& reachable) {

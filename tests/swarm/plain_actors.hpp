@@ -58,6 +58,27 @@ struct chore_route {
   duration timeout{};  ///< Of the porter's request().
 };
 
+/// A call that a clerk makes without waiting for its earlier calls (call_bursts.hpp).
+struct burst_call {
+  enum class kind { write, read, reject };
+  struct handler_start {
+    std::size_t life;
+    std::uint64_t turn;  ///< Counts the starts on all nodes.
+  };
+
+  std::size_t id = 0;     ///< The index in actor_ledger::burst_calls.
+  std::size_t burst = 0;  ///< The same for the calls of one handler.
+  std::string receiver;   ///< "worker", "chief" or "tally".
+  std::string host;       ///< Only for a worker.
+  kind action = kind::write;
+  unsigned bytes = 0;
+  std::chrono::milliseconds timeout{};
+  std::chrono::milliseconds reply_delay{};
+  duration sent_at{};
+  std::optional<call_result<Total>> result = {};
+  std::vector<handler_start> starts = {};  ///< Only for a plain actor.
+};
+
 struct actor_ledger {
   /// Null if the actors record nothing.
   simulation* world = nullptr;
@@ -65,6 +86,10 @@ struct actor_ledger {
   std::map<std::uint64_t, chore_trace> chores;
   bool has_porters = false;
   std::map<std::uint64_t, chore_route> routes;
+  std::deque<burst_call> burst_calls;
+  /// By the clerk's life and the receiver: the ids of the calls, in the order of sending.
+  std::map<std::pair<std::size_t, std::string>, std::vector<std::size_t>> call_streams;
+  std::uint64_t turn_count = 0;
   /// By actor and node: the time until which start() throws.
   std::map<std::pair<std::string, std::string>, duration> broken_until;
   /// Runs after each start(), with the index of the new life.
@@ -101,10 +126,13 @@ class recorded_actor : public actor {
 class chore_actor : public recorded_actor {
  public:
   using requests = list<Chore>;
+  using messages = list<Job>;
   using recorded_actor::recorded_actor;
   void start() override;
   /// Replies with the index of this object's life.
   coroutine on(Chore::Reader chore, responder<Total> caller);
+  /// Handles a burst_call.
+  void on(Job::Reader job, responder<Total> caller);
 
  private:
   void record_answer(std::uint64_t id);
@@ -125,12 +153,15 @@ struct chief : chore_actor {
 
 class clerk : public recorded_actor {
  public:
-  using messages = list<Idle>;
+  using messages = list<Idle, Haul>;
   using recorded_actor::recorded_actor;
   void start() override;
   void on(Idle::Reader idle, responder<Total> caller);
+  /// Sends the burst_calls with these ids.
+  void on(Haul::Reader burst);
 
  private:
+  call_result<Total> send(const burst_call& planned);
   void record_change(const std::set<std::string>& reachable);
 };
 

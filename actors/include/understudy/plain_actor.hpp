@@ -168,10 +168,10 @@ struct temporary_job_result : job_result<Value> {
 /// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(M::Reader,
 /// responder<Reply>)`. A handler may return `coroutine` instead, and `co_await` calls and jobs.
 /// Other requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
-/// most once and in any order. If a handler throws `rejected`, the request is rejected. Any other
-/// exception is an internal error with an unknown outcome. It terminates the actor, and the node
-/// starts a new object after a backoff of at most 5 s. An exception in the constructor, in start()
-/// or in a callback has the same effect.
+/// most once, and each actor's in order. If a handler throws `rejected`, the request is rejected.
+/// Any other exception is an internal error with an unknown outcome. It terminates the actor, and
+/// the node starts a new object after a backoff of at most 5 s. An exception in the constructor, in
+/// start() or in a callback has the same effect.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other

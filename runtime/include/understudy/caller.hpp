@@ -183,7 +183,7 @@ class watch_handle {
 ///
 /// A call is retried across failovers until its timeout, and is executed at most once.
 /// For a client outside the cluster, docs/write/client.md states the limits of this guarantee.
-/// Concurrent calls execute in any order.
+/// Only a plain actor's calls keep their order (docs/reference/entities.md).
 class caller {
  public:
   /// Sends a `Request` to an entity or a plain actor, which may be a singleton. The reply type

@@ -94,6 +94,9 @@ caf::actor keep_exception_text(caf::actor unstarted) {
 }
 
 call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error) {
+  if (error == caf::sec::runtime_error)  // The text of an exception is not for outside clients.
+    return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR,
+            "the actor has failed before replying; the log of its node has the cause"};
   const auto is_like = [&](const caf::error& other) {
     return error.category() == other.category();
   };

@@ -3,6 +3,7 @@
 
 #include "actors/application/singleton/lease.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
+#include "tests/support/outside_call.hpp"
 
 namespace plain::caf_actors {
 namespace {
@@ -100,6 +101,7 @@ TEST(CafActors, AreReplacedAfterAFailureWhoseCallerGetsUnknown) {
       const auto behind = client.call<Add>(to, amount_of(0));
       cluster.advance(1s);
       EXPECT_EQ(failed.outcome(), us::outcome_kind::unknown) << act;
+      EXPECT_EQ(failed.reason() == us::message::Reason::INTERNAL_ERROR, act == 1);
       EXPECT_TRUE(act == 3 || behind.outcome() != us::outcome_kind::unknown) << act;
       EXPECT_TRUE(client.call<Add>(to, amount_of(0)).wait().done()) << act;
     }
@@ -170,6 +172,34 @@ TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
   for (const int each : {3, 4}) it.call<Add>(amount_of(each));
   finish_handler();
   EXPECT_THAT(received, ElementsAre(1, 3));
+}
+
+TEST(CafActors, ServeAnotherUserDuringAFlood) {
+  const auto spawn = [](caf::actor_system& system) {
+    return us::make_callback_actor(system, [&system](us::caf_mail mail) {
+      if (!mail.id.is_request()) return;
+      const auto echo = us::make_callback_actor(system, [mail](const us::caf_mail&) {
+        us::send_mail(mail.sender, {nullptr, mail.id.response_id(), mail.content});
+      });
+      system.spawn([echo](caf::event_based_actor* self) { self->delayed_send(echo, 100ms, true); });
+    });
+  };
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{.name = "adders", .actors = {us::on_each_node<adder>("adder", spawn)}};
+      }}};
+  ASSERT_TRUE(cluster.client_at("a").call<Add>(us::ref<adder>{"a"}).wait().done());
+  std::vector<us::call_result<Add>> calls;
+  for (std::uint64_t id = 1; id <= 101; ++id) {
+    const us::test::outside_call connection{cluster.node("a"), "adder", "a",
+                                            id <= 100 ? "mallory" : "ann", id};
+    calls.push_back(connection.send<Add, Add>(amount_of(1)));
+  }
+  cluster.advance(1s);
+  EXPECT_TRUE(calls.back().done());
+  cluster.advance(5s);
+  for (const auto& each : calls) EXPECT_TRUE(each.done() || each.rejected());
+  EXPECT_TRUE(calls[99].rejected());
 }
 
 }  // namespace

@@ -61,6 +61,7 @@ auto inspect(Inspector& f, call_error& kind) {
 
 }  // namespace understudy
 
+/// @cond
 template <class T>
 struct caf::allowed_unsafe_message_type<understudy::caf_message<T>> : std::true_type {};
 
@@ -80,7 +81,7 @@ caf::type_id_t add_caf_type(const caf::detail::meta_object& type);
 template <class Message>
 struct automatic_type_id {
   operator caf::type_id_t() const {  // NOLINT(google-explicit-constructor)
-    static const auto id =
+    static const caf::type_id_t id =
         add_caf_type(caf::detail::make_meta_object<Message>(typeid(Message).name()));
     return (void)&at_startup, id;
   }
@@ -102,3 +103,4 @@ struct type_name<understudy::caf_message<T>> {
 };
 }  // namespace caf
 #endif
+/// @endcond

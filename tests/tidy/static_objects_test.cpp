@@ -20,7 +20,7 @@ bool defines_destructible_static(std::string_view line) {
   static const std::regex harmless{
       R"(^(namespace|using|struct|class|enum|template|concept|extern)\b|\b(constexpr|thread_local)\b)"
       R"(|^ *(static |inline |const |constinit )*(bool|unsigned|bug|actor_key|\w+\* const)"
-      R"(|std::(array<struct|atomic|mutex|size_t|string_view|chrono::time_point))\b)"};
+      R"(|caf::type_id_t|std::(array<struct|atomic|mutex|size_t|string_view|chrono::time_point))\b)"};
   const std::string code{line};
   return std::regex_search(code, variable) && !std::regex_search(code, harmless);
 }

@@ -2,6 +2,7 @@
 
 #include <kj/compat/http.h>
 
+#include <algorithm>
 #include <csignal>
 #include <mutex>
 
@@ -30,12 +31,14 @@ const kj::HttpHeaderTable& kj_header_table() {
 kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& host) {
   kj::HttpHeaders headers{kj_header_table()};
   for (const auto& [name, value] : request.headers) {
-    auto text = kj::heapString(value.data(), value.size());
-    for (auto& c : text)
-      if (static_cast<unsigned char>(c) < 0x20) c = ' ';
-    headers.add(kj::heapString(name.c_str()), kj::mv(text));
+    const auto is_control = [](unsigned char c) { return c < 0x20; };
+    kj::String text;
+    if (std::ranges::any_of(value, is_control)) text = kj::heapString(value.data(), value.size());
+    std::replace_if(text.begin(), text.end(), is_control, ' ');
+    headers.add(name.c_str(), text == nullptr ? value.c_str() : text.cStr());
+    if (text != nullptr) headers.takeOwnership(kj::mv(text));
   }
-  headers.set(kj::HttpHeaderId::HOST, kj::heapString(host.c_str()));
+  headers.set(kj::HttpHeaderId::HOST, host.c_str());
   if (request.method == "POST" && !request.headers.contains("Content-Type"))
     headers.set(kj::HttpHeaderId::CONTENT_TYPE, "application/json");
   return headers;

@@ -25,8 +25,8 @@ kj::AsyncIoContext start_kj_event_loop();
 /// Returns the table of the headers that KJ itself interprets.
 const kj::HttpHeaderTable& kj_header_table();
 
-/// Returns the headers of `request`, with `host` as the value of the Host header. Control
-/// characters in a value become spaces, because a line break would start a new header.
+/// Returns the headers of `request` with the Host header `host`, both of which must outlive them.
+/// Control characters in a value become spaces, because a line break would start a new header.
 kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& host);
 
 /// Builds a response that has no body yet. The values of a repeated header are joined with a comma.

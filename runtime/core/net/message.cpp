@@ -15,9 +15,9 @@ namespace understudy {
 
 namespace {
 
-constexpr char lower(char c) {
+constexpr auto lower = [](char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-}
+};
 
 std::string percent_encode(std::string_view text) {
   return kj::encodeUriComponent(kj::arrayPtr(text.data(), text.size())).cStr();
@@ -114,7 +114,7 @@ http_headers login_challenge() {
 }
 
 std::string encode_target(const http_request& request) {
-  auto target = percent_encode(request.path);
+  auto target = is_plain_path(request.path) ? request.path : percent_encode(request.path);
   for (std::size_t at = 0; (at = target.find("%2F", at)) != target.npos;)
     target.replace(at, 3, "/");
   char separator = '?';

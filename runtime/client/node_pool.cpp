@@ -198,7 +198,9 @@ kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& r
 }
 
 kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head) {
-  return at.body->readAllText(response_bytes_max)
+  // KJ allocates buffers of 4 KiB unless the limit, which it must not reach, is smaller.
+  const auto length = at.body->tryGetLength().orDefault(response_bytes_max);
+  return at.body->readAllText(std::min<std::uint64_t>(length, response_bytes_max) + 1)
       .then([this, &at, response = std::move(head)](kj::String body) mutable {
         response.body.assign(body.cStr(), body.size());
         at.body = nullptr;

@@ -224,7 +224,8 @@ class actor : public caller {
   ///   its inputs, and must not touch the actor or a responder, because it can outlive the actor.
   ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
-  ///   `queued_jobs_max` unfinished jobs.
+  ///   `queued_jobs_max` unfinished jobs, or if it would come too late for the open request whose
+  ///   handler or callback starts it.
   template <class Job>
   [[nodiscard]] auto run_job(Job&& job) {
     using closure = std::decay_t<Job>;

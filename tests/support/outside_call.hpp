@@ -36,8 +36,9 @@ struct outside_call {
 
   template <class Message>
   void post_to_gateway(Message message) const {
-    if (!entry.running()) return;
-    entry.call([&] { post(entry.context()->registry->find(gateway_key(actor)), message); });
+    sim::queue_event(entry, [&node = entry, key = gateway_key(actor), message] {
+      if (node.running()) node.call([&] { post(node.context()->registry->find(key), message); });
+    });
   }
 };
 

@@ -410,6 +410,7 @@ TEST_P(ActorCalls, OfActorsDoNotHoldUpTheQueueOfOutsideCalls) {
   record.work = 5ms;
   std::vector<call_result<Ticket>> outside;
   for (int i = 0; i < 5; ++i) outside.push_back(send(connect("ann")));
+  cluster.advance(1ms);
   for (int i = 0; i < 200; ++i) take();
   ASSERT_TRUE(cluster.advance_until([&] { return count(outside, outcome_kind::done) == 5; }, 5s));
   EXPECT_LT(record.executions.size(), 20u);

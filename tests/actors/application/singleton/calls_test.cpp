@@ -433,7 +433,7 @@ TEST_P(ActorCalls, UseHalfOfAnOverloadedWorkersCapacityAndAreOtherwiseRejected) 
   }
 }
 
-TEST_P(ActorCalls, TakeOnlyTheJobsAlongThatTheyStillNeed) {
+TEST_P(ActorCalls, DropOnlyTheJobsThatNobodyAwaits) {
   using response = responder<Ticket>;
   const auto from_job = [](call_desk& self, response to) { self.reply_from_job(to); };
   const auto from_callback = [&](call_desk& self, response to) {
@@ -500,16 +500,30 @@ TEST_P(ActorCalls, FreeTheirBodyAlthoughTheResponderIsKept) {
   EXPECT_TRUE(watched.expired());
 }
 
-TEST_P(ActorCalls, AreRarelyDelayedByABadRequestEveryFiveSeconds) {
-  int slow_count = 0;
-  for (int i = 0; i < 1200; ++i) {
-    if (i % 100 == 0) (void)client().call<Crash>(desk);
-    take().then([&, sent_at = cluster.now()](auto) { slow_count += cluster.now() - sent_at > 1s; });
-    cluster.advance(50ms);
+// One node, so that the singleton cannot move.
+TEST(ActorCallsAmongBadOnes, AreRarelyDelayedByTheBackoff) {
+  for (const bool is_singleton : {false, true}) {
+    call_record record;
+    int slow_count = 0;
+    simulated_cluster cluster{
+        {.nodes = 1, .seed = test_seed()},
+        app{.name = "desk",
+            .actors = {is_singleton ? on_one_node<call_desk>("desk", &record)
+                                    : on_each_node<call_desk>("desk", &record)}}};
+    cluster.allow_failure("crashed on purpose");
+    cluster.advance(3s);
+    const auto desk = is_singleton ? ref<call_desk>{} : ref<call_desk>{"a"};
+    for (int i = 0; i < 1200; ++i) {
+      if (i % 100 == 0) (void)cluster.client_at("a").call<Crash>(desk);
+      cluster.client_at("a").call<Take>(desk).then(
+          [&, sent_at = cluster.now()](auto) { slow_count += cluster.now() - sent_at > 1s; });
+      cluster.advance(50ms);
+    }
+    EXPECT_THAT(cluster.world().timeline().text(), HasSubstr(" attempt=12 "))
+        << "the failures count";
+    cluster.advance(6s);
+    EXPECT_LT(slow_count, 120) << is_singleton;
   }
-  EXPECT_THAT(cluster.world().timeline().text(), HasSubstr(" attempt=3 ")) << "the failures count";
-  cluster.advance(6s);
-  EXPECT_LT(slow_count, 120);
 }
 
 // -- Metrics and traces

@@ -86,7 +86,9 @@ kj::Promise<resolution> look_up(const endpoint& address) try {
   if (!has_host_name(address)) return resolve_host(address);
   auto lookup = kj::newPromiseAndCrossThreadFulfiller<resolution>();
   const auto found = std::make_shared<decltype(lookup.fulfiller)>(kj::mv(lookup.fulfiller));
-  start_thread_without_signals([=] { (*found)->fulfill(resolve_host(address)); }).detach();
+  start_thread_without_signals([found, address] {
+    (*found)->fulfill(resolve_host(address));
+  }).detach();
   return kj::mv(lookup.promise);
 } catch (const std::system_error& error) {
   return resolution{posix_failure("start", "a thread", error.code().value())};

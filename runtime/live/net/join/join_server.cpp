@@ -122,14 +122,14 @@ kj::Promise<status> dial_back(io_loop& io, const node_context& self,
                    "node " + self.name + " cannot reach the new node (" + reason +
                        "); pass an --address that the other nodes can reach, or open the port"};
   };
-  auto check_nonce = [=](result<frame> reply) -> status {
+  auto check_nonce = [request, address, unreached](result<frame> reply) -> status {
     if (reply && reply->type() == capnp::typeId<message::JoinProbe>() &&
         opened_frame{*reply}.body<message::JoinProbe>().getNonce() == request.getProbeNonce())
       return done{};
     return unreached(to_string(*address) + ": another process answers");
   };
   return connect_to(io, *address, options)
-      .then([=, &io, &self](dial_outcome dialed) -> kj::Promise<status> {
+      .then([&io, &self, unreached, check_nonce](dial_outcome dialed) -> kj::Promise<status> {
         if (!dialed.socket) return unreached(dialed.error);
         auto stream = kj::heap<frame_stream>(io, std::move(dialed.socket), std::chrono::seconds{3},
                                              hello_bytes_max);

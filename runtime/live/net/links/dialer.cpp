@@ -44,14 +44,15 @@ class dial_attempt {
     if (!found) set_unresolved(found.error().text);
     if (!found) return kj::READY_NOW;
     set_error((*found)[next], ETIMEDOUT);
-    return connect((*found)[next]).then([=, this](int error) -> kj::Promise<void> {
-      if (error == 0) return kj::READY_NOW;
-      const bool refused = all_refused && error == ECONNREFUSED;
-      if (next + 1 < (*found).size()) return dial(found, next + 1, refused);
-      set_error((*found)[next], error);
-      outcome_.refused = refused;
-      return kj::READY_NOW;
-    });
+    return connect((*found)[next])
+        .then([this, found, next, all_refused](int error) -> kj::Promise<void> {
+          if (error == 0) return kj::READY_NOW;
+          const bool refused = all_refused && error == ECONNREFUSED;
+          if (next + 1 < (*found).size()) return dial(found, next + 1, refused);
+          set_error((*found)[next], error);
+          outcome_.refused = refused;
+          return kj::READY_NOW;
+        });
   }
 
   /// Resolves to an errno value, or to 0 once `outcome_` has the socket.

@@ -14,15 +14,20 @@ constexpr std::size_t plain_datagram_max = 512;
 /// The size of a record with a compressed name and no data.
 constexpr std::size_t record_bytes_min = 12;
 
-/// Returns null unless `packet` is well-formed, with one question and at most one OPT record.
+/// Returns null unless `packet` has one uncompressed question, and no record but an OPT record.
+/// ldns must not see more: it leaks repeated TSIG records, and follows a pointer loop 65,535 times.
 packet_ptr parse_query(packet_bytes packet) {
+  const auto has = [&](std::size_t at, std::initializer_list<std::uint8_t> bytes) {
+    return at + bytes.size() <= packet.size() &&
+           std::equal(bytes.begin(), bytes.end(), &packet[at]);
+  };
+  std::size_t root = LDNS_HEADER_SIZE;  // The empty label that ends the question's name.
+  while (root < packet.size() && packet[root] > 0 && packet[root] < 64) root += 1u + packet[root];
+  const bool has_opt = has(root + 5, {0, 0, LDNS_RR_TYPE_OPT});
   ldns_pkt* parsed = nullptr;
-  if (LDNS_QDCOUNT(packet.data()) == 1) ldns_wire2pkt(&parsed, packet.data(), packet.size());
-  packet_ptr query{parsed, &ldns_pkt_free};
-  // ldns removes the OPT records from the additional section.
-  if (query && ldns_pkt_edns(parsed) && LDNS_ARCOUNT(packet.data()) > ldns_pkt_arcount(parsed) + 1)
-    query.reset();
-  return query;
+  if (has(root, {0}) && has(LDNS_QDCOUNT_OFF, {0, 1, 0, 0, 0, 0, 0, has_opt}))
+    ldns_wire2pkt(&parsed, packet.data(), packet.size());
+  return {parsed, &ldns_pkt_free};
 }
 
 const ldns_rr* question_of(const ldns_pkt* query) {

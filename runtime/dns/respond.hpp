@@ -3,7 +3,7 @@
 /// performs no I/O.
 ///
 /// - Names outside the zone, classes other than IN, zone transfers and other meta types get
-///   REFUSED.
+///   REFUSED. A query with records other than one OPT record gets FORMERR.
 /// - An ANY query gets one small record (RFC 8482).
 /// - NXDOMAIN and NODATA responses contain the SOA record (RFC 2308).
 /// - The response repeats the question with the original letter case (0x20 encoding).

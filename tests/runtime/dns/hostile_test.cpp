@@ -75,6 +75,23 @@ TEST_F(MalformedQuery, TwoOptRecordsGetFormerr) {
   EXPECT_EQ(send_query().code, rcode::form_error);
 }
 
+// ldns would leak all TSIG records but the last, and follows compression pointers 65,535 times.
+TEST_F(MalformedQuery, OtherRecordsAndCompressedNamesGetFormerr) {
+  const auto good = query;
+  const bytes tsig{0, 0, LDNS_RR_TYPE_TSIG, 0, 255, 0, 0, 0, 0, 0, 0};
+  for (const std::size_t count_at : {7u, 9u, 11u}) {
+    query = good;
+    while (query[count_at] < 2) {
+      query.insert(query.end(), tsig.begin(), tsig.end());
+      ++query[count_at];
+      EXPECT_EQ(send_query().code, rcode::form_error) << count_at;
+    }
+  }
+  query = bytes(good.begin(), good.begin() + 12);
+  query.insert(query.end(), {0xc0, 11, 0, 1, 0, 1});  // Points to a zero in the header.
+  EXPECT_EQ(send_query().code, rcode::form_error);
+}
+
 TEST_F(MalformedQuery, OptWithWrongLengthGetsFormerr) {
   query = with_edns(query, 1232);
   query.back() = 4;

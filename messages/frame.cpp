@@ -79,8 +79,9 @@ std::string to_string(const frame& f) {
   return f.empty() ? "frame()" : "frame(" + frame_type_name(f.type()) + ")";
 }
 
+// The instantiations of a generic struct share an id, so its parameters count as AnyPointer.
 bool register_frame_type(capnp::Schema body) {
-  return frame_types().emplace(body.getProto().getId(), body.asStruct()).second;
+  return frame_types().emplace(body.getProto().getId(), body.getGeneric().asStruct()).second;
 }
 
 std::string frame_type_name(std::uint64_t type) {

@@ -9,6 +9,7 @@
 #include <random>
 
 #include "messages/cluster.capnp.h"
+#include "tests/runtime/service/crdt/merges.capnp.h"
 
 namespace understudy::test {
 namespace {
@@ -139,6 +140,15 @@ TEST(ValidFrame, CanBeReadAnyNumberOfTimes) {
     const auto append = opened.body<message::AppendRequest>();
     for (int i = 0; i < 10'000; ++i) ASSERT_EQ(append.getEntries()[1].size(), 40u);
   }
+}
+
+TEST(ValidFrame, MayHaveAnyInstantiationOfAGenericType) {
+  const auto text =
+      make_frame<merges::Box<capnp::Text>>({}, [](auto box) { box.setContent("text"); });
+  const auto note =
+      make_frame<merges::Box<merges::Note>>({}, [](auto box) { box.initContent().setId(1); });
+  EXPECT_EQ(decoded(wire_bytes_of(text)), frame_error::none);
+  EXPECT_EQ(decoded(wire_bytes_of(note)), frame_error::none);
 }
 
 TEST(HostileFrame, MustNotHaveTooManySegments) {

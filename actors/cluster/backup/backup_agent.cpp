@@ -271,7 +271,8 @@ class backup_agent final : public node_actor {
 
   void run_in_partitions(BackupRequest::Reader request, const responder& respond) {
     const auto listed = request.getPartitions();
-    if (listed.size() == 0) return respond(error_reply("the request names no partition"));
+    if (request.getStep() == BackupRequest::Step::WRITE ? listed.size() != 1 : listed.size() == 0)
+      return respond(error_reply("the request has a wrong number of partitions"));
     const auto collector = std::make_shared<result_collector>(listed.size(), respond);
     for (unsigned i = 0; i < listed.size(); ++i) {
       const step_callback on_result = [collector, i](result<std::string> outcome) {

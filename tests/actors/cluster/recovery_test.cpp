@@ -8,6 +8,7 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/simulated_console.hpp"
@@ -355,6 +356,26 @@ void expect_restorable(const std::string& file, cluster_options options, std::in
       backup::restore_backup(agents_of(target), source, {1, {record_counter_service()}});
   ASSERT_TRUE(restored) << restored.error().text;
   EXPECT_EQ(increment_numbered(target.client_at("a"), value + 1), numbered_counters);
+}
+
+// Each partition would take its own copy of the bytes, until the reader's limit ends the agent.
+TEST(BackupAgent, RefusesAWriteToSeveralPartitions) {
+  using step = message::BackupRequest::Step;
+  simulated_cluster cluster{three_replicas_of(replication_pattern::leader_follower, 3),
+                            record_counter_service};
+  ASSERT_TRUE(cluster.wait_for_moves());
+  const auto error_of = [&](step chosen) -> std::string {
+    const auto request = entities::serialize<message::BackupRequest>([&](auto out) {
+      out.setStep(chosen);
+      out.setTotalBytes(out.initBytes(500'000).size() + 1);
+      for (auto each : out.initPartitions(100)) each.setService("counter");
+    });
+    const auto reply = agents_of(cluster).call("a", request, false);
+    if (!reply) return reply.error().text;
+    return entities::stored_record<message::BackupReply>(*reply)->getError();
+  };
+  EXPECT_EQ(error_of(step::OPEN), "");
+  EXPECT_THAT(error_of(step::WRITE), HasSubstr("number of partitions"));
 }
 
 class ElasticBackup : public testing::TestWithParam<replication_pattern> {};

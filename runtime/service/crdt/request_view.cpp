@@ -193,7 +193,8 @@ bool request_view::writes_to_slot_above(std::size_t bytes) const {
   });
 }
 
-std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const {
+std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const
+    try {
   auto result = std::move(reusable);
   result.clear();
   if (write_set_.is_cleared()) {
@@ -203,6 +204,8 @@ std::vector<change> request_view::changes(const dot& entry_id, std::vector<chang
   for (const auto& each : write_set_.all())
     if (write_set_.is_latest(each)) result.push_back(make_change(each, entry_id));
   return result;
+} catch (const kj::Exception& e) {
+  throw rejected{std::string{"a record does not match its schema: "} + e.getDescription().cStr()};
 }
 
 /// Appends an explicit reset for each record that has counter contributions. A `clear` change alone
@@ -227,8 +230,6 @@ dot request_view::base_of_blind_write(std::string_view key,
   return single_value_record{*plan, records_, key, now_ms()}.version_id();
 }
 
-/// Converts a buffered write to a change. Only resolves records that the handler has already read,
-/// so this function throws no exception that the handler did not already encounter.
 change request_view::make_change(const request_changes::value_type& buffered,
                                  const dot& entry_id) const {
   if (auto merge = make_delta(buffered, entry_id))

@@ -261,7 +261,8 @@ crdt::dot request_executor::repeat_reply(batch_context& batch,
 
 /// `idempotency` has the key and the fingerprint of the request, if the request has a key.
 crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
-                                        const request_metadata& idempotency, request_reply& reply) {
+                                        const request_metadata& idempotency,
+                                        request_reply& reply) try {
   auto& view = batch.view;
   view.reset();
   if (auto refusal = reject_for_marker(batch.marker_reason, request))
@@ -316,6 +317,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
   return entry;
+} catch (const rejected&) {  // From request_view::changes(), before the store has changed.
+  return reject(reply, rejection_from_exception());
 }
 
 /// Returns the reason to discard the handler's result, or nullopt. `bytes` is the size of the

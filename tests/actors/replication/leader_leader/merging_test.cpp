@@ -1,8 +1,13 @@
 // Tests the resolution of concurrent writes to one record: by a CRDT type in the schema, by the
 // service's merge function, or by returning siblings.
+#include "runtime/entity/work/stored_record.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 #include "tests/support/record_tags.hpp"
 
+#include <gmock/gmock.h>
+
+#include "messages/snapshot.capnp.h"
 #include "tests/support/record_tags.capnp.h"
 
 namespace understudy::leader_leader {
@@ -48,6 +53,27 @@ TEST(LeaderLeaderMerging, SetsMergeElementByElement) {
   cluster.network().heal();
   ASSERT_TRUE(agree(cluster));
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(tags_at(cluster, node), "1245") << node;
+}
+
+TEST(LeaderLeaderMerging, RejectsARestoredRecordThatDoesNotMatchItsSchema) {
+  using message::ImportRecords;
+  simulated_cluster cluster{leaders(3, test_seed()), tags_service};
+  ASSERT_TRUE(all_lead(cluster));
+  const auto restore = [&](const std::string& record) {
+    std::string records;
+    encode_record("x", record, records);
+    auto call = cluster.client_at("a").call<ImportRecords, ImportRecords::Reply>(
+        [&](ImportRecords::Builder to) {
+          record.empty() ? to.setBegin() : to.setWrite(data_of(records));
+        });
+    EXPECT_TRUE(cluster.advance_until([&] { return call.completed(); }, 60s));
+    return call.error_message();
+  };
+  ASSERT_EQ(restore(""), "");
+  EXPECT_THAT(restore(entities::serialize<tags::Look>([](auto to) { to.setName("not a list"); })),
+              testing::HasSubstr("does not match its schema"));
+  EXPECT_EQ(restore(entities::serialize<tags::Item>([](auto to) { to.setTags({"1"}); })), "");
+  EXPECT_TRUE(agree(cluster));
 }
 
 /// Returns a service in which Add stores the amount, and Get returns the siblings as the digits of

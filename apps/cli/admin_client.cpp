@@ -13,7 +13,6 @@
 
 #include <algorithm>
 #include <thread>
-#include <utility>
 
 #include "messages/http.capnp.h"
 

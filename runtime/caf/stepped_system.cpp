@@ -57,7 +57,6 @@ class turn_limit {
 #include <caf/scheduler.hpp>
 
 #include <deque>
-#include <map>
 #include <utility>
 
 namespace understudy {

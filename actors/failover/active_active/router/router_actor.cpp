@@ -40,7 +40,7 @@ class router_actor final : public node_actor {
 
  private:
   void route(forwarded_requests::pending request, message::Request::Reader body) {
-    const auto words_hint = body.totalSize().wordCount + 16;  // Throws if the body is malformed.
+    const auto words_hint = body.totalSize().wordCount + 16;
     const auto timeout = request.timeout;
     requests_.add(router_->next_id(), std::move(request));  // The outcome may come within submit().
     router_->submit(

@@ -66,15 +66,17 @@ class io_loop final : private kj::TaskSet::ErrorHandler {
 /// A kj::Exception, which must not leave its thread, becomes the failure `unreachable`.
 template <class Body>
 auto run_with_io_loop(const Body& body) {
-  const auto run = [&]() -> std::invoke_result_t<Body, io_loop&> {
+  using outcome = std::invoke_result_t<Body, io_loop&>;
+  std::packaged_task<outcome()> run{[&]() -> outcome {
     try {
       io_loop io;
       return body(io);
     } catch (const kj::Exception& error) {
       return failure{errc::unreachable, error.getDescription().cStr()};
     }
-  };
-  return std::async(std::launch::async, run).get();
+  }};
+  std::thread{std::ref(run)}.join();
+  return run.get_future().get();
 }
 
 /// A thread whose loop runs the jobs of other threads concurrently. It takes no signals.

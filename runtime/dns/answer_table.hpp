@@ -41,6 +41,7 @@ class answer_table {
   lookup_result look_up(const ldns_rdf* name, ldns_rr_type type, std::uint32_t& rotation) const;
 
  private:
+  using domain_name = const ldns_rdf*;
   using record_ptr = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
   struct entry {
     const ldns_rr* record;
@@ -55,9 +56,7 @@ class answer_table {
   };
   /// Ignores case, and sorts each name directly before its descendants (RFC 4034, 6.1).
   struct canonical_order {
-    bool operator()(const ldns_rdf* a, const ldns_rdf* b) const {
-      return ldns_dname_compare(a, b) < 0;
-    }
+    bool operator()(domain_name a, domain_name b) const { return ldns_dname_compare(a, b) < 0; }
   };
 
   const ldns_rr* parse(const std::string& name, std::uint32_t ttl_s, const std::string& data);
@@ -68,7 +67,7 @@ class answer_table {
 
   /// Owns each record, under its text. Equal records therefore have the same address.
   std::map<std::string, record_ptr> records_;
-  std::map<const ldns_rdf*, std::map<ldns_rr_type, record_set>, canonical_order> names_;
+  std::map<domain_name, std::map<ldns_rr_type, record_set>, canonical_order> names_;
   const ldns_rr* negative_soa_;
   const ldns_rr* any_answer_;  ///< The minimal answer of RFC 8482.
 };

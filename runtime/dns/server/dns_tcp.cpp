@@ -75,13 +75,14 @@ class tcp_responder {
 
   kj::Promise<void> read_and_answer(position client) {
     auto* bytes = client->query.data();
-    return client->stream->read(bytes, length_prefix_bytes).then([=, this]() -> kj::Promise<void> {
-      const std::size_t size = ldns_read_uint16(bytes);
-      if (size > tcp_query_max) return KJ_EXCEPTION(FAILED, "the query is too large");
-      return client->stream->read(bytes, size).then([=, this] {
-        return answer(client, {bytes, size});
-      });
-    });
+    return client->stream->read(bytes, length_prefix_bytes)
+        .then([this, client, bytes]() -> kj::Promise<void> {
+          const std::size_t size = ldns_read_uint16(bytes);
+          if (size > tcp_query_max) return KJ_EXCEPTION(FAILED, "the query is too large");
+          return client->stream->read(bytes, size).then([this, client, bytes, size] {
+            return answer(client, {bytes, size});
+          });
+        });
   }
 
   kj::Promise<void> answer(position client, dns::packet_bytes query) {
@@ -119,7 +120,7 @@ result<std::unique_ptr<dns_server>> open_dns_tcp(
   per_socket.connections_max = (options.connections_max + bound->size() - 1) / bound->size();
   for (auto& socket : *bound) {
     const int listener = socket.get();
-    server->add(std::move(socket), [=](const std::stop_token& stop) {
+    server->add(std::move(socket), [per_socket, answers, registry, listener](std::stop_token stop) {
       tcp_responder{per_socket, *answers, *registry}.run(listener, stop);
     });
   }

@@ -269,8 +269,8 @@ kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const fram
         })
         .attach(kj::mv(opened));
   };
-  return kj::evalNow(decide).catch_([&](kj::Exception&&) {
-    return make_join_reply(self, refuse_join("the join request is malformed"));
+  return kj::evalNow(decide).catch_([&](kj::Exception&& error) {
+    return make_join_reply(self, failure{errc::unreachable, error.getDescription().cStr()});
   });
 }
 

@@ -185,7 +185,7 @@ TEST_F(Coroutines, OfASingletonFinishAfterItsStop) {
 
 template <class T, class... Args>
 us::app_factory shop_with(placement where, Args... args) {
-  return [=] {
+  return [where, args...] {
     us::service shop{"shop"};
     shop.add<store>("store");
     return us::app{.name = "shop",

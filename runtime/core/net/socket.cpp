@@ -166,12 +166,6 @@ result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const s
   return bind_to(address, label, /*stream=*/true);
 }
 
-result<owned_socket> listen_on(const endpoint& address, const std::string& label) {
-  auto sockets = listen_on_all(address, label);
-  if (!sockets) return sockets.error();
-  return std::move(sockets->front());
-}
-
 result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
                                                  const std::string& label) {
   return bind_to(address, label, /*stream=*/false);

@@ -71,8 +71,6 @@ bool is_local_address(const resolved_address& address);
 /// `label`, as in "address 127.0.0.1:7101 is in use ...". With port 0, the kernel chooses one port
 /// for all sockets. A socket on [::] also accepts IPv4 clients.
 result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const std::string& label);
-/// Like listen_on_all(), but returns only the first socket. Suits a host that is an IP address.
-result<owned_socket> listen_on(const endpoint& address, const std::string& label);
 
 /// Opens blocking UDP sockets that are bound to `address`. Otherwise behaves like listen_on_all().
 result<std::vector<owned_socket>> bind_datagrams(const endpoint& address, const std::string& label);

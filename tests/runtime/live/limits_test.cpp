@@ -223,8 +223,9 @@ TEST(DescriptorBudget, NamesTheLimitThatSuffices) {
 
 // redis/redis#618: the connections of a vanished machine stay open for hours.
 TEST(Listener, AcceptsConnectionsWithKeepalive) {
-  auto listener = listen_on({"127.0.0.1", 0}, "test");
-  ASSERT_TRUE(listener);
+  auto bound = listen_on_all({"127.0.0.1", 0}, "test");
+  ASSERT_TRUE(bound);
+  const auto* listener = &bound->front();
   const sockaddr_in address{AF_INET, htons(bound_port(*listener)), {htonl(INADDR_LOOPBACK)}, {}};
   const owned_socket client{::socket(AF_INET, SOCK_STREAM, 0)};
   ASSERT_EQ(::connect(client.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address),

@@ -56,8 +56,8 @@ struct Prober : testing::Test {
 /// A TCP server that sends a fixed response to the first client and records the client's request.
 struct fixed_response_server {
   explicit fixed_response_server(std::string text) : response(std::move(text)) {
-    auto bound = listen_on({"127.0.0.1", 0}, "test");
-    listener = std::move(*bound);
+    auto bound = listen_on_all({"127.0.0.1", 0}, "test");
+    listener = std::move(bound->front());
     where = {"127.0.0.1", bound_port(listener)};
   }
   void serve() {

@@ -71,7 +71,6 @@ class vote_tally {
     if (granted_.size() < majority(voters_.size())) return false;
     return has_certain_majority() || granted_.size() == voters_.size();
   }
-  std::size_t uncertain_count() const { return uncertain_.size(); }
   bool has_certain_majority() const {
     return granted_.size() - uncertain_.size() >= majority(voters_.size());
   }

@@ -30,10 +30,10 @@ raw_peer::raw_peer(std::uint16_t port) : descriptor_(-1) {
 }
 
 raw_peer raw_peer::accept_on(std::uint16_t port) {
-  auto listener = listen_on({"127.0.0.1", port}, "test");
-  pollfd wait{listener->get(), POLLIN, 0};
+  const auto listener = std::move(listen_on_all({"127.0.0.1", port}, "test")->front());
+  pollfd wait{listener.get(), POLLIN, 0};
   ::poll(&wait, 1, 30'000);
-  auto descriptor = ::accept4(listener->get(), nullptr, nullptr, SOCK_CLOEXEC);
+  auto descriptor = ::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC);
   if (descriptor < 0) throw std::runtime_error{"no connection arrived within 30 s"};
   return raw_peer{descriptor, 0};
 }

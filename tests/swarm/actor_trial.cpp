@@ -146,8 +146,12 @@ std::uint64_t actor_trial::send(const std::string& from, const std::string& host
     connection.disconnect();
     sent_->back().left_at = std::min(deadline, start + wait_after_disconnect);
   }
-  result.then([weak = std::weak_ptr{sent_}, id, &sim = world()](const auto&) {
-    if (const auto sent = weak.lock()) (*sent)[id].ended_at = sim.now();
+  // An outside call may have ended already, in a handler that has run ahead of the simulation.
+  const auto& entry = world().node(from);
+  const auto earliest =
+      result.completed() && entry.running() ? entry.current_incarnation()->busy_until : duration{};
+  result.then([weak = std::weak_ptr{sent_}, id, earliest, &sim = world()](const auto&) {
+    if (const auto sent = weak.lock()) (*sent)[id].ended_at = std::max(sim.now(), earliest);
   });
   return id;
 }

@@ -60,7 +60,8 @@ class simulated_client final : public caller, private detail::call_transport {
   /// Submits one request of type `Request`, which `f(Request::Builder)` fills in. Does not wait for
   /// the outcome.
   template <class Request, class Reply, class Fill>
-  call_result<Reply> call(Fill f, const submit_options& options = {}) {
+  detail::handle_for<call_result<Reply>, submit_options> call(Fill f,
+                                                              const submit_options& options = {}) {
     return call_any<Reply>(
         [&f](message::Request::Builder out) {
           out.setType(capnp::typeId<Request>());

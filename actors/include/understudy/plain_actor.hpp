@@ -145,23 +145,6 @@ class job_result : call_result<no_reply> {
   std::shared_ptr<std::optional<Value>> slot_;
 };
 
-namespace detail {
-
-/// @internal Turns GCC's bug 99576, which corrupts memory, into a compile error.
-template <class Value>
-struct temporary_job_result : job_result<Value> {
-  using job_result<Value>::job_result;
-  job_result<Value> operator co_await() const& { return *this; }
-  job_result<Value> operator co_await() && {
-    static_assert(__GNUC__ != 12 || std::is_void_v<Value>,
-                  "GCC 12 destroys the captures of a lambda inside co_await twice: write "
-                  "auto job = run_job(...); and then co_await job");
-    return *this;
-  }
-};
-
-}  // namespace detail
-
 /// The base class of plain actors.
 ///
 /// A subclass lists its request types in `requests`, and has one public handler for each type:
@@ -226,18 +209,14 @@ class actor : public caller {
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
   ///   `queued_jobs_max` unfinished jobs, or if it would come too late for the open request whose
   ///   handler or callback starts it.
-  template <class Job>
-  [[nodiscard]] auto run_job(Job&& job) {
-    using closure = std::decay_t<Job>;
-    using value = decltype(detail::invoke_job(std::declval<closure&>(), {}));
-    using handle = std::conditional_t<std::is_reference_v<Job> || std::is_trivially_copyable_v<Job>,
-                                      job_result<value>, detail::temporary_job_result<value>>;
-    const auto slot = std::make_shared<std::optional<value>>();
-    auto work = [job = closure(std::forward<Job>(job)), slot](std::stop_token stop) mutable {
+  template <class Job, class Closure = std::decay_t<Job>,
+            class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>
+  [[nodiscard]] detail::handle_for<job_result<Value>, Job> run_job(Job&& job) {
+    const auto slot = std::make_shared<std::optional<Value>>();
+    auto work = [job = Closure(std::forward<Job>(job)), slot](std::stop_token stop) mutable {
       slot->emplace(detail::invoke_job(job, stop));
     };
-    return handle{submit_job(std::move(work), std::is_invocable_v<closure&, std::stop_token>),
-                  slot};
+    return {submit_job(std::move(work), std::is_invocable_v<Closure&, std::stop_token>), slot};
   }
 
   /// Calls `f(reachable)` in this actor with the names of the reachable nodes: first with the own

@@ -130,6 +130,28 @@ class call_result {
   std::shared_ptr<detail::call_state> state_;
 };
 
+namespace detail {
+
+/// @internal The result of a function whose forwarding references have the types `Args`. Inside a
+///   `co_await` expression, GCC 12 destroys the members of a temporary struct or lambda twice (bug
+///   99576). Such an argument makes the handle const, which the next operator refuses.
+template <class Handle, class... Args>
+using handle_for =
+    std::conditional_t<(std::is_trivially_destructible_v<Args> && ...), Handle, const Handle>;
+
+}  // namespace detail
+
+#if __GNUC__ == 12
+/// @internal See detail::handle_for.
+template <class Handle, class = decltype(std::declval<Handle>().rejected())>
+std::enable_if_t<std::is_const_v<Handle>, Handle> operator co_await(Handle&& handle) {
+  static_assert(!std::is_const_v<Handle>,
+                "GCC 12 would destroy the options or the lambda inside this co_await twice: store "
+                "the handle in a variable, and await that");
+  return handle;
+}
+#endif
+
 /// One notification of a watch. The object and its Reader are valid only during the callback. For
 /// the watch of a query, `State` is the query's reply.
 template <class State>
@@ -191,34 +213,36 @@ class caller {
   /// @param to the receiver.
   /// @param fill a function `fill(Request::Builder)` that writes the request, or a
   /// `Request::Reader` to copy.
-  /// @param options the options of the call. For a plain actor, only `timeout` and `traceparent`
-  ///   apply.
-  template <class Request, class T, class Fill = detail::no_fill>
-  call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill,
-                                                 const submit_options& options) {
+  /// @param options the submit_options. For a plain actor, only `timeout` and `traceparent` apply.
+  template <class Request, class T, class Fill = detail::no_fill, class Options = submit_options>
+  detail::handle_for<call_result<detail::reply_of<T, Request>>, Fill, Options> call(
+      const ref<T>& to, Fill&& fill, Options&& options) {
     static_assert(T::kind_of_receiver != detail::receiver_kind::effect,
                   "only an entity can send to an effect");
     static_assert(detail::receives<T, Request>,
                   "the receiver does not list this request in `requests` or `messages`");
-    return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()}, fill,
-                                                        options);
+    return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()},
+                                                        std::forward<Fill>(fill), options);
   }
   /// Like the previous function, with the default options. A default argument would not do, because
   /// GCC 12 destroys it wrongly in a `co_await` expression.
   template <class Request, class T, class Fill = detail::no_fill>
-  call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill = {}) {
-    return call<Request>(to, std::move(fill), submit_options{});
+  detail::handle_for<call_result<detail::reply_of<T, Request>>, Fill> call(const ref<T>& to,
+                                                                           Fill&& fill = {}) {
+    return call<Request>(to, std::forward<Fill>(fill), submit_options{});
   }
   /// Sends a `Request` to a record-level handler of a service with any number of
   /// partitions. The parameters are as for the other overload.
-  template <class Request, class Reply, class Fill = detail::no_fill>
-  call_result<Reply> call(const service_ref& to, Fill fill, const submit_options& options) {
-    return start<Request, Reply>({nullptr, to.name}, fill, options);
+  template <class Request, class Reply, class Fill = detail::no_fill,
+            class Options = submit_options>
+  detail::handle_for<call_result<Reply>, Fill, Options> call(const service_ref& to, Fill&& fill,
+                                                             Options&& options) {
+    return start<Request, Reply>({nullptr, to.name}, std::forward<Fill>(fill), options);
   }
   /// Like the previous function, with the default options.
   template <class Request, class Reply, class Fill = detail::no_fill>
-  call_result<Reply> call(const service_ref& to, Fill fill = {}) {
-    return start<Request, Reply>({nullptr, to.name}, fill, {});
+  detail::handle_for<call_result<Reply>, Fill> call(const service_ref& to, Fill&& fill = {}) {
+    return start<Request, Reply>({nullptr, to.name}, std::forward<Fill>(fill), {});
   }
 
   /// Waits again, up to the request timeout, for the reply to a call that was accepted(). Any node
@@ -228,9 +252,10 @@ class caller {
   /// @param to the entity that has accepted the `Request`.
   /// @param id the call_result::id() of that call.
   /// @param on_behalf_of the submit_options::on_behalf_of of that call.
-  template <class Request, class T>
-  call_result<detail::reply_of<T, Request>> resume(const ref<T>& to, std::string id,
-                                                   const std::optional<principal>& on_behalf_of) {
+  template <class Request, class T, class User = std::optional<principal>>
+  detail::handle_for<call_result<detail::reply_of<T, Request>>, User> resume(const ref<T>& to,
+                                                                             std::string id,
+                                                                             User&& on_behalf_of) {
     static_assert(
         T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
         "resume() needs an entity that lists this request in `requests` or `messages`");
@@ -248,8 +273,9 @@ class caller {
   }
 
   /// Reads the state of an entity. See call_result::exists().
-  template <class T>
-  call_result<typename T::state_type> read(const ref<T>& from, const submit_options& options) {
+  template <class T, class Options = submit_options>
+  detail::handle_for<call_result<typename T::state_type>, Options> read(const ref<T>& from,
+                                                                        Options&& options) {
     using state = typename T::state_type;
     detail::call_request request{.to = {typeid(T).name(), from.key()},
                                  .reply = capnp::Schema::from<state>(),
@@ -321,7 +347,7 @@ class caller {
   }
 
   template <class Request, class Reply, class Fill>
-  call_result<Reply> start(detail::call_address to, Fill& fill, const submit_options& options) {
+  call_result<Reply> start(detail::call_address to, Fill fill, const submit_options& options) {
     auto request = make_request<Request, Reply>(std::move(to), fill);
     request.options = options;
     return call_result<Reply>{transport().start_call(std::move(request))};

@@ -1,5 +1,7 @@
 // Tests timers, callbacks, coroutines, the start, and the misuse of a plain actor's members.
+#include "actors/client/subscription.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
+#include "tests/support/simulated_console.hpp"
 
 #include <thread>
 
@@ -183,6 +185,56 @@ TEST_F(Coroutines, OfASingletonFinishAfterItsStop) {
   EXPECT_EQ(open.wait().reply().getAmount(), 2);
 }
 
+/// Keeps each request for a minute.
+struct hoarder : us::actor {
+  using requests = us::list<Location, Add>;
+  us::coroutine on(Location::Reader) {
+    const us::submit_options options{.timeout = 1min};
+    co_await read(tea, options);
+  }
+  void on(Add::Reader) {}
+};
+
+TEST(SuspendedCoroutines, StayChargedAfterTheirCallersHaveLeft) {
+  us::alone<hoarder> it{"a"};
+  const auto send = [&] {
+    return it.call<Location>([](auto at) { at.initNode(1u << 20); }, {.timeout = 100ms}).wait();
+  };
+  for (int round = 0; round < 2; ++round) {
+    int suspended = 0;
+    while (suspended < 100 && send().unknown()) ++suspended;
+    EXPECT_EQ(suspended, 32) << "half of the 64 MiB for waiting requests";
+    EXPECT_EQ(send().reason(), Reason::OVERLOADED);
+    EXPECT_TRUE(it.call<Add>().done());
+    it.advance(1min);
+  }
+}
+
+#if __GNUC__ == 12
+template <class Handle>
+constexpr bool is_refused = requires(Handle (*make)()) {
+  operator co_await(make());
+};
+
+TEST(AwaitedTemporaries, AreRefusedIfTheCompilerWouldDestroyThemTwice) {
+  lone_puppet{}.run([](puppet& self) {
+    auto owning = [text = std::string{}](auto...) {};
+    const us::submit_options named;
+    const us::service_ref shop{"shop"};
+    static_assert(is_refused<decltype(self.call<Add>(tea, {}, {.timeout = 1s}))>);
+    static_assert(is_refused<decltype(self.call<Add>(tea, std::move(owning)))>);
+    static_assert(is_refused<decltype(self.call<Add, Add>(shop, {}, {}))>);
+    static_assert(is_refused<decltype(self.call<Add, Add>(shop, std::move(owning)))>);
+    static_assert(is_refused<decltype(self.read(tea, {}))>);
+    static_assert(is_refused<decltype(self.resume<Add>(tea, "1", us::principal{"ann"}))>);
+    static_assert(is_refused<decltype(self.run_job(std::move(owning)))>);
+    static_assert(!is_refused<decltype(self.call<Add>(tea, owning, named))>);
+    static_assert(!is_refused<decltype(self.call<Add>(us::ref<store>{"tea"}, amount(1)))>);
+    static_assert(!is_refused<decltype(self.run_job(owning))>);
+  });
+}
+#endif
+
 template <class T, class... Args>
 us::app_factory shop_with(placement where, Args... args) {
   return [where, args...] {
@@ -261,6 +313,27 @@ TEST(ActorStart, DoesNotTakeAStaleWatchForAResult) {
       cluster.client_at("a").call<Add>(us::ref<cache>{"a"}, amount(0), {.timeout = 30s});
   EXPECT_TRUE(held.wait().rejected());
   EXPECT_THAT(held.error_message(), HasSubstr("watch of"));
+}
+
+TEST(ActorStart, LeavesTheNodesReadyWhileAWatchNeverDelivers) {
+  for (const auto where : {placement::each_node, placement::one_node}) {
+    us::simulated_cluster cluster{{.seed = us::test_seed()}, shop_with<cache>(where, watches)};
+    cluster.advance(5s);
+    const bool is_singleton = where == placement::one_node;
+    auto& home = cluster.node(is_singleton ? cluster.singleton_node("it") : "a");
+    auto& registry = *home.context()->registry;
+    home.call([&] { registry.remove(us::watch_hub_key(), registry.find(us::watch_hub_key())); });
+    ASSERT_TRUE(crash_actor(home, "it"));
+    us::simulated_console console{cluster.world(), us::simulated_config("shop")};
+    const auto to = is_singleton ? us::ref<cache>{} : us::ref<cache>{"a"};
+    for (int round = 0; round < 3; ++round)
+      for (const auto* node : {"a", "b", "c"}) {
+        const auto held = cluster.client_at(node).call<Add>(to).wait();
+        EXPECT_TRUE(held.rejected());
+        EXPECT_THAT(held.error_message(), HasSubstr("watch of"));
+        EXPECT_EQ(console.unready_reason(node), "");
+      }
+  }
 }
 
 TEST(ActorStart, WaitsNeitherForCallsNorForFailedReadsNorForCancelledOrLaterWatches) {

@@ -57,9 +57,11 @@ void caf_host::start() {
 }
 
 void caf_host::forward(caf::message request, on_response on_reply) {
-  ask(std::move(request), [this, on_reply, open = request_scope::current()](const auto& response) {
-    if (!response.template match_elements<caf::error>()) return on_reply(response);
-    auto ended = outcome_of_error(*link_.system, response.template get_as<caf::error>(0));
+  const auto open = request_scope::current();
+  ask(std::move(request), [this, on_reply, open](const caf::message& response) {
+    if (!response.match_elements<caf::error>() || !response.get_as<caf::error>(0))
+      return on_reply(response);
+    auto ended = outcome_of_error(*link_.system, response.get_as<caf::error>(0));
     ended.text = cut_rejection_text(ended.text);
     ended.code = checked_error_code(std::move(ended.code));
     open->finish(std::move(ended));

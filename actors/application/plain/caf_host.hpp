@@ -42,20 +42,26 @@ class caf_call {
   bool is_started_ = false;
 };
 
+/// Responds to `call` with the outcome of `pending`. A coroutine ends with the host, and so
+/// responds then at the latest. CAF 0.17 ignores even a kill while an actor is in `await()`.
+template <class Reply>
+coroutine respond(std::shared_ptr<caf_call> call, call_result<Reply> pending) {
+  co_await pending;
+  if (!pending.done())
+    call->fail(pending.state()->result());
+  else if constexpr (std::is_same_v<Reply, no_reply>)
+    call->reply({});
+  else
+    call->reply(caf::make_message(caf_message<Reply>{pending.reply()}));
+}
+
 /// Starts `call` if its request is a `Request`, and then returns true.
 template <class Request, class T>
 bool call_as(caller& from, const ref<T>& to, std::chrono::milliseconds timeout,
              const std::shared_ptr<caf_call>& call) {
   if constexpr (is_schema_struct<Request>) {
-    using reply = reply_of<T, Request>;
     if (const auto request = call->take<Request>()) {
-      from.call<Request>(to, **request, {.timeout = timeout}).then([call](const auto& result) {
-        if (!result.done()) return call->fail(result.state()->result());
-        if constexpr (std::is_same_v<reply, no_reply>)
-          call->reply({});
-        else
-          call->reply(caf::make_message(caf_message<reply>{result.reply()}));
-      });
+      respond(call, from.call<Request>(to, **request, {.timeout = timeout}));
       return true;
     }
   }

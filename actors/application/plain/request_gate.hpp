@@ -7,7 +7,9 @@
 /// notices.
 ///
 /// The gate also holds requests while an ordinary CAF actor is busy (caf_host.hpp). The users of
-/// the waiting requests take turns, so that one user's flood does not stop the others.
+/// the waiting requests take turns, so that one user's flood does not stop the others. Under
+/// overload, the oldest request would always start just before its deadline, and end after it. A
+/// request is therefore rejected in its turn unless a handler like the last one would end in time.
 
 #include <understudy/actor.hpp>
 #include <understudy/service.hpp>
@@ -70,10 +72,10 @@ class request_gate final : public call_transport {
   shared_function<void()> hold(message::Reason reason, std::string awaited) {
     awaited_[++last_number_] = {reason, std::move(awaited)};
     // The task runs after the object's own callback.
-    return [this, host = host_.address(), number = last_number_] {
-      post(caf::actor_cast<caf::actor>(host), task{[this, number] {
+    return [this, host = host_.address(), number = last_number_, reason, since = host_.now()] {
+      post(caf::actor_cast<caf::actor>(host), task{[this, number, reason, since] {
              awaited_.erase(number);
-             release_next();
+             release_next(reason == message::Reason::OVERLOADED ? host_.now() - since : duration{});
            }});
     };
   }
@@ -90,12 +92,17 @@ class request_gate final : public call_transport {
                                                   quote_key(source.key) + " in its start()");
   }
   /// Each request gets a task of its own, so that the host checks its lease in between.
-  void release_next() {
+  void release_next(duration last_handler) {
     if (!awaited_.empty() || waiting_.empty()) return;
     const auto next = waiting_.extract(waiting_.begin());
     next.mapped().cancel_timeout();
-    handle_(next.mapped().request);
-    host_.defer([this] { release_next(); });
+    const auto& request = next.mapped().request;
+    if (request->wait_limit(host_.now()) - host_.now() >= last_handler)
+      handle_(request);
+    else
+      request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                                   host_.name() + std::string{" could not reply in time"}});
+    host_.defer([this, last_handler] { release_next(last_handler); });
   }
 
   actor_scope& scope_;

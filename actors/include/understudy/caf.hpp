@@ -77,6 +77,8 @@ class caf_actor : public detail::caf_host,
  private:
   template <class F, class... Args>
   static caf::actor spawn(caf::actor_system& system, F f, Args... args) {
+    static_assert(!std::is_invocable_v<F, caf::blocking_actor*, Args...>,
+                  "a caf_actor is event-based: let it spawn the blocking actor");
     if constexpr (std::is_invocable_v<F, caf::actor_system&, Args...>)
       return caf::actor_cast<caf::actor>(f(system, std::move(args)...));
     else

@@ -107,6 +107,26 @@ TEST(CafActors, AreReplacedAfterAFailureWhoseCallerGetsUnknown) {
     }
 }
 
+TEST(CafActors, MayReportSuccessAsAnEmptyError) {
+  const auto succeed = []() -> caf::behavior {
+    return {[](us::caf_message<Locate>) { return caf::error{}; }};
+  };
+  us::alone<adder> it{"a", succeed};
+  EXPECT_TRUE(it.call<Locate>().done());
+}
+
+TEST(CafActors, EndWhileTheyAwaitAHandleWithoutATimeout) {
+  bool has_ended = false;
+  const auto wait = [&](caf::event_based_actor* self, caf::actor silent) {
+    self->attach_functor([&] { has_ended = true; });
+    self->request(silent, caf::infinite, number{}).await([](number) {});
+  };
+  us::alone<asker> it{"a", wait, us::ref<doubler>{}};
+  it.stop();
+  it.advance(10s);
+  EXPECT_TRUE(has_ended);
+}
+
 TEST(CafActors, EndWithALostLeaseAfterWhichTheirHandlesReject) {
   std::vector<us::caf_context> started;
   int ended = 0;
@@ -174,19 +194,35 @@ TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
   EXPECT_THAT(received, ElementsAre(1, 3));
 }
 
-TEST(CafActors, ServeAnotherUserDuringAFlood) {
-  const auto spawn = [](caf::actor_system& system) {
-    return us::make_callback_actor(system, [&system](us::caf_mail mail) {
-      if (!mail.id.is_request()) return;
-      const auto echo = us::make_callback_actor(system, [mail](const us::caf_mail&) {
-        us::send_mail(mail.sender, {nullptr, mail.id.response_id(), mail.content});
-      });
-      system.spawn([echo](caf::event_based_actor* self) { self->delayed_send(echo, 100ms, true); });
+/// Spawns a stand-in for a CAF actor whose handler takes `delay`.
+caf::actor slow_echo(caf::actor_system& system, std::chrono::milliseconds delay) {
+  return us::make_callback_actor(system, [&system, delay](us::caf_mail mail) {
+    if (!mail.id.is_request()) return;
+    const auto echo = us::make_callback_actor(system, [mail](const us::caf_mail&) {
+      us::send_mail(mail.sender, {nullptr, mail.id.response_id(), mail.content});
     });
-  };
+    system.spawn([=](caf::event_based_actor* self) { self->delayed_send(echo, delay, true); });
+  });
+}
+
+TEST(CafActors, UseTheirCapacityUnderOverloadAndRejectTheRest) {
+  for (const auto delay : {900ms, 3000ms}) {
+    us::alone<adder> it{"a", slow_echo, delay};
+    it.advance(delay);
+    std::vector<us::call_result<Add>> calls;
+    for (int i = 0; i < 150; ++i, it.advance(delay * 2 / 3)) calls.push_back(it.call<Add>());
+    it.advance(5s);
+    const auto done = std::ranges::count_if(calls, &us::call_result<Add>::done);
+    EXPECT_GE(done, 50) << "half of the capacity";
+    EXPECT_EQ(std::ranges::count_if(calls, &us::call_result<Add>::rejected), 150 - done);
+  }
+}
+
+TEST(CafActors, ServeAnotherUserDuringAFlood) {
   us::simulated_cluster cluster{
       {.seed = us::test_seed()}, us::app_factory{[&] {
-        return us::app{.name = "adders", .actors = {us::on_each_node<adder>("adder", spawn)}};
+        return us::app{.name = "adders",
+                       .actors = {us::on_each_node<adder>("adder", slow_echo, 100ms)}};
       }}};
   ASSERT_TRUE(cluster.client_at("a").call<Add>(us::ref<adder>{"a"}).wait().done());
   std::vector<us::call_result<Add>> calls;

@@ -73,7 +73,8 @@ class ordered_calls {
     });
   }
 
-  /// A batch has the deadline of its first call, which may cost another call a tenth of its time.
+  /// A batch has the deadline of its first call, which may cost another call half of its time.
+  /// With a smaller share, a batch could cover less of a stream than arrives in one round trip.
   bool can_follow(const call& first, const call& next) const {
     auto own = next.options;
     own.timeout = first.options.timeout;
@@ -83,7 +84,7 @@ class ordered_calls {
     return may_share_batch(own, first.options) && must_not_write(first) == must_not_write(next) &&
            next.deadline >= first.deadline &&
            next.deadline - first.deadline <=
-               std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 10;
+               std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 2;
   }
 
   void take_batch(lane& from, std::vector<execute_request>& out) {

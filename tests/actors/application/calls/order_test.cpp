@@ -201,6 +201,12 @@ TEST_P(RemoteCallOrder, CostsNoRoundTripForEachCall) {
   EXPECT_EQ(count_done_in_order(), 200u);
 }
 
+TEST_P(RemoteCallOrder, KeepsUpWithAStreamWhoseTimeoutIsAFewRoundTrips) {
+  cluster.network().set_delay(10ms, 10ms);
+  for (int i = 0; i < 100; ++i, cluster.advance(10ms)) run([&] { write({.timeout = 150ms}); });
+  EXPECT_EQ(count_done_in_order(), 100u);
+}
+
 TEST_P(RemoteCallOrder, HoldsAcrossACutLink) {
   stream(10);
   cluster.network().cut_for(home, host, 50ms);

@@ -43,11 +43,15 @@ class job_runner final : public node_actor {
   }
 
  private:
+  struct ended_job {
+    time_point at;
+    duration length{};
+  };
   struct job_pool {
     unsigned running = 0;
     std::deque<submit_job> waiting;
     time_point stopping_since;  ///< Of the last object that has left jobs behind.
-    std::map<std::uint64_t, duration> last_duration;  ///< By the type of the job's request.
+    std::map<std::uint64_t, ended_job> last_jobs;  ///< By the type of the job's request.
     bool is_sweep_scheduled = false;
   };
 
@@ -72,8 +76,9 @@ class job_runner final : public node_actor {
   static bool may_wait(job_pool& pool, const submit_job& job, time_point now) {
     const auto& request = job.request;
     if (!request || request->is_done()) return true;
-    return request->is_open() &&
-           now + pool.last_duration[request->type()] < request->wait_limit(job.submitted_at);
+    const auto& last = pool.last_jobs[request->type()];
+    const auto length = last.at > job.submitted_at ? last.length : duration{};
+    return request->is_open() && now + length < request->wait_limit(job.submitted_at);
   }
 
   static void drop(const submit_job& job) {
@@ -113,7 +118,7 @@ class job_runner final : public node_actor {
         task{[this, &pool, owner = job.owner, on_end = job.on_end,
               type = job.request ? job.request->type() : 0, started_at = now()] {
           --pool.running;
-          pool.last_duration[type] = now() - started_at;
+          pool.last_jobs[type] = {now(), now() - started_at};
           post(caf::actor_cast<caf::actor>(owner), on_end);
           if (is_stopping() && is_idle()) return quit();
           start_waiting(pool);

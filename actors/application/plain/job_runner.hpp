@@ -10,9 +10,10 @@
 /// A job that an open request has started is *dropped* if nobody would get its result. Dropping
 /// only the expired jobs is not enough: under overload, the oldest job would always start just
 /// before its deadline, and end after it. A job therefore waits only while it can still end before
-/// the request's wait_limit(), judged by the last job for that type of request. A job that finds a
-/// free slot starts unless its caller has left, which also corrects a wrong estimate. Once the
-/// request is done, its jobs wait without a limit, because the reply may have promised them.
+/// the request's wait_limit(), judged by the last job for that type of request that has ended
+/// during the wait. An older estimate would never be corrected while other jobs keep the slots
+/// busy. A job that finds a free slot starts unless its caller has left. Once the request is done,
+/// its jobs wait without a limit, because the reply may have promised them.
 ///
 /// On a graceful shutdown, all plain actors have ended before the runner, so every job has been
 /// told to stop. The runner waits for the running jobs as long as a relay waits for effects. That

@@ -133,12 +133,13 @@ class actor_proxy final : public node_actor {
     const auto timeout = std::min<duration>(
         std::chrono::milliseconds{request.getTimeoutMillis()},
         std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
-    const auto deadline = now() + timeout;
+    const auto at = now();
+    const auto deadline = at + timeout;
     switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
       case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
         if (!request.hasBody()) return end_request(attempt, std::nullopt);
-        auto delivered = std::make_shared<actor_request>(handle(), attempt, deadline, f);
+        auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
         return post(receiver, actor_delivery{std::move(delivered)});
       }

@@ -9,22 +9,24 @@
 
 namespace understudy {
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
-                             std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
-                             std::uint32_t user)
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
+                             time_point deadline, std::uint64_t type,
+                             std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
       type_(type),
       user_(user),
-      body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)} {}
+      body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)},
+      arrived_at_(now) {}
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
-                             frame received)
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
+                             time_point deadline, frame received)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
-      frame_bytes_(received.size()) {
+      frame_bytes_(received.size()),
+      arrived_at_(now) {
   auto opened = std::make_shared<opened_frame>(std::move(received));
   const auto request = opened->body<message::ActorRequest>();
   type_ = request.getType();

@@ -44,11 +44,12 @@ using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>
 class actor_request {
  public:
   /// Creates the request of a caller on this node.
-  actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
+  actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
                 std::uint32_t user);
   /// Creates the request in the ActorRequest frame `received`.
-  actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline, frame received);
+  actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
+                frame received);
   ~actor_request();
 
   const attempt_id& attempt() const { return attempt_; }
@@ -64,6 +65,8 @@ class actor_request {
   /// Returns the time until which the request may wait in a queue that it has entered at `since`.
   /// As for an entity, a fifth of the time is left for the work and the reply.
   time_point wait_limit(time_point since) const { return since + (deadline_ - since) / 5 * 4; }
+  /// Returns the time from which no handler starts, so that a reply or a rejection comes in time.
+  time_point start_limit() const { return deadline_ - (deadline_ - arrived_at_) / 10; }
   bool is_open() const { return phase_ <= phase::started; }
   bool is_done() const { return phase_ == phase::done; }
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
@@ -89,6 +92,7 @@ class actor_request {
   request_body body_;
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};
+  time_point arrived_at_;
 };
 
 /// Passes a request to the actor_host that runs the instance.

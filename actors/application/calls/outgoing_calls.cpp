@@ -117,7 +117,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
       proxy_.handle(),
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
                  waiting.previous_attempt()},
-      std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
+      now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
       waiting.request.body, waiting.request.flow.user);
   if (request->user() != 0) waiting.sent->local = request;
   post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});

@@ -128,8 +128,8 @@ void actor_host::admit(const std::shared_ptr<actor_request>& request) {
 void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   const auto at = now();
   if (!order_.take_turn(*request, at)) return request->finish(std::nullopt);
-  // A backlog would otherwise keep the actor busy with calls for which nobody waits any more.
-  if (at >= request->deadline())
+  // Under overload, each handler would otherwise start just before its caller leaves.
+  if (at >= request->start_limit())
     return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                                         "request timed out while it waited for its turn at " +
                                             receiver_.name + " on " + node().name});

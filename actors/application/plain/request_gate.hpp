@@ -45,16 +45,13 @@ class request_gate final : public call_transport {
     watch->on_settled = await("watch", watch->read.to);
   }
 
-  /// Handles `request` now or in its turn, or rejects it shortly before its deadline.
+  /// Handles `request` now or in its turn, or rejects it at its start_limit().
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);
     if (waiting_.empty()) last_turns_.clear();
     auto& turn = last_turns_[request->user()];
     turn = std::max(turn, waiting_.empty() ? 0 : waiting_.begin()->first.first) + 1;
     const std::pair place{turn, ++last_number_};
-    // At its deadline, the call would end as unknown.
-    const auto rest = request->deadline() - host_.now();
-    const auto margin = std::min<duration>(rest, host_.node().timing.request_timeout) / 10;
     const auto time_out = [this, place] {
       if (awaited_.empty() || !waiting_.contains(place)) return;
       const auto& [reason, awaited] = awaited_.begin()->second;
@@ -63,7 +60,7 @@ class request_gate final : public call_transport {
                        "request timed out: " + (host_.name() + (" on " + host_.node().name)) +
                            " still waits for " + awaited});
     };
-    waiting_[place] = {request, scope_.after(rest - margin, task{time_out})};
+    waiting_[place] = {request, scope_.after(request->start_limit() - host_.now(), task{time_out})};
   }
   /// Drops the waiting requests, which go back to their callers' nodes for the next instance.
   void clear() { waiting_.clear(); }

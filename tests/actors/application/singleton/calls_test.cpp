@@ -433,6 +433,30 @@ TEST_P(ActorCalls, UseHalfOfAnOverloadedWorkersCapacityAndAreOtherwiseRejected) 
   }
 }
 
+TEST_P(RemoteActorCalls, OfActorsUseHalfOfAnOverloadedHandlersCapacityAndAreOtherwiseRejected) {
+  record.work = 20ms;
+  // A simulated mailbox is emptied at once, so these calls move the backlog to the request queue.
+  for (int i = 0; i < 5; ++i) send(connect("ann"));
+  std::vector<call_result<Ticket>> calls;
+  for (const auto start = cluster.now(); cluster.now() < start + 6s; cluster.advance(10ms))
+    calls.push_back(take({.timeout = 1s}));
+  cluster.advance(2s);
+  EXPECT_GE(count(calls, outcome_kind::done), 150);
+  EXPECT_EQ(count(calls, outcome_kind::unknown), 0);
+}
+
+TEST_P(ActorCalls, AreNotRejectedBecauseAnEarlierJobWasSlow) {
+  record.take_later = &call_desk::reply_from_job;
+  cluster.world().set_job_duration(10s);
+  EXPECT_TRUE(take_after({}, 60s).wait().done());
+  cluster.advance(1ms);
+  cluster.world().set_job_duration(300ms);
+  std::vector<call_result<Ticket>> calls;
+  for (int i = 0; i < 12; ++i) calls.push_back(take_after({}, 5s));
+  cluster.advance(5s);
+  EXPECT_EQ(count(calls, outcome_kind::done), 12);
+}
+
 TEST_P(ActorCalls, DropOnlyTheJobsThatNobodyAwaits) {
   using response = responder<Ticket>;
   const auto from_job = [](call_desk& self, response to) { self.reply_from_job(to); };

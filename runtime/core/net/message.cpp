@@ -105,8 +105,10 @@ bool is_service_request(const http_request& request) {
 
 bool names_media_type(const http_request& request, const char* header, std::string_view type) {
   const auto found = request.headers.find(header);
-  return found != request.headers.end() &&
-         !std::ranges::search(found->second, type, {}, lower).empty();
+  if (found == request.headers.end()) return false;
+  auto value = found->second;
+  std::ranges::transform(value, value.begin(), lower);
+  return value.find(type) != value.npos;
 }
 
 http_headers login_challenge() {

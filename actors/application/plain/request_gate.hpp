@@ -18,6 +18,7 @@
 #include "actors/application/plain/actor_scope.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/node/limits/memory_account.hpp"
 
 #include <map>
 
@@ -48,10 +49,16 @@ class request_gate final : public call_transport {
   /// Handles `request` now or in its turn, or rejects it at its start_limit().
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);
-    if (waiting_.empty()) last_turns_.clear();
-    auto& turn = last_turns_[request->user()];
-    turn = std::max(turn, waiting_.empty() ? 0 : waiting_.begin()->first.first) + 1;
-    const std::pair place{turn, ++last_number_};
+    const auto user = request->user();
+    auto& memory =
+        memory_.try_emplace(user, &host_.node(), memory_use::waiting_requests).first->second;
+    // Each user may hold half of what the other users and the services leave.
+    if (memory.bytes() > memory.limit() / 2)
+      return shed(*request, " has too many waiting requests");
+    const auto bytes = request->frame_bytes();
+    memory.add(bytes);
+    const std::shared_ptr<void> charge{nullptr, [&memory, bytes](void*) { memory.remove(bytes); }};
+    const std::pair place{user, ++last_number_};
     const auto time_out = [this, place] {
       if (awaited_.empty() || !waiting_.contains(place)) return;
       const auto& [reason, awaited] = awaited_.begin()->second;
@@ -60,7 +67,8 @@ class request_gate final : public call_transport {
                        "request timed out: " + (host_.name() + (" on " + host_.node().name)) +
                            " still waits for " + awaited});
     };
-    waiting_[place] = {request, scope_.after(request->start_limit() - host_.now(), task{time_out})};
+    waiting_[place] = {request, scope_.after(request->start_limit() - host_.now(), task{time_out}),
+                       charge};
   }
   /// Drops the waiting requests, which go back to their callers' nodes for the next instance.
   void clear() { waiting_.clear(); }
@@ -81,6 +89,7 @@ class request_gate final : public call_transport {
   struct waiter {
     request_ptr request;
     shared_function<void()> cancel_timeout;
+    std::shared_ptr<void> charge;
   };
 
   shared_function<void()> await(const std::string& what, const call_address& source) {
@@ -88,17 +97,22 @@ class request_gate final : public call_transport {
                                                   class_name(source.receiver_class) + " " +
                                                   quote_key(source.key) + " in its start()");
   }
+  void shed(actor_request& request, const std::string& why) const {
+    request.finish(call_outcome::rejected(message::Reason::OVERLOADED, host_.name() + why, ""));
+  }
   /// Each request gets a task of its own, so that the host checks its lease in between.
   void release_next(duration last_handler) {
     if (!awaited_.empty() || waiting_.empty()) return;
-    const auto next = waiting_.extract(waiting_.begin());
+    const auto turn = waiting_.upper_bound({last_user_, UINT64_MAX});  // Round robin.
+    const auto next = waiting_.extract(turn == waiting_.end() ? waiting_.begin() : turn);
     next.mapped().cancel_timeout();
     const auto& request = next.mapped().request;
-    if (request->wait_limit(host_.now()) - host_.now() >= last_handler)
+    if (request->wait_limit(host_.now()) - host_.now() >= last_handler) {
+      last_user_ = request->user();
       handle_(request);
-    else
-      request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                                   host_.name() + std::string{" could not reply in time"}});
+    } else {
+      shed(*request, " could not reply in time");
+    }
     host_.defer([this, last_handler] { release_next(last_handler); });
   }
 
@@ -107,8 +121,9 @@ class request_gate final : public call_transport {
   call_transport& next_;
   std::function<void(const request_ptr&)> handle_;
   std::map<std::uint64_t, std::pair<message::Reason, std::string>> awaited_;
-  std::map<std::pair<std::uint64_t, std::uint64_t>, waiter> waiting_;  ///< By turn and number.
-  std::map<std::uint32_t, std::uint64_t> last_turns_;                  ///< By user.
+  std::map<std::uint32_t, memory_claim> memory_;  ///< By user. Outlives `waiting_`.
+  std::map<std::pair<std::uint32_t, std::uint64_t>, waiter> waiting_;  ///< By user and number.
+  std::uint32_t last_user_ = 0;
   std::uint64_t last_number_ = 0;
 };
 

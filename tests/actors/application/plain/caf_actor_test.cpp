@@ -2,6 +2,7 @@
 #include <understudy/caf.hpp>
 
 #include "actors/application/singleton/lease.hpp"
+#include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 #include "tests/support/outside_call.hpp"
 
@@ -236,6 +237,35 @@ TEST(CafActors, ServeAnotherUserDuringAFlood) {
   cluster.advance(5s);
   for (const auto& each : calls) EXPECT_TRUE(each.done() || each.rejected());
   EXPECT_TRUE(calls[99].rejected());
+}
+
+TEST(CafActors, ChargeWaitingRemoteRequestsToTheNodeAndShareTheRoomAmongUsers) {
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{.name = "adders",
+                       .actors = {us::on_each_node<adder>("adder", slow_echo, 500ms)}};
+      }}};
+  ASSERT_TRUE(cluster.client_at("b").call<Add>(us::ref<adder>{"a"}).wait().done());
+  // Other queues leave node a room for about 40 requests.
+  constexpr auto use = us::memory_use::waiting_requests;
+  constexpr std::size_t room = 8000;
+  us::memory_claim others{&*cluster.node("a").context(), use};
+  others.set(others.limit() - room);
+  const auto charged = [&] { return others.account().held(use) - others.bytes(); };
+  std::vector<us::call_result<Add>> calls;
+  for (std::uint64_t id = 1; id <= 101; ++id, cluster.advance(1ms)) {
+    const us::test::outside_call connection{cluster.node("b"), "adder", "a",
+                                            id <= 100 ? "mallory" : "ann", id};
+    calls.push_back(connection.send<Add, Add>(amount_of(1)));
+  }
+  cluster.advance(100ms);
+  EXPECT_GT(charged(), room / 2);
+  EXPECT_LT(charged(), room);
+  EXPECT_TRUE(calls[99].rejected());
+  cluster.advance(2s);
+  EXPECT_TRUE(calls.back().done());
+  cluster.advance(5s);
+  EXPECT_EQ(charged(), 0u);
 }
 
 }  // namespace

@@ -41,7 +41,12 @@ void actor_scope::request_wake_up() {
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                           job_callback on_end) {
   if (is_closed()) return;
-  if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max)
+  const auto request = request_scope::current();
+  const auto user = request ? request->user() : 0;
+  auto& own_count = job_counts_[user];
+  // A full queue still admits a user below an equal share, so that a flood keeps nobody out.
+  if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max &&
+      own_count * job_counts_.size() >= receiver_.queued_jobs_max)
     return host_.defer([this, on_end = std::move(on_end)]() mutable {
       on_end(overloaded("its queue of jobs is full"));
     });
@@ -49,17 +54,18 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
   const auto id = ++last_id_;
   jobs_.emplace(id, std::move(on_end));
+  ++own_count;
   const auto body =
       std::make_shared<job_body>(job_body{std::move(work), stop_.get_token(), observes_stop});
-  const auto request = request_scope::current();
   post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
-                          task{[this, id, body] { finish_job(id, *body); }},
-                          request && request->is_open() ? request : nullptr, host_.now()});
+                          task{[this, id, user, body] { finish_job(id, user, *body); }},
+                          request && request->is_open() ? request : nullptr, host_.now(), user});
 }
 
-void actor_scope::finish_job(std::uint64_t id, const job_body& ended) {
+void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended) {
   auto finished = jobs_.extract(id);  // Makes room for a job that the callback starts.
   if (!finished) return;
+  if (--job_counts_[user] == 0) job_counts_.erase(user);
   if (ended.thrown) std::rethrow_exception(ended.thrown);
   if (ended.is_dropped)
     return finished.mapped()(overloaded("the job could not start in time for its caller"));

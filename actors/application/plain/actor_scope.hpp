@@ -64,7 +64,7 @@ class actor_scope {
  private:
   bool is_closed() const { return stop_.stop_requested(); }
   void request_wake_up();
-  void finish_job(std::uint64_t id, const job_body& ended);
+  void finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended);
   call_outcome overloaded(const char* cause) const;
 
   node_actor& host_;
@@ -75,7 +75,8 @@ class actor_scope {
   std::map<std::pair<time_point, std::uint64_t>, task> timers_;  ///< By due time and id.
   std::set<time_point> wake_ups_;  ///< The pending timers of the node's clock.
   std::uint64_t last_id_ = 0;
-  std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
+  std::map<std::uint64_t, job_callback> jobs_;       ///< The running and the waiting jobs.
+  std::map<std::uint32_t, std::size_t> job_counts_;  ///< By user.
   std::vector<node_watcher> node_watchers_;
 };
 

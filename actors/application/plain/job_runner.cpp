@@ -3,7 +3,6 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <utility>
 
@@ -49,8 +48,9 @@ class job_runner final : public node_actor {
   };
   struct job_pool {
     unsigned running = 0;
-    std::deque<submit_job> waiting;
-    time_point stopping_since;  ///< Of the last object that has left jobs behind.
+    std::multimap<std::uint32_t, submit_job> waiting;  ///< By user, then in the order of arrival.
+    std::uint32_t last_user = 0;  ///< Of the last job that has started. A drop costs no turn.
+    time_point stopping_since;    ///< Of the last object that has left jobs behind.
     std::map<std::uint64_t, ended_job> last_jobs;  ///< By the type of the job's request.
     bool is_sweep_scheduled = false;
   };
@@ -60,13 +60,13 @@ class job_runner final : public node_actor {
   void drop_stopped(const drop_stopped_jobs& stopped) {
     auto& pool = pools_[stopped.actor];
     pool.stopping_since = stopped.stopping_since;
-    std::erase_if(pool.waiting, is_stopped);
+    std::erase_if(pool.waiting, [](const auto& each) { return is_stopped(each.second); });
   }
 
   void submit(const submit_job& job) {
     auto& pool = pools_[job.actor];
     if (pool.running >= job.concurrency) {
-      pool.waiting.push_back(job);
+      pool.waiting.emplace(job.user, job);
       return schedule_sweep(pool);
     }
     if (job.request && job.request->is_open() && now() >= job.request->deadline()) return drop(job);
@@ -91,18 +91,19 @@ class job_runner final : public node_actor {
     if (pool.waiting.empty() || std::exchange(pool.is_sweep_scheduled, true)) return;
     after(node().timing.heartbeat, [this, &pool] {
       pool.is_sweep_scheduled = false;
-      std::erase_if(pool.waiting, [&, time = now()](const submit_job& job) {
-        if (!may_wait(pool, job, time)) drop(job);
-        return job.body->is_dropped;
+      std::erase_if(pool.waiting, [&, time = now()](const auto& each) {
+        if (!may_wait(pool, each.second, time)) drop(each.second);
+        return each.second.body->is_dropped;
       });
       schedule_sweep(pool);
     });
   }
 
   void start_waiting(job_pool& pool) {
-    while (!pool.waiting.empty() && pool.running < pool.waiting.front().concurrency) {
-      const auto job = std::move(pool.waiting.front());
-      pool.waiting.pop_front();
+    while (!pool.waiting.empty() && pool.running < pool.waiting.begin()->second.concurrency) {
+      auto next = pool.waiting.upper_bound(pool.last_user);  // Round robin.
+      if (next == pool.waiting.end()) next = pool.waiting.begin();
+      const auto job = std::move(pool.waiting.extract(next).mapped());
       may_wait(pool, job, now()) ? start(pool, job) : drop(job);
     }
   }
@@ -110,6 +111,7 @@ class job_runner final : public node_actor {
   void start(job_pool& pool, const submit_job& job) {
     if (is_stopped(job) || !job.may_start()) return drop(job);
     ++pool.running;
+    pool.last_user = job.user;
     node().ports.executor->run_job(
         {.work = [body = job.body] { run_job_body(*body); },
          .actor = job.actor,

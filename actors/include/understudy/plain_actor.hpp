@@ -202,13 +202,13 @@ class actor : public caller {
   void log(std::string_view text) const;
 
   /// Runs long or blocking work on a thread of its own, and then passes the result to this actor.
-  /// Jobs start in the order of the calls, at most `concurrency` at a time.
+  /// At most `concurrency` jobs run at a time. Users take turns, and a user's jobs start in order.
   /// @param job a function `job()` or `job(std::stop_token)`, which runs at most once. It must own
   ///   its inputs, and must not touch the actor or a responder, because it can outlive the actor.
   ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
-  ///   `queued_jobs_max` unfinished jobs, or if it would come too late for the open request whose
-  ///   handler or callback starts it.
+  ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, or if it
+  ///   would come too late for the open request whose handler or callback starts it.
   template <class Job, class Closure = std::decay_t<Job>,
             class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>
   [[nodiscard]] detail::handle_for<job_result<Value>, Job> run_job(Job&& job) {

@@ -371,6 +371,21 @@ TEST_P(ActorCalls, OfOneUserDoNotWaitBehindTheFloodOfAnother) {
   EXPECT_EQ(count(flood, outcome_kind::done) + 1, std::ssize(record.executions));
 }
 
+TEST_P(ActorCalls, OfOneUserGetTheirJobsAlthoughAnotherHasFilledTheQueue) {
+  record.take_later = &call_desk::reply_from_job;
+  cluster.world().set_job_duration(100ms);
+  std::vector<call_result<Ticket>> flood, others;
+  for (int i = 0; i < 400; ++i) flood.push_back(send<TakeLater>(connect("mallory"), 60s));
+  cluster.advance(50ms);
+  EXPECT_EQ(count(flood, outcome_kind::rejected), 400 - 4 - 256);
+  for (int i = 0; i < 15; ++i) others.push_back(send<TakeLater>(connect("ann"), 60s));
+  cluster.advance(1s);
+  EXPECT_EQ(count(others, outcome_kind::done), 15);
+  EXPECT_GE(count(flood, outcome_kind::done), 15);
+  cluster.advance(10s);
+  EXPECT_EQ(count(flood, outcome_kind::done), 4 + 256);
+}
+
 TEST_P(ActorCalls, RunForAClientThatHasLeftOnlyIfTheNodeKeepsUp) {
   record.work = 5ms;
   for (int i = 0; i < 400; ++i) {

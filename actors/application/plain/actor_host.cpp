@@ -82,7 +82,8 @@ void actor_host::on_exit() {
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
   const auto running = scope_.enter();
-  scope_.close();
+  scope_.close();  // Leaves the handlers that wait for an awaitable of the application.
+  while (!frames_.empty()) frames_.extract(frames_.begin()).value().destroy();
   object_.reset();
   transport_.reset();
 }
@@ -163,9 +164,13 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   const auto bytes = sizeof(actor_request) + request->frame_bytes() +
                      (local_words + kept_reply->sizeInWords()) * sizeof(capnp::word);
   suspended_.add(bytes);
-  *wrapper = [this, request, body, handler, kept_reply, started = run.started,
-              charge = kj::defer([this, bytes] { suspended_.remove(bytes); })](auto step) {
+  const auto frame = *frames_.insert(run.started.frame).first;
+  auto end = kj::defer([this, bytes, frame] { frames_.erase(frame), suspended_.remove(bytes); });
+  *wrapper = [this, request, body, handler, kept_reply, started = run.started, end = std::move(end),
+              is_in_step = false](auto step) mutable {
+    if (std::exchange(is_in_step, true)) return step();
     run_step(*request, body, *handler, *kept_reply, started, step);
+    is_in_step = false;
   };
 }
 
@@ -180,6 +185,7 @@ void actor_host::run_step(actor_request& request, const request_body& body,
   try {
     budget->run(step);
     if (handler.has_responder || !started.wrapper.expired()) return;
+    if (handler.is_coroutine) budget->check_message(reply, size_in_bytes(reply));
     outcome.emplace().reply = to_bytes(reply);
     outcome->kind = outcome_kind::done;
   } catch (...) {
@@ -196,6 +202,7 @@ void actor_host::run_step(actor_request& request, const request_body& body,
   }
   budget.reset();
   has_answered = true;
+  if (request_budget::current()) return request.finish(std::move(outcome));  // In another handler.
   request.finish_on_loop(std::move(outcome));
 }
 

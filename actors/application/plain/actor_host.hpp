@@ -24,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 namespace understudy::detail {
 
@@ -73,6 +74,7 @@ class actor_host : public node_actor, public answering_actor {
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
   /// The requests of the handlers that are suspended coroutines.
   memory_claim suspended_{&node(), memory_use::waiting_requests};
+  std::set<std::coroutine_handle<>> frames_;  ///< The coroutines of these handlers.
   /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;

@@ -185,6 +185,56 @@ TEST_F(Coroutines, OfASingletonFinishAfterItsStop) {
   EXPECT_EQ(open.wait().reply().getAmount(), 2);
 }
 
+/// Ends its handler after an awaitable of its own, which a timer resumes.
+struct sleeper : us::actor {
+  using requests = us::list<Add, Locate>;
+  explicit sleeper(std::vector<std::string>* shared_ends) : ends(shared_ends) {}
+
+  struct nap : std::suspend_always {
+    void await_suspend(std::coroutine_handle<> suspended) const { self->after(1s, suspended); }
+    sleeper* self;
+  };
+  us::coroutine on(Add::Reader add, Add::Builder out) {
+    const auto at_end = kj::defer([this] { ends->push_back("coroutine"); });
+    co_await nap{{}, this};
+    co_await run_job([] {});
+    co_await nap{{}, this};
+    if (add.getAmount() == 13) throw us::rejected{"unlucky"};
+    if (add.getAmount() == 666) throw std::runtime_error{"on purpose"};
+    out.setAmount(add.getAmount());
+  }
+  us::coroutine on(Locate::Reader, Location::Builder out) {
+    co_await nap{{}, this};
+    out.initNode(50u << 20);
+  }
+
+  std::vector<std::string>* ends;
+};
+
+struct OwnAwaitables : testing::Test {
+  std::vector<std::string> ends;
+  us::alone<sleeper> it{"a", &ends};
+};
+
+TEST_F(OwnAwaitables, LetTheHandlerReplyOrReject) {
+  const auto call = it.call<Add>(amount(7)).wait();
+  ASSERT_TRUE(call.done()) << call.error_message();
+  EXPECT_EQ(call.reply().getAmount(), 7);
+  const auto unlucky = it.call<Add>(amount(13)).wait();
+  EXPECT_TRUE(unlucky.rejected());
+  EXPECT_EQ(unlucky.error_message(), "unlucky");
+  EXPECT_THAT(it.call<Locate>().wait().error_message(), HasSubstr("too large"));
+}
+
+TEST_F(OwnAwaitables, LetTheHandlerFailItsActorAndEndWithIt) {
+  const auto broken = it.call<Add>(amount(666));
+  it.advance(500ms);
+  it.call<Add>();
+  EXPECT_THAT([&] { it.advance(2s); }, ThrowsMessage<us::actor_failure>(HasSubstr("on purpose")));
+  EXPECT_EQ(broken.reason(), Reason::INTERNAL_ERROR);
+  EXPECT_THAT(ends, ElementsAre("coroutine", "coroutine"));
+}
+
 /// Keeps each request for a minute.
 struct hoarder : us::actor {
   using requests = us::list<Location, Add>;

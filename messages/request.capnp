@@ -162,6 +162,7 @@ enum Reason {
   # With the outcome `unknown`: the service no longer has the outcome of an earlier attempt under the
   # same idempotency key. This attempt was not executed, and a further one cannot help.
   outOfOrder @21;            # An earlier call of the same actor has failed, or a later one has run.
+  unprocessable @22;         # The request exceeds a limit or has no handler. A retry does not help.
 }
 
 struct ReplyBatch {

@@ -189,7 +189,7 @@ class gateway final : public node_actor {
     call->reply_bytes += o.reply.size();
     if (const auto bytes_max = node().memory->request_bytes(SIZE_MAX);
         call->reply_bytes > bytes_max)
-      o = {outcome_kind::rejected, message::Reason::FAILED,
+      o = {outcome_kind::rejected, message::Reason::UNPROCESSABLE,
            too_large_message(call->reply_bytes, bytes_max, "replies")};
     try {
       if (o.kind == outcome_kind::done) {

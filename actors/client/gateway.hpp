@@ -46,7 +46,8 @@ struct execute_request {
 
 /// Returns true if the unsent calls that are ordered behind a call with `result` must not run.
 inline bool stops_later_calls(const call_outcome& result) {
-  return result.kind != outcome_kind::done && !is_handler_rejection(result.reason);
+  return result.kind != outcome_kind::done && result.reason != message::Reason::FAILED &&
+         result.reason != message::Reason::FORBIDDEN;
 }
 inline constexpr const char* earlier_call_failed_text =
     "not sent, because an earlier call of this actor to the same receiver has failed";

@@ -87,7 +87,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   }
   const auto* handler = entity->find(request.getType());
   if (handler == nullptr)
-    throw rejected{
+    throw rejected_as<message::Reason::UNPROCESSABLE>{
         fmt::format("{} has no handler for the request type @0x{:x} in this version of the program",
                     entity->name, request.getType())};
   require_known_fields(handler->request, request.getBody());
@@ -285,7 +285,8 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
     run_message(to, pending, work);
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
-    if (is_deliberate(cause) && is_input_of_step(pending) && !pending.getIsUndo()) try {
+    if (is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo())
+      try {
         runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text,
                      cause.code);
         return environment_.count(kind_of(pending), pending, "rejected");
@@ -399,7 +400,7 @@ void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader
   if (request.exists())
     runner_.cancel_request(entity, request->getId(), "the sender has cancelled the request", by);
 } catch (const rejected&) {
-  if (!is_deliberate(rejection_from_exception())) throw;
+  if (!is_handler_rejection(rejection_from_exception().reason)) throw;
 }
 
 void dispatcher::on_abandonment(StoredMessage::Reader pending) {

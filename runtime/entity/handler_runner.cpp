@@ -39,10 +39,6 @@ std::string describe_abandonment(outbox& records, const entity_run& entity,
 
 }  // namespace
 
-bool is_deliberate(const rejection& cause) {
-  return cause.reason == message::Reason::FAILED || cause.reason == message::Reason::FORBIDDEN;
-}
-
 rejection handler_runner::explain_exception(const char* label) {
   return environment_.explain_exception({.request = {}, .reply = {}, .label = label}, {});
 }
@@ -140,7 +136,7 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   const auto cause = explain_exception(flow_function_label);
   if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
   const auto due = summary_of(entity)->getFlow().getDue();
-  if (is_deliberate(cause) && due == message::Flow::Function::STEP)
+  if (is_handler_rejection(cause.reason) && due == message::Flow::Function::STEP)
     return transact(entity, {},
                     [&](auto& transaction, auto& run) {
                       transaction.flow().skip_due(run, cause.text, cause.code);

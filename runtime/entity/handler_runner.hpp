@@ -98,10 +98,6 @@ class handler_runner {
   std::vector<std::string> events_;
 };
 
-/// Returns true if `cause` is a decision of the program or one of its limits, and not a bug or a
-/// matter of versions.
-bool is_deliberate(const rejection& cause);
-
 /// The due number of a continuation that runs no function.
 inline constexpr std::uint64_t no_function = 1;
 /// The name of a step's function, an undo and finished() in log messages.

@@ -20,8 +20,8 @@ void staged_requests::charge(std::size_t bytes) {
 
 void staged_requests::open(std::string record) {
   if (stored_count_ >= entity_.open_requests_max)
-    throw rejected{fmt::format("this {} has {} open requests, which is its open_requests_max",
-                               entity_.name, entity_.open_requests_max)};
+    throw limit_error{fmt::format("this {} has {} open requests, which is its open_requests_max",
+                                  entity_.name, entity_.open_requests_max)};
   charge(record.size());
   opened_id_ = stored_message(record)->getRequest().getId();
   opened_record_ = std::move(record);

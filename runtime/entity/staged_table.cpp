@@ -237,8 +237,8 @@ std::size_t staged_table::check_changes() const {
     for (const auto& [key, row] : each.changes) {
       const auto bytes = row == nullptr ? 0 : size_in_bytes(*row);
       if (bytes > row_bytes_max)
-        throw rejected{fmt::format("the row {} of {} has {} bytes; the maximum is {}",
-                                   quote_key(key), name_, bytes, row_bytes_max)};
+        throw limit_error{fmt::format("the row {} of {} has {} bytes; the maximum is {}",
+                                      quote_key(key), name_, bytes, row_bytes_max)};
       total += 2 * request_budget::change_overhead_bytes + key.size() + bytes;
     }
   return total;

@@ -154,6 +154,8 @@ rejection rejection_from_exception() {
     return {message::Reason::NOT_READ_ONLY, e.what()};
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
+  } catch (const limit_error& e) {
+    return {message::Reason::UNPROCESSABLE, cut_rejection_text(e.what())};
   } catch (const forbidden& e) {
     return {message::Reason::FORBIDDEN, cut_rejection_text(e.what()), e.code()};
   } catch (const rejected& e) {

@@ -35,11 +35,6 @@ struct rejection {
   std::string code = {};  ///< See rejected::code().
 };
 
-/// Makes execute() reject a request with the reason unknownField.
-struct unknown_field_error : rejected {
-  using rejected::rejected;
-};
-
 /// Makes execute() reject a request with a result of rejection_from_handler(). Thrown by a handler
 /// that runs other handlers, so that an internal error names the inner handler.
 struct inner_rejection : rejected {

@@ -9,7 +9,8 @@ using call_kind = burst_call::kind;
 
 bool has_failed(const burst_call& call) {
   return call.result && call.result->completed() && !call.result->done() &&
-         !is_handler_rejection(call.result->reason());
+         call.result->reason() != message::Reason::FAILED &&
+         call.result->reason() != message::Reason::FORBIDDEN;
 }
 
 bool is_known(const burst_call& call) {

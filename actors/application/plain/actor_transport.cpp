@@ -165,12 +165,25 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 
 void actor_transport::submit(detail::call_request&& request,
                              std::function<void(call_outcome)> callback) try {
-  route(request, callback);
+  const auto lane = failed_lanes_.empty() ? 0 : lane_of(request);
+  if (lane == 0 || !failed_lanes_.contains(lane)) return route(request, callback);
+  host_.defer([callback] {
+    callback({outcome_kind::rejected, message::Reason::OUT_OF_ORDER, earlier_call_failed_text});
+  });
 } catch (const rejected& e) {
   // Complete later, so that a callback never runs inside the function that made the call.
-  host_.defer([callback, text = std::string{e.what()}] {
+  const auto failed = failed_lanes_.insert(lane_of(request));
+  host_.defer([this, callback, failed, text = std::string{e.what()}] {
+    failed_lanes_.erase(failed);
     callback({outcome_kind::rejected, message::Reason::MALFORMED, text});
   });
+}
+
+std::uint64_t actor_transport::lane_of(const detail::call_request& request) const {
+  const auto& [to, key] = request.to;
+  if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
+  const auto user = request.options.on_behalf_of.value_or(principal{}).name;
+  return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 
 void actor_transport::route(detail::call_request& request,
@@ -182,11 +195,10 @@ void actor_transport::route(detail::call_request& request,
     throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
-  const auto caller = take_caller(request.options);
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
-    scope_idempotency_key(call, caller, /*is_public=*/true);
+    scope_idempotency_key(call, {}, /*is_public=*/true);
     return gateways_->submit(request.to.key, std::move(call));
   }
   const auto to = locate_receiver(host_.node(), request.to);
@@ -205,6 +217,8 @@ void actor_transport::route(detail::call_request& request,
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
   }
   if (request.resume) detail::check_request_id(*request.resume);
+  const auto lane = lane_of(request);
+  const auto caller = take_caller(request.options);
   const auto* handler = to.info->find(type);
   const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
   request.options.read_only |= is_query;
@@ -214,10 +228,7 @@ void actor_transport::route(detail::call_request& request,
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
   call.is_query = is_query;
-  if (order_ != 0 && call.options.reads.allows_writes())  // Stale reads have no order.
-    call.order = actor_key_of(fmt::format("{} {} {} {}{}", order_, to.info->name,
-                                          caller.name.size(), caller.name, request.to.key))
-                     .value;
+  call.order = lane;
   gateways_->submit(to.service->name(), std::move(call));
 }
 

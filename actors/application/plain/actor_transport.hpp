@@ -6,7 +6,7 @@
 #include "runtime/core/calls/call_transport.hpp"
 
 #include <memory>
-#include <vector>
+#include <set>
 
 namespace understudy {
 
@@ -33,12 +33,15 @@ class actor_transport final : public detail::call_transport {
  private:
   /// Takes `callback`, unless it throws `rejected`.
   void route(detail::call_request& request, std::function<void(call_outcome)>& callback);
+  /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
+  std::uint64_t lane_of(const detail::call_request& request) const;
 
   node_actor& host_;
   std::uint64_t order_;  ///< See execute_request::order.
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
   std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();
+  std::multiset<std::uint64_t> failed_lanes_;  ///< Of the invalid calls that have no outcome yet.
 };
 
 }  // namespace understudy

@@ -114,7 +114,7 @@ failure failure_of(const call_outcome& outcome) {
             "a node has reached its memory limit; restart the nodes with a higher memory_max"};
   const bool is_permanent =
       outcome.kind == outcome_kind::rejected &&
-      (outcome.reason == Reason::FAILED || outcome.reason == Reason::MALFORMED ||
+      (is_handler_rejection(outcome.reason) || outcome.reason == Reason::MALFORMED ||
        outcome.reason == Reason::UNKNOWN_TYPE || outcome.reason == Reason::UNKNOWN_FIELD ||
        outcome.reason == Reason::DISK_FULL || outcome.reason == Reason::INTERNAL_ERROR);
   return {is_permanent ? errc::invalid_input : errc::unreachable, outcome.text};

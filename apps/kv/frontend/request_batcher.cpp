@@ -66,6 +66,7 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
     case Reason::OUT_OF_MEMORY:  // Client libraries recognize the text of Redis.
       return "OOM command not allowed when used memory > 'maxmemory' (" + outcome.text + ")";
     case Reason::FAILED:
+    case Reason::UNPROCESSABLE:
     case Reason::FORBIDDEN:
     case Reason::INTERNAL_ERROR:
     case Reason::MALFORMED:

@@ -29,9 +29,10 @@ enum class outcome_kind {
   cancelled
 };
 
-/// Returns true if `reason` means that the handler ran, and threw `rejected` or `forbidden`.
+/// Returns true if the handler threw `rejected` or `forbidden`, is missing, or exceeded a limit.
 constexpr bool is_handler_rejection(message::Reason reason) {
-  return reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN;
+  return reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN ||
+         reason == message::Reason::UNPROCESSABLE;
 }
 
 /// Returns true if `reason` comes from a partition that responds, but admits no requests for now.
@@ -119,7 +120,8 @@ constexpr int http_status_of(outcome_kind kind, message::Reason reason) {
   if (reason == message::Reason::INTERNAL_ERROR) return 500;
   if (kind == outcome_kind::unknown) return reason == message::Reason::FORGOTTEN ? 412 : 504;
   switch (reason) {
-    case message::Reason::FAILED: return 422;
+    case message::Reason::FAILED:
+    case message::Reason::UNPROCESSABLE: return 422;
     case message::Reason::FORBIDDEN: return 403;
     case message::Reason::MALFORMED:
     case message::Reason::NOT_READ_ONLY: return 400;

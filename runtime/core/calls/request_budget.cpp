@@ -82,7 +82,7 @@ void request_budget::stop(std::exception_ptr cause) {
 void request_budget::check(const char* subject, std::size_t bytes, std::size_t bytes_max) {
   throw_if_stopped();
   if (bytes > bytes_max)
-    stop(std::make_exception_ptr(rejected{too_large_message(bytes, bytes_max, subject)}));
+    stop(std::make_exception_ptr(limit_error{too_large_message(bytes, bytes_max, subject)}));
 }
 
 }  // namespace understudy

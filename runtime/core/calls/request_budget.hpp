@@ -20,17 +20,19 @@
 #include <exception>
 #include <string>
 
+#include "messages/request.capnp.h"
+
 namespace understudy {
 
-/// Makes execute() reject a request as overloaded, so that the client retries later.
-struct overload_error : rejected {
+/// Makes execute() reject a request with the reason `Why`, in place of the handler's own `failed`.
+template <message::Reason Why>
+struct rejected_as : rejected {
   using rejected::rejected;
 };
-
-/// Makes execute() reject a request with the reason notReadOnly.
-struct not_read_only_error : rejected {
-  using rejected::rejected;
-};
+using overload_error = rejected_as<message::Reason::OVERLOADED>;
+using not_read_only_error = rejected_as<message::Reason::NOT_READ_ONLY>;
+using unknown_field_error = rejected_as<message::Reason::UNKNOWN_FIELD>;
+using limit_error = rejected_as<message::Reason::UNPROCESSABLE>;
 
 /// The rejection text for a request that was sent as a read but may change records.
 inline constexpr const char* not_a_read_text =

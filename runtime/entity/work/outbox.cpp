@@ -1,5 +1,6 @@
 #include "runtime/entity/work/outbox.hpp"
 
+#include "runtime/core/calls/request_budget.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/entity/operations/jobs.hpp"
 #include "runtime/entity/work/stored_work.hpp"
@@ -26,7 +27,7 @@ std::string sent_name(std::string_view name, message::StoredMessage::Reader effe
 
 void check_size(std::string_view subject, std::size_t bytes, std::size_t bytes_max) {
   if (bytes > bytes_max)
-    throw rejected{fmt::format("{} {} bytes; the maximum is {}", subject, bytes, bytes_max)};
+    throw limit_error{fmt::format("{} {} bytes; the maximum is {}", subject, bytes, bytes_max)};
 }
 
 void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Builder to) {

@@ -55,9 +55,9 @@ class call_result {
   /// Returns true if the request may or may not have been executed.
   bool unknown() const { return outcome() == outcome_kind::unknown; }
   /// Returns why the call is rejected or unknown. FAILED and FORBIDDEN mean that the handler threw
-  /// `rejected` or `forbidden`, and INTERNAL_ERROR that it threw another exception. FORGOTTEN means
-  /// that the service no longer has the outcome of an earlier attempt under the same idempotency
-  /// key, so that another retry cannot help.
+  /// `rejected` or `forbidden`, and INTERNAL_ERROR that it threw another exception. A retry cannot
+  /// help after UNPROCESSABLE (a limit, or no handler), or after FORGOTTEN: the service no longer
+  /// has the outcome of an earlier attempt under the same idempotency key.
   message::Reason reason() const { return result().reason; }
   /// Returns the explanation of an outcome other than done.
   const std::string& error_message() const { return result().text; }

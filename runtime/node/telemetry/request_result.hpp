@@ -37,6 +37,7 @@ constexpr request_result result_of(outcome_kind kind, message::Reason reason) {
   if (kind == outcome_kind::unknown) return request_result::unknown;
   switch (reason) {
     case message::Reason::FAILED:
+    case message::Reason::UNPROCESSABLE:
     case message::Reason::FORBIDDEN:
     case message::Reason::MALFORMED:
     case message::Reason::UNKNOWN_TYPE:

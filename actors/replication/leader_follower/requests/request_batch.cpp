@@ -346,8 +346,9 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
   const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
   if (total_bytes > limits.request_bytes)
-    return reject(session, sequence,
-                  {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
+    return reject(
+        session, sequence,
+        {message::Reason::UNPROCESSABLE, too_large_message(total_bytes, limits.request_bytes)});
   if (limits.disk_full && !may_use_disk_reserve(view, total_bytes, limits))
     return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
   if (auto refused = check_room(node_, view, request.getType(), limits))

@@ -330,7 +330,7 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
   if (batch.options.read_only && !view.is_read_only())
     return rejection{message::Reason::NOT_READ_ONLY, not_a_read_text};
   if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
-    return rejection{message::Reason::FAILED, too_large_message(bytes, bytes_max)};
+    return rejection{message::Reason::UNPROCESSABLE, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;
   // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
   // Messages are exempt, because one message must not block its channel, and so is an operator who
@@ -339,7 +339,7 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
       type != capnp::typeId<message::OutboxRequest>() &&
       type != capnp::typeId<message::OperatorRequest>() &&
       view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
-    return rejection{message::Reason::FAILED,
+    return rejection{message::Reason::UNPROCESSABLE,
                      "the records in the hash slot of this key exceed the limit of " +
                          std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
   if (store_.log().is_full()) {

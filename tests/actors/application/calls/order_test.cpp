@@ -46,6 +46,8 @@ struct numbering_entity : entity<Ticket> {
     simulate_work(std::chrono::microseconds{take.getRequest()});
     edit().setNumber(read().getNumber() + 1);
     ticket.setNumber(read().getNumber());
+    // An entity replies at once, so this field sets the size of a message instead.
+    if (take.getAfterMillis() > 0) timer<TakeLater>(1h).initLuggage(take.getAfterMillis());
   }
   void on(Take::Reader, Ticket::Builder ticket) const { ticket.setNumber(read().getNumber()); }
   /// Succeeds only once the entity has issued a ticket.
@@ -292,6 +294,29 @@ TEST_P(CallOrder, IsNotStoppedByTheHandlersOwnRejection) {
   run([&] { send<Decline>(); });
   run([&] { write({.timeout = 4s}); });
   EXPECT_EQ(outcomes(), "rd");
+}
+
+TEST_P(EntityCallOrder, RejectsTheCallsBehindAWriteAboveALimit) {
+  for (const unsigned stored_bytes : {2'000'000u, 50'000'000u}) {
+    calls.clear();
+    run([&] {
+      write({}, 1'100'000, stored_bytes);
+      write();
+    });
+    EXPECT_EQ(outcomes(), "rr") << stored_bytes;
+    EXPECT_EQ(calls[0].result.http_status(), 422) << calls[0].result.error_message();
+  }
+}
+
+TEST_P(CallOrder, RejectsTheCallsBehindACallWithInvalidOptions) {
+  run([&] {
+    write();
+    write({.timeout = 1h});
+    calls.back().result.then([&](auto) { write(); });
+    write();
+  });
+  EXPECT_EQ(outcomes(), "drrd");
+  EXPECT_EQ(calls[2].result.reason(), message::Reason::OUT_OF_ORDER);
 }
 
 TEST_P(CallOrder, RejectsTheUnsentCallsBehindAFailedCall) {

@@ -152,7 +152,8 @@ TEST_F(LargeBatches, RejectRequestsBeyondReplySizeLimit) {
 TEST_F(LargeBatches, RejectOversizedRequestAtomically) {
   const auto session = open();
   flush_batch(true);
-  const auto rejected = "rejected " + std::to_string(static_cast<int>(message::Reason::FAILED));
+  const auto rejected =
+      "rejected " + std::to_string(static_cast<int>(message::Reason::UNPROCESSABLE));
   EXPECT_EQ(text(write(session, 1, 5, 1, {.request_bytes = 20})), rejected);
   EXPECT_TRUE(batch->empty());
   EXPECT_EQ(text(read(session, 2)), "done 0");

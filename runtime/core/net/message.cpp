@@ -108,7 +108,12 @@ bool names_media_type(const http_request& request, const char* header, std::stri
   if (found == request.headers.end()) return false;
   auto value = found->second;
   std::ranges::transform(value, value.begin(), lower);
-  return value.find(type) != value.npos;
+  std::erase(value, ' ');
+  const auto at = value.find(type);
+  if (at == value.npos) return false;
+  const auto range = value.substr(at, value.find(',', at) - at);
+  const auto weight = range.find(";q=");
+  return weight == range.npos || range.find_first_not_of("0.", weight + 3) != range.npos;
 }
 
 http_headers login_challenge() {

@@ -60,7 +60,8 @@ bool is_open_to_all(const http_request& request);
 /// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests come from
 /// the application's clients, and are authorized by their keys.
 bool is_service_request(const http_request& request);
-/// Returns true if `header`, which is Accept or Content-Type, names the media type `type`.
+/// Returns true if `header`, which is Accept or Content-Type, names the media type `type`, and does
+/// not refuse it with the weight `q=0`.
 bool names_media_type(const http_request& request, const char* header, std::string_view type);
 /// Returns the headers of a response with status 401, which make a browser ask for a login.
 http_headers login_challenge();

@@ -266,6 +266,9 @@ TEST_P(HttpCases, ChooseTheEncodingsOfRequestsRepliesAndEventsSeparately) {
   ASSERT_EQ(reply.content_type, "application/x-capnp");
   ASSERT_EQ(reply.body, item_message(5));
   EXPECT_EQ(send(get(path, capnp_reply)).body, item_message(5));
+  EXPECT_EQ(send(get(path, {{"Accept", "application/x-capnp; q=0.0, */*"}})).body,
+            R"({"value":5})");
+  EXPECT_EQ(send(get(path, {{"Accept", "application/x-capnp; q=0.5"}})).body, item_message(5));
   const auto last = "data: " + base64_of(item_message(5)) + "\n\n";
   EXPECT_THAT(read_until(capnp_events, last), HasSubstr(last));
   EXPECT_THAT(read_until(json_events, "5}\n\n"), HasSubstr("data: {\"value\":5}\n\n"));

@@ -39,8 +39,8 @@ class caf_message {
   typename T::Reader root_;
 };
 
-/// The codes of a `caf::error` for a call that is not done. The error's context() has two strings:
-/// the explanation, and the rejected::code().
+/// The codes of a `caf::error` for a call that is not done. The error's context() holds the
+/// explanation, the rejected::code(), and a `bool` that is true if a rejection is temporary.
 enum class call_error : std::uint8_t {
   rejected = 1,  ///< The request was certainly not executed.
   unknown,       ///< The request may have been executed.

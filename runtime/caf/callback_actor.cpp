@@ -32,8 +32,8 @@ caf::type_id_t detail::add_caf_type(const caf::detail::meta_object& type) {
   return next++;
 }
 
-caf::error make_error(call_error kind, std::string text, std::string code) {
-  return {kind, caf::make_message(std::move(text), std::move(code))};
+static caf::error with_context(call_error kind, caf::message context) {
+  return {kind, std::move(context)};
 }
 
 void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
@@ -56,9 +56,8 @@ struct callback_actor final : caf::monitorable_actor {
   std::function<void(caf_mail)> receive;
 };
 
-caf::error make_error(call_error kind, std::string text, std::string code) {
-  return {static_cast<std::uint8_t>(kind), caf::atom("understudy"),
-          caf::make_message(std::move(text), std::move(code))};
+static caf::error with_context(call_error kind, caf::message context) {
+  return {static_cast<std::uint8_t>(kind), caf::atom("understudy"), std::move(context)};
 }
 
 void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
@@ -93,6 +92,17 @@ caf::actor keep_exception_text(caf::actor unstarted) {
   return unstarted;
 }
 
+caf::error make_error(call_error kind, std::string text, std::string code) {
+  return with_context(kind, caf::make_message(std::move(text), std::move(code), false));
+}
+
+caf::error error_of_outcome(const call_outcome& ended) {
+  const auto status = http_status_of(ended.kind, ended.reason);
+  return with_context(
+      ended.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown,
+      caf::make_message(ended.text, ended.code, status == 503 || status == 507));
+}
+
 call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error) {
   if (error == caf::sec::runtime_error)  // The text of an exception is not for outside clients.
     return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR,
@@ -100,18 +110,17 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
   const auto is_like = [&](const caf::error& other) {
     return error.category() == other.category();
   };
-  const auto part = [&](std::size_t index) {
-    const auto& context = error.context();
-    return index < context.size() && context.match_element<std::string>(index)
-               ? context.get_as<std::string>(index)
-               : std::string{};
-  };
-  const bool is_ours = is_like(call_error::unknown);
-  auto text = is_ours ? part(0) : exit_reason_text(system, error);
+  const auto& context = error.context();
+  const bool has_parts =
+      is_like(call_error::unknown) && context.match_elements<std::string, std::string, bool>();
+  auto text = has_parts ? context.get_as<std::string>(0) : exit_reason_text(system, error);
   if (error == call_error::unknown || is_like(caf::sec::runtime_error) ||
       is_like(caf::exit_reason::kill))
     return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
-  return call_outcome::rejected(message::Reason::FAILED, std::move(text), is_ours ? part(1) : "");
+  const bool is_temporary = has_parts && context.get_as<bool>(2);
+  return call_outcome::rejected(
+      is_temporary ? message::Reason::OVERLOADED : message::Reason::FAILED, std::move(text),
+      has_parts ? context.get_as<std::string>(1) : "");
 }
 
 }  // namespace understudy

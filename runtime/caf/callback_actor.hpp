@@ -31,6 +31,9 @@ caf::message make_ping();
 /// Makes the exit reason of `unstarted` carry the text of its exception, as in CAF 1.x. Returns it.
 caf::actor keep_exception_text(caf::actor unstarted);
 
+/// Returns the call_error for a call that is not done. A CAF actor that passes the error on also
+/// passes on whether a retry can succeed.
+caf::error error_of_outcome(const call_outcome& ended);
 /// Returns the outcome of a request to which a CAF actor has responded with `error`. An error of
 /// the application is a rejection. CAF's own errors, such as those for an exception or a timeout,
 /// leave the outcome unknown.

@@ -22,9 +22,7 @@ void caf_call::reply(caf::message content) {
 // An error that nobody has requested would end its receiver.
 void caf_call::fail(const call_outcome& outcome) {
   if (!mail_.id.is_request()) mail_.sender = nullptr;
-  const auto kind =
-      outcome.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown;
-  if (mail_.sender) reply(caf::make_message(make_error(kind, outcome.text, outcome.code)));
+  if (mail_.sender) reply(caf::make_message(error_of_outcome(outcome)));
 }
 
 // If the host has ended or has lost its lease, it drops the task, and so rejects the call.
@@ -34,7 +32,7 @@ caf::actor caf_link::make_handle(starter start) const {
     post(caf::actor_cast<caf::actor>(link.host),
          task{[&object = *link.object, start, call = std::make_shared<caf_call>(std::move(mail))] {
            if (!start(object, call))
-             call->fail({outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
+             call->fail({outcome_kind::rejected, message::Reason::MALFORMED,
                          "the message is not one caf_message<T> that the receiver lists"});
          }});
   });

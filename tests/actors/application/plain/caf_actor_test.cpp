@@ -41,10 +41,27 @@ TEST(CafActors, PassEachOutcomeOnWhenTheyDelegate) {
   next.expect<Add>().reject("too much", "limit");
   next.expect<Add>().fail("crashed");
   EXPECT_EQ(calls[0].reply().getAmount(), 7);
-  EXPECT_TRUE(calls[1].rejected());
+  EXPECT_EQ(us::http_status_of(*calls[1].outcome(), calls[1].reason()), 422);
   EXPECT_EQ(calls[1].error_message() + calls[1].error_code(), "too muchlimit");
   EXPECT_EQ(calls[2].outcome(), us::outcome_kind::unknown);
   EXPECT_EQ(calls[2].error_message(), "crashed");
+}
+
+TEST(CafActors, PassOnThatARejectionIsTemporary) {
+  const auto spawn = [](caf::actor_system& system, caf::actor next) {
+    return system.spawn<relay>(next);
+  };
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{.name = "relays",
+                       .actors = {us::on_each_node<adder>("relay", spawn, us::ref<adder>{"b"})}};
+      }}};
+  cluster.node("b").crash();
+  cluster.advance(5s);
+  const auto call =
+      cluster.client_at("a").call<Add>(us::ref<adder>{"a"}, amount_of(1), {.timeout = 1min});
+  EXPECT_TRUE(call.wait().rejected());
+  EXPECT_EQ(us::http_status_of(*call.outcome(), call.reason()), 503);
 }
 
 TEST(CafActors, KeepTheOrderOfTheirCallsAcrossHandles) {

@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <array>
 #include <map>
-#include <ranges>
 #include <set>
 #include <utility>
 
@@ -119,8 +118,8 @@ bool is_revoked(const cluster_view& view, const peer& node) {
 /// Adds what the view and the other nodes know about the absence of a node. A peer's dial error
 /// concerns the links, so it explains more than the error of the query.
 void explain_absences(const cluster_view& view, std::vector<node_health>& nodes) {
-  for (const auto& reporter : nodes | std::views::reverse)
-    for (const auto other : reporter.status.value_or(message::NodeStatus::Reader{}).getNodes())
+  for (auto reporter = nodes.rbegin(); reporter != nodes.rend(); ++reporter)
+    for (const auto other : reporter->status.value_or(message::NodeStatus::Reader{}).getNodes())
       if (const auto at = other.hasDialError() ? position_of(nodes, other.getName()) : std::nullopt;
           at && nodes[*at].presence == node_presence::unreachable && !nodes[*at].is_foreign)
         nodes[*at].error = other.getDialError();

@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <fcntl.h>
-#include <ranges>
 #include <unistd.h>
 
 namespace understudy {
@@ -75,7 +74,8 @@ bool listens_at(const node_config& node, const ip_prefix& address) {
     return each.host == "::" || (each.host == "0.0.0.0" && !address.v6);
   };
   return (node.admin.port != 0 && accepts(node.admin)) ||
-         std::ranges::any_of(node.frontends | std::views::values, accepts);
+         std::ranges::any_of(node.frontends,
+                             [&](const auto& each) { return accepts(each.second); });
 }
 
 /// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of

@@ -259,7 +259,8 @@ TEST(Traceparent, TravelsInTheRequestsOfAnOutsideClient) {
     return directory->route(call)->request.headers;
   };
   EXPECT_EQ(headers_for(sampled)["traceparent"], sampled);
-  EXPECT_THAT(headers_for(sampled + "\r\nUnderstudy-Caller: root"), IsEmpty());
+  EXPECT_THAT(headers_for(sampled + "\r\nUnderstudy-Caller: root"),
+              testing::ElementsAre(testing::Key("Accept"), testing::Key("Content-Type")));
 }
 
 TEST(TracingTable, RefusesInvalidValues) {

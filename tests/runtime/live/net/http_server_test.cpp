@@ -1,4 +1,5 @@
 // Tests the admin HTTP server over real sockets, with fast, slow and hostile clients.
+#include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/http_server.hpp"
@@ -132,8 +133,10 @@ TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
 TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
+  const auto usual = process_descriptor_budget();
   const rlimit few{256, files.rlim_max};
   ::setrlimit(RLIMIT_NOFILE, &few);
+  set_process_descriptor_budget(*plan_descriptors(few.rlim_cur, {}));
   serve();
   const raw_http waiter{where.port};
   waiter.send("GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n");
@@ -148,6 +151,7 @@ TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   take_pending_replies().front().send({200, "at last"});
   EXPECT_TRUE(waiter.read_last_responses().ends_with("at last"));
   ::setrlimit(RLIMIT_NOFILE, &files);
+  set_process_descriptor_budget(usual);
 }
 
 TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {

@@ -6,6 +6,8 @@
 #include "actors/application/plain/request_gate.hpp"
 #include "runtime/service/execute.hpp"
 
+#include <caf/send.hpp>
+
 namespace understudy::detail {
 
 caf_call::~caf_call() {
@@ -44,7 +46,11 @@ void caf_host::start() {
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
   child_ = child.address();
-  host.attach_functor([child] { kill_now(child); });
+  // CAF 0.17 sets a kill aside during await(), and a response brings back only its own priority.
+  host.attach_functor([child] {
+    kill_now(child);
+    caf::anon_send_exit(child, caf::exit_reason::kill);
+  });
   child->attach_functor([link = link_, may_quit = !takes_requests_](const caf::error& reason) {
     const bool has_quit = !reason || reason == caf::exit_reason::normal;
     if (has_quit && may_quit) return;

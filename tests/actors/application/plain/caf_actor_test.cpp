@@ -145,6 +145,21 @@ TEST(CafActors, EndWhileTheyAwaitAHandleWithoutATimeout) {
   EXPECT_TRUE(has_ended);
 }
 
+TEST(CafActors, EndAfterAnAwaitThatOutlastsTheirHost) {
+  bool has_ended = false;
+  const auto wait = [&](caf::event_based_actor* self) -> caf::behavior {
+    self->attach_functor([&] { has_ended = true; });
+    // The timer keeps the actor alive, as any other holder of its handle would.
+    self->delayed_send(self, 1h, number{});
+    self->request(caf::actor{self}, 1s, number{}).await([](number) {}, [](caf::error&) {});
+    return {[](number) {}};
+  };
+  us::alone<asker> it{"a", wait};
+  it.stop();
+  it.advance(10s);
+  EXPECT_TRUE(has_ended);
+}
+
 TEST(CafActors, EndWithALostLeaseAfterWhichTheirHandlesReject) {
   std::vector<us::caf_context> started;
   int ended = 0;

@@ -175,7 +175,7 @@ TEST_F(Containers, LogStatusAndReadinessGiveTheDialError) {
             "");
   set_hosts(all_hosts);
   EXPECT_TRUE(logs("a", "c.kv.test:7101 (10.77.0.3:7101): Connection timed out"));
-  EXPECT_EQ(run("a", "grep -c 'b.kv.test:7101' a.log"), "1\n");
+  EXPECT_EQ(run("a", "grep -c 'peer_unreachable peer=b' a.log"), "1\n");
 }
 
 TEST_F(Containers, NodeWaitsForItsOwnNameAndAnswersProbes) {

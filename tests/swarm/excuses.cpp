@@ -20,6 +20,13 @@ std::size_t copies_in_majority(std::span<const node_id> voters, const cluster_vi
   return static_cast<std::size_t>(std::max(std::ssize(voters) / 2 + 1 - witnesses, 1L));
 }
 
+/// Keeps only the newest time of each `end`, so that a group that cannot commit adds no samples.
+void add_log_end(std::deque<std::pair<duration, log_index>>& log_ends, duration time,
+                 log_index end) {
+  if (!log_ends.empty() && log_ends.back().second == end) log_ends.pop_back();
+  log_ends.emplace_back(time, end);
+}
+
 /// Drops the times up to the newest one whose entries are all `committed`, and returns that time.
 std::optional<duration> take_committed(std::deque<std::pair<duration, log_index>>& log_ends,
                                        log_index committed) {
@@ -153,7 +160,7 @@ void excuses::look_for_copies(group_history& group, const replica_states& runnin
     auto& replica = group.replicas.at(name);
     if (const auto time = take_until(replica.awaiting_disks, synced_until(group)))
       replica.shared_until = *time;
-    if (group.is_raft) replica.log_ends.emplace_back(now, state.last_index);
+    if (group.is_raft) add_log_end(replica.log_ends, now, state.last_index);
     if (const auto time = take_committed(replica.log_ends, state.commit_index))
       replica.awaiting_disks.push_back(*time);
     if (!group.is_raft &&
@@ -227,7 +234,7 @@ void excuses::look_for_sync(group_history& group, const cluster_view& view,
     digests.insert(state.entries_digest);
   }
   // Raft's followers learn of a commit later, so a busy group is in sync only with an earlier time.
-  if (group.is_raft) group.log_ends.emplace_back(world_.now(), longest);
+  if (group.is_raft) add_log_end(group.log_ends, world_.now(), longest);
   auto in_sync = take_committed(group.log_ends, committed);
   if (!group.is_raft && digests.size() == 1) in_sync = world_.now();
   if (!in_sync) return;

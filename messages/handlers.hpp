@@ -32,7 +32,7 @@ struct sender {
 struct typed_handler {
   /// The Cap'n Proto type id of the body that the handler accepts.
   std::uint64_t type;
-  std::function<void(const frame&, const sender&)> run;
+  std::function<void(const frame&, const sender&)> run;  ///< Handles one frame.
   /// If true, dispatch continues with the next handler of the same frame type, so that several
   /// clients can live in one actor. Each shared handler must ignore the frames of the other
   /// clients.

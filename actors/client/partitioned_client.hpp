@@ -45,10 +45,10 @@ struct request_flow {
   std::uint16_t lane = 0;  ///< The connection or the key. Only a lane keeps its order.
   /// If true, no other request runs between the previous request and this one.
   bool joins_previous = false;
-  std::uint64_t caller = 0;    ///< The id for partitioned_client::cancel(), or 0 for an actor.
-  std::uint32_t end_user = 0;  ///< The result of end_user_of().
-  std::uint16_t followers = 0;
-  bool caches_reply = false;
+  std::uint64_t caller = 0;     ///< The id for partitioned_client::cancel(), or 0 for an actor.
+  std::uint32_t end_user = 0;   ///< The result of end_user_of().
+  std::uint16_t followers = 0;  ///< The number of later requests that must not overtake this one.
+  bool caches_reply = false;    ///< If true, a read is logged, so that its retry does not run.
 
   /// Returns the value of `user` for the user `name`. Never 0.
   static std::uint32_t user_of(std::string_view name) {

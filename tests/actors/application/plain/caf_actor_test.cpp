@@ -234,7 +234,8 @@ caf::actor slow_echo(caf::actor_system& system, std::chrono::milliseconds delay)
     const auto echo = us::make_callback_actor(system, [mail](const us::caf_mail&) {
       us::send_mail(mail.sender, {nullptr, mail.id.response_id(), mail.content});
     });
-    system.spawn([=](caf::event_based_actor* self) { self->delayed_send(echo, delay, true); });
+    system.spawn(
+        [echo, delay](caf::event_based_actor* self) { self->delayed_send(echo, delay, true); });
   });
 }
 

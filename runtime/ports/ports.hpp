@@ -18,6 +18,7 @@ namespace understudy {
 
 class http_transport;
 class replica_inspector;
+class sockets;
 
 /// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
 /// operating system. The simulator substitutes deterministic implementations that inject faults.
@@ -49,6 +50,8 @@ struct ports {
   /// The event loop that runs the actors and serves the sockets, so that a request needs no thread
   /// switch. Null in a simulation, where CAF's scheduler runs the actors.
   actor_loop* loop = nullptr;
+  /// Accepts the TCP connections of clients.
+  std::shared_ptr<understudy::sockets> sockets = {};
 };
 
 }  // namespace understudy

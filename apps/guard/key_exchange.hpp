@@ -18,10 +18,10 @@
 #include "runtime/core/net/socket.hpp"
 #include "runtime/live/net/datagrams/address_cache.hpp"
 #include "runtime/live/net/datagrams/datagram_keyring.hpp"
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <functional>
 #include <thread>

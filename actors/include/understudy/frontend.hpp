@@ -28,15 +28,15 @@
 #include "runtime/core/net/socket.hpp"                     // IWYU pragma: export
 #include "runtime/core/net/tls_channel.hpp"                // IWYU pragma: export
 #include "runtime/core/users/user_table.hpp"               // IWYU pragma: export
-#include "runtime/live/net/connection_limits.hpp"          // IWYU pragma: export
 #include "runtime/live/net/descriptor_budget.hpp"          // IWYU pragma: export
-#include "runtime/live/net/log_limiter.hpp"                // IWYU pragma: export
 #include "runtime/live/net/tls/tls_acceptor.hpp"           // IWYU pragma: export
 #include "runtime/node/cluster/node_status.hpp"            // IWYU pragma: export
+#include "runtime/node/limits/connection_limits.hpp"       // IWYU pragma: export
 #include "runtime/node/limits/memory_account.hpp"          // IWYU pragma: export
 #include "runtime/node/limits/memory_limit.hpp"            // IWYU pragma: export
 #include "runtime/node/node_watcher.hpp"                   // IWYU pragma: export
 #include "runtime/node/settings/user_directory.hpp"        // IWYU pragma: export
 #include "runtime/node/telemetry/audit.hpp"                // IWYU pragma: export
+#include "runtime/node/telemetry/log_limiter.hpp"          // IWYU pragma: export
 #include "runtime/node/telemetry/telemetry.hpp"            // IWYU pragma: export
 #include "runtime/ports/memory_probe.hpp"                  // IWYU pragma: export

@@ -11,8 +11,8 @@
 /// stays in the table until its own thread has released the socket.
 
 #include "runtime/core/net/message.hpp"
-#include "runtime/live/net/connection_limits.hpp"
-#include "runtime/live/net/log_limiter.hpp"
+#include "runtime/node/limits/connection_limits.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <array>
 #include <functional>

@@ -6,8 +6,8 @@
 
 #include "runtime/core/net/socket.hpp"
 #include "runtime/live/net/http/http_server.hpp"
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <atomic>
 #include <condition_variable>

@@ -11,8 +11,8 @@
 
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/net/links/link_connection.hpp"
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <caf/actor.hpp>
 

@@ -7,8 +7,8 @@
 #include "runtime/live/net/links/link_connection.hpp"
 #include "runtime/live/net/links/link_writer.hpp"
 #include "runtime/live/net/links/reconnect_state.hpp"
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <memory>
 #include <optional>

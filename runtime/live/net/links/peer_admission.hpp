@@ -11,7 +11,7 @@
 #include "runtime/core/net/tls_channel.hpp"
 #include "runtime/live/net/links/link_hello.hpp"
 #include "runtime/live/net/links/peer_directory.hpp"
-#include "runtime/live/net/log_limiter.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <map>
 #include <optional>

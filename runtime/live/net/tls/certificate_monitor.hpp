@@ -3,9 +3,9 @@
 /// approaching expiry as events and metrics. The monitor owns a thread, because reading the files
 /// may block.
 
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <thread>
 

@@ -1,6 +1,5 @@
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 
-#include "runtime/live/net/log_limiter.hpp"
 #include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
@@ -8,6 +7,7 @@
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/log_limiter.hpp"
 
 #include <algorithm>
 #include <ctime>

@@ -1,10 +1,10 @@
 // Tests that the connections of one HTTP client cannot harm other clients: the shares of the users,
 // and the budgets for unsent responses and for connections without a login. The limits
 // are the same with one socket thread and with four.
-#include "runtime/live/net/connection_limits.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/limits/connection_limits.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"

@@ -1,4 +1,4 @@
-#include "runtime/live/net/connection_limits.hpp"
+#include "runtime/node/limits/connection_limits.hpp"
 
 #include <fmt/format.h>
 

@@ -8,6 +8,7 @@
 #include "runtime/live/net/http/curl_transport.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/net/links/link_broker.hpp"
+#include "runtime/live/net/live_sockets.hpp"
 #include "runtime/live/net/tls/certificate_monitor.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 #include "runtime/live/posix/live_disk.hpp"
@@ -207,6 +208,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   (void)context->observed->distrusted->follow(**disk, *context->view());
   context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
   context->ports.loop = system.loop();
+  context->ports.sockets = std::make_shared<live_sockets>(context);
   context->ports.threads = std::make_shared<live_thread_clocks>();
   call_on_loop(*context->ports.loop,
                [all = context->ports.threads] { all->add_this_thread("event_loop"); });

@@ -23,10 +23,10 @@ namespace understudy {
 class byte_stream {
  public:
   struct input {
-    std::string_view bytes = {};     ///< Valid until the next read() on any stream of the listener.
-    bool has_ended = false;          ///< True if the client has shut down its side or has vanished.
-    std::size_t overhead_bytes = 0;  ///< The bytes that TLS has consumed beyond `bytes`, if any.
-    std::string error = {};          ///< Set if the client has violated TLS.
+    std::string_view bytes = {};  ///< Valid until the next read() on any stream of the listener.
+    bool has_ended = false;       ///< True if the client has shut down its side or has vanished.
+    std::int64_t overhead_bytes = 0;  ///< With TLS, the received bytes minus `bytes`.
+    std::string error = {};           ///< Set if the client has violated TLS.
   };
 
   virtual ~byte_stream() = default;

@@ -24,7 +24,6 @@
 #include "actors/client/service_client.hpp"                // IWYU pragma: export
 #include "actors/node/frontend.hpp"                        // IWYU pragma: export
 #include "actors/replication/replica/replica_loading.hpp"  // IWYU pragma: export
-#include "runtime/caf/counted_broker.hpp"                  // IWYU pragma: export
 #include "runtime/core/net/socket.hpp"                     // IWYU pragma: export
 #include "runtime/core/net/tls_channel.hpp"                // IWYU pragma: export
 #include "runtime/core/users/user_table.hpp"               // IWYU pragma: export

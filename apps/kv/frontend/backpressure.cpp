@@ -23,17 +23,16 @@ bool has_large_input(const redis_client& client) {
 }  // namespace
 
 backpressure::backpressure(broker_context& context, client_table& clients,
-                           const request_batcher& batcher, server_info& server,
-                           const redis_options& options, std::uint32_t partitions)
+                           const request_batcher& batcher, const understudy::socket_server& sockets,
+                           server_info& server, const redis_options& options,
+                           std::uint32_t partitions)
     : context_(context),
       clients_(clients),
       batcher_(batcher),
+      sockets_(sockets),
       server_(server),
       options_(options),
-      partitions_(partitions),
-      idle_memory_(context.local_node().get(), understudy::memory_use::connections),
-      buffer_memory_(context.local_node().get(), understudy::memory_use::frontend_buffers),
-      login_memory_(context.local_node().get(), understudy::memory_use::frontend_logins) {}
+      partitions_(partitions) {}
 
 bool backpressure::admit(redis_client& client, bool draining) {
   if ((!draining && poll_loading()) || waits_for_window(client) ||
@@ -41,22 +40,12 @@ bool backpressure::admit(redis_client& client, bool draining) {
     throttle(client);
     return false;
   }
-  if (!client.output_congested()) return true;
-  if (!may_read(client)) throttle(client);
-  return false;
+  return !client.output_congested();
 }
 
-void backpressure::on_input_received(redis_client& client) {
-  account(client);
-  // The next iteration checks a ready client. Any other client needs a check of its own.
-  if (client.ready || client.throttled || may_read(client)) return;
-  context_.defer([this, id = client.id] {
-    if (auto* found = clients_.find(id); found != nullptr && !may_read(*found)) throttle(*found);
-  });
-}
-
-void backpressure::on_input_processed(redis_client& client) {
+bool backpressure::admit_input(redis_client& client) {
   if (!may_read(client)) throttle(client);
+  return !client.throttled;
 }
 
 bool backpressure::exceeds_input_budget(const redis_client& client) const {
@@ -84,14 +73,14 @@ bool backpressure::poll_loading() {
 bool backpressure::waits_for_window(const redis_client& client) const {
   constexpr std::size_t copies = 4;
   return has_large_input(client) &&
-         batcher_.bytes_in_flight() >= std::clamp(buffer_memory_.limit() / copies,
+         batcher_.bytes_in_flight() >= std::clamp(sockets_.buffer_bytes_max() / copies,
                                                   large_input_window_bytes,
                                                   large_input_window_bytes * partitions_);
 }
 
 bool backpressure::may_read(const redis_client& client) const {
   if (client.protocol.closing()) return true;  // The input is discarded.
-  if (waiting_for_load_ || waits_for_window(client)) return false;
+  if ((waiting_for_load_ && client.protocol.has_input()) || waits_for_window(client)) return false;
   const auto in_flight_max = client.throttled ? options_.in_flight_max / 2 : options_.in_flight_max;
   if (batcher_.in_flight() > in_flight_max) return false;
   // Many clients write a whole pipeline before they read a reply. To stop reading from such a
@@ -101,46 +90,20 @@ bool backpressure::may_read(const redis_client& client) const {
 }
 
 void backpressure::account(redis_client& client) {
-  if (client.is_evicted) return release(client);
-  const auto bytes = client.protocol.allocated_bytes() + client.socket.allocated_bytes() +
-                     (client.scan ? client.scan->bytes() : 0);
+  client.socket->hold(client.protocol.allocated_bytes() + (client.scan ? client.scan->bytes() : 0),
+                      awaits_login(client));
+  server_.buffer_bytes = sockets_.buffer_bytes();
+}
+
+bool backpressure::awaits_login(redis_client& client) const {
   const auto& state = client.protocol.client_session();
-  const auto idle = idle_client_bytes(client.socket.tls() != nullptr);
-  if (state.share || !server_.requires_login(state))
-    set_memory(client, idle, bytes, 0);
-  else
-    set_memory(client, 0, 0, idle + bytes);
-}
-
-void backpressure::release(redis_client& client) {
-  set_memory(client, 0, 0, 0);
-}
-
-void backpressure::set_memory(redis_client& client, std::size_t idle, std::size_t buffers,
-                              std::size_t before_login) {
-  const auto replace = [](understudy::memory_claim& total, std::size_t& part, std::size_t bytes) {
-    if (part != bytes) total.set(total.bytes() - std::exchange(part, bytes) + bytes);
-  };
-  replace(idle_memory_, client.idle_bytes, idle);
-  replace(buffer_memory_, client.buffer_bytes, buffers);
-  replace(login_memory_, client.bytes_before_login, before_login);
-  server_.buffer_bytes = buffer_memory_.bytes();
-}
-
-std::size_t backpressure::buffer_bytes_max() const {
-  return std::min(options_.buffer_bytes_max, buffer_memory_.limit());
-}
-
-std::size_t backpressure::share_max() const {
-  return understudy::user_connections_max(
-      idle_memory_.account(), idle_client_bytes(context_.local_node()->access.uses_tls()));
+  return !state.share && server_.requires_login(state);
 }
 
 void backpressure::throttle(redis_client& client) {
   if (client.throttled || client.protocol.closing()) return;
   client.throttled = true;
   throttled_.push_back(client.id);
-  client.socket.pause_reading();
   schedule_poll();
 }
 
@@ -157,23 +120,15 @@ void backpressure::schedule_poll() {
       const bool is_large =
           has_large_input(*client) && !client->protocol.busy() && !client->output_congested();
       if (is_large && has_resumed_large) return false;
-      const bool is_resumed = try_unthrottle(*client);
-      has_resumed_large = has_resumed_large || (is_large && is_resumed);
-      return is_resumed;
+      clients_.mark_ready(*client);
+      if (!may_read(*client)) return false;
+      client->throttled = false;
+      client->socket->check_again();
+      has_resumed_large = has_resumed_large || is_large;
+      return true;
     });
     if (!throttled_.empty()) schedule_poll();
   });
-}
-
-/// Returns true if the client is no longer throttled.
-bool backpressure::try_unthrottle(redis_client& client) {
-  clients_.mark_ready(client);
-  if (!may_read(client)) {
-    client.socket.pause_reading();  // The socket may have refused the previous attempt.
-    return false;
-  }
-  client.throttled = !client.socket.resume_reading();
-  return !client.throttled;
 }
 
 }  // namespace kv

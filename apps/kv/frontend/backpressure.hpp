@@ -3,7 +3,7 @@
 ///
 /// A client is throttled while the node loads its data, while too many requests or bytes are in
 /// flight, or while too much of the client's input is waiting. Every 2 ms, the class checks whether
-/// the throttled clients may continue. The class also tracks the memory that all clients hold.
+/// the throttled clients may continue.
 
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
@@ -19,31 +19,23 @@ class backpressure {
   /// node is still loading its data more than one second after the frontend's start. During that
   /// first second, commands wait instead.
   backpressure(broker_context& context, client_table& clients, const request_batcher& batcher,
-               server_info& server, const redis_options& options, std::uint32_t partitions);
+               const understudy::socket_server& sockets, server_info& server,
+               const redis_options& options, std::uint32_t partitions);
 
   /// Returns true if the client's commands may be executed now. Otherwise the client's input stays
   /// unparsed and is scheduled again later. If `draining` is true (the frontend is shutting down),
   /// commands do not wait for the node to load its data.
   bool admit(redis_client& client, bool draining);
 
-  /// Counts the client's newly received bytes, and stops reading from
-  /// the client if the input has to wait. Call after client_table::mark_ready().
-  void on_input_received(redis_client& client);
-
-  /// Stops reading from the client if the remaining input has to wait.
-  void on_input_processed(redis_client& client);
+  /// Returns true if the frontend may read from the client now. Otherwise the socket reports its
+  /// input again later.
+  bool admit_input(redis_client& client);
 
   /// Updates `server.buffer_bytes` and the node's memory account with the memory that
   /// `client` holds now.
   void account(redis_client& client);
-  /// Removes `client` from the totals.
-  void release(redis_client& client);
-  /// Returns the memory of the clients that must still log in.
-  const understudy::memory_claim& login_memory() const { return login_memory_; }
-  /// Returns the current limit on `server.buffer_bytes`.
-  std::size_t buffer_bytes_max() const;
-  /// Returns the number of connections that the memory account allows one user now.
-  std::size_t share_max() const;
+  /// Returns true if the client has no share of the connections yet, and must log in to get one.
+  bool awaits_login(redis_client& client) const;
 
   /// Returns true if memory is too scarce to read from clients that do not read their replies, and
   /// `client` holds a significant amount of input.
@@ -53,16 +45,16 @@ class backpressure {
   bool poll_loading();
   bool waits_for_window(const redis_client& client) const;
   bool may_read(const redis_client& client) const;
-  bool is_memory_scarce() const { return server_.buffer_bytes > buffer_bytes_max() / 2; }
-  void set_memory(redis_client& client, std::size_t idle, std::size_t buffers,
-                  std::size_t before_login);
+  bool is_memory_scarce() const {
+    return sockets_.buffer_bytes() > sockets_.buffer_bytes_max() / 2;
+  }
   void throttle(redis_client& client);
   void schedule_poll();
-  bool try_unthrottle(redis_client& client);
 
   broker_context& context_;
   client_table& clients_;
   const request_batcher& batcher_;
+  const understudy::socket_server& sockets_;
   server_info& server_;
   const redis_options& options_;
   std::uint32_t partitions_;
@@ -70,9 +62,6 @@ class backpressure {
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
   bool poll_scheduled_ = false;
-  understudy::memory_claim idle_memory_;
-  understudy::memory_claim buffer_memory_;
-  understudy::memory_claim login_memory_;
 };
 
 }  // namespace kv

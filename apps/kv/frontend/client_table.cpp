@@ -2,51 +2,11 @@
 
 namespace kv {
 
-redis_client& client_table::add(caf::io::connection_handle handle, session initial,
-                                std::unique_ptr<understudy::tls_channel> tls) {
-  const client_id id{static_cast<int>(handle.id()), initial.id};
-  const auto index = static_cast<std::size_t>(id.descriptor);
-  if (by_descriptor_.size() <= index) by_descriptor_.resize(index + 64);
-  by_descriptor_[index].reset(new redis_client{id, connection{std::move(initial)},
-                                               client_socket{context_, handle, std::move(tls)}});
-  return *by_descriptor_[index];
-}
-
-void client_table::move_to_detached(redis_client& client) {
-  detached_.emplace(client.id.serial,
-                    std::move(by_descriptor_[static_cast<std::size_t>(client.id.descriptor)]));
-}
-
-void client_table::remove(redis_client& client) {
-  const auto id = client.id;
-  if (client.detached())
-    detached_.erase(id.serial);
-  else
-    by_descriptor_[static_cast<std::size_t>(id.descriptor)].reset();
-}
-
-void client_table::clear() {
-  by_descriptor_.clear();
-  detached_.clear();
-}
-
-redis_client* client_table::find(client_id id) {
-  const auto index = static_cast<std::size_t>(id.descriptor);
-  auto* client = index < by_descriptor_.size() ? by_descriptor_[index].get() : nullptr;
-  if (client != nullptr && client->id.serial == id.serial) return client;
-  const auto entry = detached_.find(id.serial);
-  return entry == detached_.end() ? nullptr : entry->second.get();
-}
-
-redis_client* client_table::find(caf::io::connection_handle handle) {
-  const auto index = static_cast<std::size_t>(handle.id());
-  return index < by_descriptor_.size() ? by_descriptor_[index].get() : nullptr;
-}
-
-std::vector<client_id> client_table::detached_ids() const {
-  std::vector<client_id> ids;
-  for (const auto& [serial, client] : detached_) ids.push_back(client->id);
-  return ids;
+redis_client& client_table::add(std::shared_ptr<understudy::accepted_socket> socket,
+                                session initial) {
+  auto& added = clients_[socket->id];
+  added.reset(new redis_client{socket->id, connection{std::move(initial)}, std::move(socket)});
+  return *added;
 }
 
 void client_table::request_iteration() {

@@ -7,9 +7,10 @@
 /// clients when it finishes handling its current message. Timers and requests refer to a client by
 /// `client_id`, because the client may disconnect at any time.
 
-#include "apps/kv/frontend/client_socket.hpp"
+#include "apps/kv/frontend/broker_context.hpp"
 #include "apps/kv/frontend/protocol/connection.hpp"
 #include "apps/kv/scans/key_scan.hpp"
+#include "runtime/node/sockets/socket_server.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -19,38 +20,26 @@
 
 namespace kv {
 
-struct client_id {
-  int descriptor;
-  std::uint64_t serial;  ///< Distinguishes clients that use the same descriptor in succession.
-};
-
-/// Returns the memory of a client that has neither input nor output.
-constexpr std::size_t idle_client_bytes(bool uses_tls) {
-  return (3u << 10) + (uses_tls ? understudy::tls_channel::open_memory_bytes : 0);
-}
+using client_id = std::uint64_t;  ///< See accepted_socket::id.
 
 /// The state of one Redis client. Each group of fields after `socket` is maintained by the class
 /// named above the group.
 struct redis_client {
   client_id id;
   connection protocol;
-  client_socket socket;
+  std::shared_ptr<understudy::accepted_socket> socket;
 
   // client_table
   bool ready = false;
   bool dirty = false;
   // client_io
-  bool write_retry_scheduled = false;
-  bool is_evicted = false;  ///< True while the socket of an evicted client cannot be closed yet.
+  bool is_active = true;       ///< True if the client has sent or read bytes in this second.
+  bool was_congested = false;  ///< The value of output_congested() after the last write.
   std::uint32_t seconds_without_login = 0;
-  /// The received TLS bytes minus the decrypted bytes, while the client has no login.
-  std::int64_t tls_overhead_bytes = 0;
+  /// The value of accepted_socket::overhead_bytes() when the client last had a login.
+  std::int64_t overhead_at_login = 0;
   // backpressure
   bool throttled = false;
-  /// The client's part of each memory claim. Before a login, only the last number is not 0.
-  std::size_t idle_bytes = 0;
-  std::size_t buffer_bytes = 0;
-  std::size_t bytes_before_login = 0;
   // redis_broker
   /// The position of the reply to an INFO that waits for the key counts.
   std::optional<std::uint32_t> info_slot = {};
@@ -63,9 +52,8 @@ struct redis_client {
   understudy::time_point scan_started_at = {};
   understudy::request_result scan_result = {};  ///< `done` unless a SCAN request has failed.
 
-  bool detached() const { return socket.current_state() == client_socket::state::detached; }
   /// Returns true if the unsent replies exceed the limit at which the client's commands must wait.
-  bool output_congested() const { return socket.buffered_bytes() > connection::output_pause_bytes; }
+  bool output_congested() const { return socket->unsent_bytes() > connection::output_pause_bytes; }
 };
 
 class client_table {
@@ -75,31 +63,22 @@ class client_table {
   client_table(broker_context& context, std::function<void()> run_iteration)
       : context_(context), run_iteration_(std::move(run_iteration)) {}
 
-  /// Adds a client for an accepted connection. `initial.id` must be unique. `tls` is null for
-  /// cleartext.
-  redis_client& add(caf::io::connection_handle handle, session initial,
-                    std::unique_ptr<understudy::tls_channel> tls);
-  /// Frees the descriptor number of a client that has shut down its side of the connection and
-  /// still awaits replies. The client's id stays valid.
-  void move_to_detached(redis_client& client);
+  redis_client& add(std::shared_ptr<understudy::accepted_socket> socket, session initial);
   /// Destroys `client`.
-  void remove(redis_client& client);
-  void clear();
+  void remove(redis_client& client) { clients_.erase(client_id{client.id}); }
+  void clear() { clients_.clear(); }
 
   /// Returns the client with the given id, or null if the client has been removed.
-  redis_client* find(client_id id);
-  /// Returns the client of a connection, or null if the client has been removed or has shut down
-  /// its side of the connection.
-  redis_client* find(caf::io::connection_handle handle);
-
-  /// Calls `f` for each client whose socket CAF still manages (not in the state `detached`). `f`
-  /// may remove that client.
-  template <class F>
-  void for_each_attached(F f) {
-    for (const auto& client : by_descriptor_)
-      if (client) f(*client);
+  redis_client* find(client_id id) {
+    const auto found = clients_.find(id);
+    return found == clients_.end() ? nullptr : found->second.get();
   }
-  std::vector<client_id> detached_ids() const;
+
+  /// Calls `f` for each client. `f` may remove that client.
+  template <class F>
+  void for_each(F f) {
+    for (auto next = clients_.begin(); next != clients_.end();) f(*(next++)->second);
+  }
 
   /// Schedules one pass over the clients that have input, unless a pass is scheduled already. The
   /// pass runs after the broker has read all sockets that are readable now, so that the commands of
@@ -149,9 +128,7 @@ class client_table {
 
   broker_context& context_;
   std::function<void()> run_iteration_;
-  std::vector<std::unique_ptr<redis_client>> by_descriptor_;
-  /// The clients that have shut down their side of the connection, keyed by client_id::serial.
-  std::unordered_map<std::uint64_t, std::unique_ptr<redis_client>> detached_;
+  std::unordered_map<client_id, std::unique_ptr<redis_client>> clients_;
   std::vector<client_id> ready_;
   std::vector<client_id> dirty_;
   bool iteration_scheduled_ = false;

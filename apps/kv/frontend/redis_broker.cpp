@@ -35,21 +35,21 @@ void complete_slot(connection& protocol, std::uint32_t slot, const understudy::o
 redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
                            redis_options options, understudy::endpoint address,
                            std::uint32_t partitions,
-                           std::shared_ptr<std::vector<understudy::owned_socket>> listeners)
+                           std::unique_ptr<understudy::socket_server> sockets)
     : broker_context(config, node),
       options_(options),
       partitions_(partitions),
-      listeners_(std::move(listeners)),
+      sockets_(std::move(sockets)),
       meter_(node->telemetry),
       clients_(*this, [this] { run_iteration(); }),
       batcher_(partitions, options_.replication == understudy::replication_pattern::leaderless,
                std::bind_front(&redis_broker::on_outcome, this)),
       scans_(*this, clients_, batcher_, meter_, options_, partitions),
-      backpressure_(*this, clients_, batcher_, server_, options_, partitions),
-      io_(*this, clients_, backpressure_, scans_, server_, options_),
+      backpressure_(*this, clients_, batcher_, *sockets_, server_, options_, partitions),
+      io_(*this, clients_, backpressure_, scans_, *sockets_, server_, options_),
       commands_counter_(
           node->metrics->make_counter("kv_commands_total", "Commands that clients sent")) {
-  address.port = understudy::bound_port(listeners_->front());
+  address.port = sockets_->port();
   server_.node = node->name;
   server_.cluster = node->cluster;
   server_.listen_address = understudy::to_string(address);
@@ -64,8 +64,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   if (node->memory->is_limited())
     server_.memory = [memory = node->memory] { return memory->status().sample; };
   server_.for_each_session = [this](const std::function<void(const session&)>& visit) {
-    clients_.for_each_attached(
-        [&](redis_client& client) { visit(client.protocol.client_session()); });
+    clients_.for_each([&](redis_client& client) { visit(client.protocol.client_session()); });
   };
   server_.report_denial = [this](understudy::denial reason, const session& client) {
     local_node()->access.users->report(reason, "redis", client.peer, client.login.user);
@@ -89,20 +88,13 @@ caf::behavior redis_broker::make_behavior() {
     else
       quit(m.reason);
   });
-  io_.start(std::move(*listeners_));
+  io_.start([this](client_id id) { schedule_cancel(id); });
   return {
-      [this](const caf::io::new_data_msg& m) { io_.on_data(m); },
       [this](const understudy::frame& f) { on_frame(f); },
       [this](const understudy::task& work) {
         work();
         io_.flush();
       },
-      [this](const caf::io::data_transferred_msg& m) { io_.on_transferred(m); },
-      [this](const caf::io::new_connection_msg& m) { io_.on_accepted(m.handle); },
-      [this](const caf::io::connection_closed_msg& m) { on_closed(m.handle); },
-      [](const caf::io::acceptor_closed_msg&) {},
-      [](const caf::io::connection_passivated_msg&) {},
-      [](const caf::io::acceptor_passivated_msg&) {},
   };
 }
 
@@ -128,10 +120,10 @@ void redis_broker::connect_to_service() {
 
 /// Breaks the reference cycle between this actor and the service client.
 void redis_broker::on_exit() {
-  io_.stop_tls();
   frame_handlers_ = {};
   batcher_.set_service(nullptr);
   clients_.clear();
+  sockets_.reset();
 }
 
 void redis_broker::run_iteration() {
@@ -175,7 +167,6 @@ void redis_broker::process_client(redis_client& client) {
   if (!client.protocol.busy() && client.protocol.has_input()) clients_.pause_once();
   commands_counter_.add(static_cast<double>(count));
   if (io_.draining()) client.protocol.begin_close();
-  backpressure_.on_input_processed(client);
   scans_.start_if_due(client);
   clients_.mark_dirty(client);
 }
@@ -224,13 +215,6 @@ void redis_broker::complete_info(request_origin origin, const understudy::outcom
   else
     client->protocol.complete(slot, {});
   clients_.mark_dirty(*client);
-}
-
-void redis_broker::on_closed(caf::io::connection_handle handle) {
-  if (const auto* client = clients_.find(handle);
-      client != nullptr && (client->protocol.busy() || client->protocol.has_input()))
-    schedule_cancel(client->id);
-  io_.on_closed(handle);
 }
 
 /// Waits briefly, because most clients that shut down their sending side have their replies soon.

@@ -1,5 +1,5 @@
 #pragma once
-/// The actor of the Redis frontend: a CAF broker between the clients' sockets and the kv service.
+/// The actor of the Redis frontend, which stands between the clients' sockets and the kv service.
 ///
 /// The broker owns the components below and routes commands and outcomes between them:
 ///
@@ -11,9 +11,9 @@
 /// commands of all clients that have input as one batch, or as a few batches if the commands are
 /// large.
 ///
-/// The broker receives CAF's socket messages, network messages for its client of the kv service,
-/// and tasks to run. On user_shutdown, the broker completes the commands in flight, rejects new
-/// commands, and then quits.
+/// The broker receives network messages for its client of the kv service, and tasks to run. On
+/// user_shutdown, the broker completes the commands in flight, rejects new commands, and then
+/// quits.
 
 #include "apps/kv/frontend/backpressure.hpp"
 #include "apps/kv/frontend/broker_context.hpp"
@@ -33,7 +33,7 @@ class redis_broker final : public broker_context {
  public:
   redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
                understudy::endpoint address, std::uint32_t partitions,
-               std::shared_ptr<std::vector<understudy::owned_socket>> listeners);
+               std::unique_ptr<understudy::socket_server> sockets);
   ~redis_broker() override;
 
   void on_exit() override;
@@ -51,14 +51,13 @@ class redis_broker final : public broker_context {
                              const transaction* executed);
   void request_keyspace(redis_client& client, std::uint32_t slot);
   void complete_info(request_origin origin, const understudy::outcome* outcome);
-  void on_closed(caf::io::connection_handle handle);
   void schedule_cancel(client_id id);
   void on_frame(const understudy::frame& received);
   void on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome);
 
   redis_options options_;
   std::uint32_t partitions_;
-  std::shared_ptr<std::vector<understudy::owned_socket>> listeners_;
+  std::unique_ptr<understudy::socket_server> sockets_;
   server_info server_;
   command_meter meter_;
   client_table clients_;

@@ -10,8 +10,6 @@ namespace kv {
 
 struct redis_options {
   std::size_t clients_max = 10'000;
-  /// With TLS, the limit on connections that have not finished their handshake.
-  std::size_t handshakes_max = 8192;
   /// The limit on a client's unsent reply bytes. A client above the limit is disconnected after
   /// reading nothing for one second. A client above four times the limit is disconnected
   /// immediately.

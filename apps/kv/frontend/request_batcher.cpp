@@ -34,8 +34,8 @@ understudy::request_flow flow_of(client_id id, const session& client,
                                  understudy::request_series command) {
   return {.user = understudy::request_flow::user_of(client.login.user),
           .flow = static_cast<std::uint32_t>(command.value),
-          .lane = static_cast<std::uint16_t>(id.serial),
-          .caller = id.serial};
+          .lane = static_cast<std::uint16_t>(id),
+          .caller = id};
 }
 
 /// Ignores `reads.min_index`, because a batch uses the maximum over its commands.
@@ -111,8 +111,7 @@ bool request_batcher::add(request_origin origin, connection& source,
     open_.words += executed->size_in_words();
   }
   // The commands of a pipeline must keep their order, so all get the flow of the first command.
-  const bool is_pipelined =
-      !open_.origins.empty() && open_.origins.back().client.serial == origin.client.serial;
+  const bool is_pipelined = !open_.origins.empty() && open_.origins.back().client == origin.client;
   open_.flows.push_back(is_pipelined ? open_.flows.back()
                                      : flow_of(origin.client, source.client_session(), series));
   open_.origins.push_back(origin);
@@ -167,7 +166,7 @@ std::vector<bool> request_batcher::find_overwritten() const {
   pipeline_write_tracker later;
   for (auto i = overwritten.size(); i-- > 0;) {
     overwritten[i] = later.prepend(open_.arguments_of(i));
-    if (i > 0 && open_.origins[i - 1].client.serial != open_.origins[i].client.serial) later = {};
+    if (i > 0 && open_.origins[i - 1].client != open_.origins[i].client) later = {};
   }
   return overwritten;
 }

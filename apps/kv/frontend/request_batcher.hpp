@@ -70,7 +70,7 @@ class request_batcher {
                                         const understudy::outcome& outcome);
 
   /// Withdraws the commands of a disconnected client that wait for their turn at a busy node.
-  void cancel(client_id client) const { service_->cancel(client.serial); }
+  void cancel(client_id client) const { service_->cancel(client); }
 
   bool batch_full() const { return open_.words > batch_bytes_target / sizeof(capnp::word); }
   /// Returns the number of commands that have been added but not yet submitted.

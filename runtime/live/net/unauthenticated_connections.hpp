@@ -5,6 +5,8 @@
 /// restarted node out. The table evicts the oldest connection of the host that holds the most
 /// connections. A host that floods the port therefore displaces only its own connections.
 
+#include "runtime/node/limits/connection_limits.hpp"
+
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -14,11 +16,6 @@
 #include <vector>
 
 namespace understudy {
-
-/// Returns the host of an address such as "127.0.0.1:41234".
-inline std::string host_of(const std::string& address) {
-  return address.substr(0, address.rfind(':'));
-}
 
 class unauthenticated_connections {
  public:

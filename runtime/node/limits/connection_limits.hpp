@@ -17,6 +17,11 @@
 
 namespace understudy {
 
+/// Returns the host of an address such as "127.0.0.1:41234".
+inline std::string host_of(const std::string& address) {
+  return address.substr(0, address.rfind(':'));
+}
+
 /// Returns how many connections of `bytes_each` one user may have at a port: any number while
 /// the connections hold less than half of what `account` has left for them, and otherwise as many
 /// as fit into a guaranteed share. Open connections are not taken back, so they must leave room for

@@ -6,6 +6,7 @@
 /// therefore has no buffer. All functions must run on the event loop, in any actor. They remain
 /// valid, and do nothing, after the socket has been closed or its server has been destroyed.
 
+#include "runtime/node/limits/connection_limits.hpp"
 #include "runtime/ports/sockets.hpp"
 
 #include <cstdint>
@@ -17,10 +18,16 @@ class socket_server;
 
 class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
  public:
-  accepted_socket(socket_server& server, std::uint64_t id, std::unique_ptr<byte_stream> stream);
+  /// How long a connection that is being closed waits for its client.
+  static constexpr std::uint32_t stalled_seconds_max = 10;
+  static constexpr char slow_reader_reason[] = "the client does not read its replies";
+
+  accepted_socket(socket_server& server, std::uint64_t socket_id,
+                  std::unique_ptr<byte_stream> stream);
 
   /// Reports that the socket has become readable, that unsent_bytes() has fallen, or that the
-  /// socket has been closed. Never runs within a call of the user. Runs outside the user's actor.
+  /// socket has been closed. Never runs within a call of the user. Runs outside any actor, or in
+  /// the server's owner.
   std::function<void()> on_change;
   const std::uint64_t id;         ///< Never reused by the server.
   const std::string peer;         ///< See byte_stream.
@@ -29,18 +36,20 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   std::string user;
 
   /// Returns true if read() may return bytes or find the end of the input.
-  bool is_readable() const { return is_readable_ && state_ == state::open; }
+  bool is_readable() const { return is_readable_ && is_open(); }
   /// Returns the next bytes, possibly none. They are valid until the next read() on any socket of
   /// the server. Afterwards, check has_input_ended() and is_closed(). If more input waits,
   /// `on_change` follows after the other sockets have had their turn.
   std::string_view read(std::size_t bytes_max);
+  /// Repeats `on_change` soon if the socket is readable. Call after a pause in reading.
+  void check_again();
   /// Returns true once read() has found that the client has shut down its side or has vanished. The
   /// socket stays open until the user closes it, because the client may still wait for replies.
   bool has_input_ended() const { return has_input_ended_; }
   /// Returns the total of byte_stream::input::overhead_bytes.
-  std::uint64_t overhead_bytes() const { return overhead_bytes_; }
+  std::int64_t overhead_bytes() const { return overhead_bytes_; }
 
-  /// Sends `bytes`, and copies what the stream does not accept into the queue. Aborts a connection
+  /// Sends `bytes`, and copies what the stream does not accept into the queue. Closes a connection
   /// that is broken or exceeds socket_server::options::output_bytes_max.
   void write(std::string_view bytes);
   /// Like write(), but takes over a large buffer instead of copying it. Leaves `bytes` empty.
@@ -56,39 +65,50 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
 
   /// Closes the connection once the queue is empty. With `lingers`, the socket then discards input
   /// until the client closes or falls silent. Otherwise further input would cause a reset, and the
-  /// client could lose the last bytes. A client that delays either step is cut off after 10 s.
+  /// client could lose the last bytes. A client that stalls either step is cut off.
   void close(bool lingers = true);
   /// Resets the connection at once, and logs `reason`, which says what the client did wrong.
   void abort(const std::string& reason);
+  /// Returns true until the socket begins to close.
+  bool is_open() const { return state_ == state::open; }
   bool is_closed() const { return state_ == state::closed; }
+  bool was_aborted() const { return was_aborted_; }
 
  private:
   friend class socket_server;
   enum class state : std::uint8_t { open, flushing, lingering, closed };
 
-  void on_ready(bool is_readable);
-  void on_second();
+  void on_ready(bool has_input);
   std::string_view send_directly(std::string_view bytes);
   void enqueue(std::string bytes, std::size_t sent);
   void flush_queue();
   void continue_closing();
   void release();
+  void discard();
+  void start_timeout();
+  bool count_second();
 
   socket_server& server_;                ///< Dangles once the socket is closed.
   std::unique_ptr<byte_stream> stream_;  ///< Null once the socket is closed.
+  user_shares::ticket share_;
   state state_ = state::open;
   bool is_readable_ = false;
   bool has_input_ended_ = false;
   bool lingers_ = false;
   bool has_progressed_ = false;  ///< True if the client has done its part in the current second.
   bool awaits_login_ = false;
+  bool was_aborted_ = false;
   std::uint32_t stalled_seconds_ = 0;
-  std::uint64_t overhead_bytes_ = 0;
+  std::int64_t overhead_bytes_ = 0;
   std::list<std::string> queue_;
   std::size_t queue_offset_ = 0;  ///< The bytes of the first string that have been sent.
   std::size_t unsent_bytes_ = 0;
   std::size_t queue_memory_ = 0;
   std::size_t held_bytes_ = 0;
+  /// The socket's part of each memory claim of the server.
+  struct {
+    std::size_t idle = 0, buffers = 0, login = 0;
+  } claimed_;
 };
 
 }  // namespace understudy

@@ -2,7 +2,6 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/caf/counted_broker.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -163,7 +162,8 @@ link_connection_ptr link_broker::find_connection(std::int64_t descriptor) const 
 void link_broker::on_data(const caf::io::new_data_msg& message) {
   const auto connection = find_connection(message.handle.id());
   if (!connection || message.buf.empty()) return;
-  const auto bytes = understudy::bytes_of(message);
+  const std::string_view bytes{reinterpret_cast<const char*>(message.buf.data()),
+                               message.buf.size()};
   const bool is_first =
       !std::exchange(connection->has_received, true) && connection->peer == nullptr;
   if (!connection->tls) {

@@ -2,6 +2,7 @@
 
 #include "actors/client/service_client.hpp"
 #include "actors/replication/replica/replica_loading.hpp"
+#include "runtime/live/net/live_sockets.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 #include "runtime/live/posix/live_random.hpp"
 
@@ -56,6 +57,7 @@ frontend_node::frontend_node(redis_options options, const std::string& host,
   node->ports.random = std::make_shared<understudy::live_random>();
   node->ports.log = log_;
   node->ports.loop = system_.loop();
+  node->ports.sockets = std::make_shared<understudy::live_sockets>(node);
   node_ = node;
   caf::actor_config config{system_.loop()};
   replica_ =

@@ -1,0 +1,196 @@
+#include "runtime/node/sockets/accepted_socket.hpp"
+
+#include "runtime/node/sockets/socket_server.hpp"
+
+namespace understudy {
+
+namespace {
+
+/// Smaller strings are copied into the queue, because they may have a much larger capacity.
+constexpr std::size_t queue_piece_bytes = 64u << 10;
+
+std::size_t queue_memory_of(const std::string& piece) {
+  constexpr std::size_t list_entry_bytes = 64;
+  return piece.capacity() + list_entry_bytes;
+}
+
+}  // namespace
+
+accepted_socket::accepted_socket(socket_server& server, std::uint64_t socket_id,
+                                 std::unique_ptr<byte_stream> stream)
+    : id(socket_id),
+      peer(stream->peer),
+      certificate_login(stream->certificate_login),
+      server_(server),
+      stream_(std::move(stream)) {
+  stream_->on_ready = [this](bool has_input) { on_ready(has_input); };
+}
+
+void accepted_socket::on_ready(bool has_input) {
+  const auto self = shared_from_this();
+  const auto unsent_before = unsent_bytes_;
+  const bool is_new_input = has_input && !has_input_ended_ && !std::exchange(is_readable_, true);
+  flush_queue();
+  if (!is_open()) continue_closing();
+  if (!is_closed() && (is_new_input || unsent_bytes_ < unsent_before)) on_change();
+  server_.enforce_memory_budget();
+}
+
+void accepted_socket::check_again() {
+  if (is_closed() || !std::exchange(is_readable_, false)) return;
+  server_.after({}, [self = shared_from_this()] {
+    if (!self->is_closed()) self->on_ready(true);
+  });
+}
+
+std::string_view accepted_socket::read(std::size_t bytes_max) {
+  if (!is_readable()) return {};
+  is_readable_ = false;
+  const auto input = stream_->read(bytes_max);
+  has_input_ended_ = input.has_ended;
+  overhead_bytes_ += input.overhead_bytes;
+  if (input.error.empty()) return input.bytes;
+  abort(input.error);
+  return {};
+}
+
+// -- Writing
+
+void accepted_socket::write(std::string_view bytes) {
+  if (const auto rest = send_directly(bytes); !rest.empty()) enqueue(std::string{rest}, 0);
+}
+
+void accepted_socket::write_and_clear(std::string& bytes) {
+  if (bytes.size() <= queue_piece_bytes) {
+    write(bytes);
+  } else if (const auto rest = send_directly(bytes); !rest.empty()) {
+    const auto sent = bytes.size() - rest.size();
+    enqueue(std::move(bytes), sent);
+  }
+  bytes.clear();
+  if (bytes.capacity() > queue_piece_bytes) bytes.shrink_to_fit();
+}
+
+/// Returns the bytes that must wait in the queue.
+std::string_view accepted_socket::send_directly(std::string_view bytes) {
+  if (!is_open()) return {};
+  if (!queue_.empty() || bytes.empty()) return bytes;
+  if (const auto sent = stream_->write(bytes)) return bytes.substr(*sent);
+  release();
+  return {};
+}
+
+/// `sent` can be positive only while the queue is empty.
+void accepted_socket::enqueue(std::string bytes, std::size_t sent) {
+  unsent_bytes_ += bytes.size() - sent;
+  queue_offset_ += sent;
+  if (queue_.empty()) start_timeout();
+  if (!queue_.empty() && queue_.back().size() + bytes.size() <= queue_piece_bytes) {
+    queue_memory_ -= queue_memory_of(queue_.back());
+    queue_.back() += bytes;
+  } else {
+    queue_.push_back(std::move(bytes));
+  }
+  queue_memory_ += queue_memory_of(queue_.back());
+  if (unsent_bytes_ > 4 * server_.options_.output_bytes_max) return abort(slow_reader_reason);
+  server_.account(*this);
+}
+
+void accepted_socket::flush_queue() {
+  if (queue_.empty()) return;
+  while (!queue_.empty()) {
+    const auto rest = std::string_view{queue_.front()}.substr(queue_offset_);
+    const auto sent = stream_->write(rest);
+    if (!sent) return release();
+    if (*sent > 0) has_progressed_ = true;
+    unsent_bytes_ -= *sent;
+    queue_offset_ += *sent;
+    if (*sent < rest.size()) break;
+    queue_memory_ -= queue_memory_of(queue_.front());
+    queue_.pop_front();
+    queue_offset_ = 0;
+  }
+  server_.account(*this);
+}
+
+void accepted_socket::hold(std::size_t bytes, bool awaits_login) {
+  if (is_closed()) return;
+  held_bytes_ = bytes;
+  awaits_login_ = awaits_login;
+  server_.account(*this);
+}
+
+// -- Closing
+
+void accepted_socket::close(bool lingers) {
+  if (is_closed()) return;
+  lingers_ = lingers;
+  if (is_open()) state_ = state::flushing;
+  check_again();  // Reading here would overwrite the bytes that the caller may still be parsing.
+  continue_closing();
+}
+
+/// Discards input, because many clients write all their requests before they read a reply.
+void accepted_socket::continue_closing() {
+  if (is_closed()) return;
+  if (std::exchange(is_readable_, false)) {
+    const auto input = stream_->read(queue_piece_bytes);
+    has_input_ended_ = input.has_ended;
+    if (state_ == state::lingering) has_progressed_ = true;
+  }
+  if (!queue_.empty()) return;
+  if (std::exchange(state_, state::lingering) == state::flushing) {
+    stream_->shut_down();
+    start_timeout();
+  }
+  if (!lingers_ || has_input_ended_) release();
+}
+
+void accepted_socket::abort(const std::string& reason) {
+  if (is_closed()) return;
+  server_.report_eviction(*this, reason);
+  stream_->discard_output();
+  was_aborted_ = true;
+  release();
+}
+
+void accepted_socket::release() {
+  const auto self = shared_from_this();
+  discard();
+  server_.remove(*this);
+  server_.after({}, [self] { std::exchange(self->on_change, {})(); });
+}
+
+void accepted_socket::discard() {
+  state_ = state::closed;
+  stream_.reset();
+  share_.reset();
+  queue_.clear();
+  unsent_bytes_ = 0;
+}
+
+// -- Timeouts
+
+/// The client gets at least a full second before it counts as stalled.
+void accepted_socket::start_timeout() {
+  has_progressed_ = true;
+  stalled_seconds_ = 0;
+  server_.watch(*this);
+}
+
+/// Returns true if the socket still waits for its client.
+bool accepted_socket::count_second() {
+  const bool has_progressed = std::exchange(has_progressed_, false);
+  if (state_ == state::lingering) {
+    if (!has_progressed || ++stalled_seconds_ > stalled_seconds_max) release();
+    return !is_closed();
+  }
+  stalled_seconds_ = has_progressed || queue_.empty() ? 0 : stalled_seconds_ + 1;
+  if (stalled_seconds_ > 0 && unsent_bytes_ > server_.options_.output_bytes_max)
+    abort(slow_reader_reason);
+  else if (stalled_seconds_ > stalled_seconds_max && (!is_open() || has_input_ended_))
+    abort("the connection is closing, and the client does not read its replies");
+  return !queue_.empty();
+}
+
+}  // namespace understudy

@@ -1,0 +1,186 @@
+#include "runtime/node/sockets/socket_server.hpp"
+
+#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
+
+#include <caf/actor_cast.hpp>
+
+namespace understudy {
+
+namespace {
+
+metrics::counter make_drop_counter(const node_context& node, const std::string& protocol,
+                                   const char* outcome) {
+  return node.metrics->make_counter("understudy_connections_dropped_total",
+                                    "Clients that were refused or disconnected at a limit",
+                                    {{"protocol", protocol}, {"outcome", outcome}});
+}
+
+}  // namespace
+
+result<std::unique_ptr<socket_server>> socket_server::open(node_ptr node, const endpoint& address,
+                                                           options settings) {
+  if (node->access.uses_tls()) settings.idle_bytes += tls_channel::open_memory_bytes;
+  auto& limit = settings.listening.connections_max;
+  const auto requested = limit;
+  limit = std::min(
+      limit, memory_account_of(node.get())->bound(memory_use::connections) / settings.idle_bytes);
+  auto listener = node->ports.sockets->listen(address, settings.listening);
+  if (!listener) return listener.error();
+  auto& allowed = (*listener)->connections_max;
+  allowed = std::min(allowed, limit);
+  const auto& protocol = settings.listening.protocol;
+  if (allowed < requested && requested != SIZE_MAX)
+    node->ports.log->write(severity::warning, protocol + "_clients_limited",
+                           {{"clients_max", allowed},
+                            {"reason", allowed < limit ? "the limit of open files (ulimit -n)"
+                                                       : "the memory limit (memory_max)"}});
+  node->ports.log->write(
+      severity::info, protocol + "_listening",
+      {{"at", to_string(endpoint{address.host, (*listener)->port})}, {"clients_max", allowed}});
+  return std::unique_ptr<socket_server>{
+      new socket_server{std::move(node), std::move(settings), std::move(*listener)}};
+}
+
+socket_server::socket_server(node_ptr node, options settings,
+                             std::unique_ptr<stream_listener> listener)
+    : node_(std::move(node)),
+      options_(std::move(settings)),
+      listener_(std::move(listener)),
+      host_shares_(size_max(), "connections"),
+      connections_(node_->metrics->make_gauge("understudy_connections", "Connected clients",
+                                              {{"protocol", options_.listening.protocol}})),
+      refusals_(make_drop_counter(*node_, options_.listening.protocol, "refused")),
+      evictions_(make_drop_counter(*node_, options_.listening.protocol, "evicted")) {}
+
+socket_server::~socket_server() {
+  for (const auto& [id, socket] : sockets_) socket->discard();
+  connections_.set(0);
+}
+
+void socket_server::start(const caf::actor& owner,
+                          std::function<void(std::shared_ptr<accepted_socket>)> on_accepted) {
+  owner_ = owner.address();
+  on_accepted_ = std::move(on_accepted);
+  listener_->start([this](std::unique_ptr<byte_stream> stream) { accept(std::move(stream)); });
+}
+
+// -- Connections
+
+void socket_server::accept(std::unique_ptr<byte_stream> stream) {
+  user_shares::ticket share;
+  if (!rules.make_room) {
+    auto acquired = host_shares_.acquire(host_of(stream->peer), user_role::operate, share_max());
+    if (!acquired) return refuse(*stream);
+    share = std::move(*acquired);
+  } else if (!rules.make_room()) {
+    return refuse(*stream);
+  }
+  const auto socket = std::make_shared<accepted_socket>(*this, ++last_id_, std::move(stream));
+  if (share) socket->user = *share;
+  socket->share_ = std::move(share);
+  sockets_.emplace(socket->id, socket);
+  connections_.set(static_cast<double>(size()));
+  account(*socket);
+  on_accepted_(socket);
+}
+
+void socket_server::refuse(byte_stream& stream) {
+  refusals_.add();
+  log(stream.peer, "clients_max", "too many connections; raise ulimit -n or memory_max");
+  (void)stream.write(options_.refusal);
+  stream.shut_down();
+}
+
+void socket_server::remove(accepted_socket& socket) {
+  account(socket);
+  watched_.erase(socket.id);
+  sockets_.erase(socket.id);
+  connections_.set(static_cast<double>(size()));
+}
+
+void socket_server::report_eviction(const accepted_socket& socket, const std::string& reason) {
+  evictions_.add();
+  log(socket.peer, "client_evicted", reason);
+}
+
+void socket_server::log(const std::string& peer, const std::string& event,
+                        const std::string& reason) {
+  if (logged_.should_log(host_of(peer) + reason, node_->ports.clock->now()))
+    node_->ports.log->write(severity::warning, options_.listening.protocol + "_" + event,
+                            {{"client", peer}, {"reason", reason}});
+}
+
+// -- Memory
+
+std::size_t socket_server::share_max() const {
+  return user_connections_max(idle_memory_.account(), options_.idle_bytes);
+}
+
+std::size_t socket_server::buffer_bytes_max() const {
+  return std::min(options_.buffer_bytes_max, buffer_memory_.limit());
+}
+
+/// Updates the claims with the memory that `socket` holds now.
+void socket_server::account(accepted_socket& socket) {
+  const auto idle = socket.is_closed() ? 0 : options_.idle_bytes;
+  const auto buffers = socket.is_closed() ? 0 : socket.held_bytes_ + socket.queue_memory_;
+  const auto replace = [](memory_claim& total, std::size_t& part, std::size_t bytes) {
+    if (part != bytes) total.set(total.bytes() - std::exchange(part, bytes) + bytes);
+  };
+  const bool grows = buffers > socket.claimed_.buffers;
+  replace(idle_memory_, socket.claimed_.idle, socket.awaits_login_ ? 0 : idle);
+  replace(buffer_memory_, socket.claimed_.buffers, socket.awaits_login_ ? 0 : buffers);
+  replace(login_memory_, socket.claimed_.login, socket.awaits_login_ ? idle + buffers : 0);
+  if (!grows) return;
+  schedule_tick();
+  if (buffer_bytes() <= buffer_bytes_max() || std::exchange(is_eviction_scheduled_, true)) return;
+  after({}, [this] {
+    is_eviction_scheduled_ = false;
+    enforce_memory_budget();
+  });
+}
+
+void socket_server::enforce_memory_budget() {
+  if (buffer_bytes() <= buffer_bytes_max()) return;
+  rules.shrink();
+  std::vector<std::shared_ptr<accepted_socket>> all;
+  std::vector<memory_holder> holders;
+  for (const auto& [id, socket] : sockets_) {
+    all.push_back(socket);
+    holders.push_back({socket->user, socket->claimed_.buffers});
+  }
+  const auto limit = buffer_bytes_max();
+  const auto reason =
+      "the buffers of this node's clients exceed " + mebibytes_text(limit) +
+      ", and this connection holds the most; send less at once, or raise memory_max";
+  for (const auto position : select_largest_holders(holders, limit))
+    rules.evict(*all[position], reason);
+}
+
+// -- Timers
+
+void socket_server::watch(const accepted_socket& socket) {
+  watched_.insert(socket.id);
+  schedule_tick();
+}
+
+void socket_server::schedule_tick() {
+  if (std::exchange(is_tick_scheduled_, true)) return;
+  after(std::chrono::seconds{1}, [this] {
+    for (const auto id : std::exchange(watched_, {}))
+      if (const auto socket = sockets_.at(id); socket->count_second()) watched_.insert(id);
+    enforce_memory_budget();  // The account may have shrunk.
+    is_tick_scheduled_ = false;
+    if (!watched_.empty() || buffer_bytes() > 0) schedule_tick();
+  });
+}
+
+void socket_server::after(duration delay, std::function<void()> work) {
+  node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(owner_),
+                            task{[alive = std::weak_ptr{lifetime_}, work = std::move(work)] {
+                              if (!alive.expired()) work();
+                            }});
+}
+
+}  // namespace understudy

@@ -34,13 +34,6 @@ failure listen_error(const endpoint& address, const std::string& label, int erro
           "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
 }
 
-void set_port(resolved_address& address, std::uint16_t port) {
-  if (address.storage.ss_family == AF_INET6)
-    reinterpret_cast<sockaddr_in6&>(address.storage).sin6_port = htons(port);
-  else
-    reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
-}
-
 /// Enables TCP keepalive for the connections that `listener` accepts, which inherit the options.
 /// The kernel then closes a connection four minutes after the client's machine has vanished.
 void enable_keepalive(const owned_socket& listener) {
@@ -81,7 +74,7 @@ result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::st
   std::vector<owned_socket> sockets;
   int error = 0;
   for (auto& each : *resolved) {
-    if (!sockets.empty()) set_port(each, bound_port(sockets.front()));
+    if (!sockets.empty()) each = with_port(each, bound_port(sockets.front()));
     owned_socket socket;
     error = bind_one(socket, each, stream);
     if (error == 0)
@@ -116,6 +109,14 @@ bool operator==(const resolved_address& x, const resolved_address& y) {
   const auto& a = reinterpret_cast<const sockaddr_in&>(first);
   const auto& b = reinterpret_cast<const sockaddr_in&>(second);
   return a.sin_port == b.sin_port && a.sin_addr.s_addr == b.sin_addr.s_addr;
+}
+
+resolved_address with_port(resolved_address address, std::uint16_t port) {
+  if (address.storage.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6&>(address.storage).sin6_port = htons(port);
+  else
+    reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
+  return address;
 }
 
 resolved_address unmapped(const resolved_address& address) {
@@ -156,10 +157,8 @@ failure unresolved_address(const endpoint& address, const std::string& label,
 }
 
 bool is_local_address(const resolved_address& address) {
-  auto any_port = address;
-  set_port(any_port, 0);
   owned_socket socket;
-  return !means_not_local(bind_one(socket, any_port, /*stream=*/false));
+  return !means_not_local(bind_one(socket, with_port(address, 0), /*stream=*/false));
 }
 
 result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const std::string& label) {

@@ -52,6 +52,8 @@ struct resolved_address {
 /// Returns true if `x` and `y` have the same IP address and port. An IPv4-mapped IPv6 address
 /// equals the IPv4 address.
 bool operator==(const resolved_address& x, const resolved_address& y);
+/// Returns the IP address of `address` with the port `port`.
+resolved_address with_port(resolved_address address, std::uint16_t port);
 /// Converts an IPv4-mapped address, under which a socket on [::] sees an IPv4 peer, to the IPv4
 /// address. Returns any other address unchanged.
 resolved_address unmapped(const resolved_address& address);

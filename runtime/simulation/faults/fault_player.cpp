@@ -96,8 +96,8 @@ undo_action damage_stored_file(world& sim, node& target) {
   };
 }
 
-/// Restarts the node at a new address. Of two nodes, the node with the smaller name dials
-/// (runtime/live/net/links/link_hello.hpp), so only the links to nodes with smaller names are cut.
+/// Restarts the node at a new address. The nodes with smaller names still know only the old
+/// address, and refuse the node for `length`, as if it were a clone.
 undo_action change_address(world& sim, node& target, duration length) {
   if (!target.running()) return {};
   target.kill();

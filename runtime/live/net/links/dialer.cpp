@@ -143,11 +143,7 @@ int bind_source(int descriptor, const std::vector<resolved_address>& local,
            endpoint_of(each).is_loopback() != endpoint_of(to).is_loopback();
   });
   if (sources.size() != 1) return 0;
-  auto& source = sources.front();
-  if (source.storage.ss_family == AF_INET6)
-    reinterpret_cast<sockaddr_in6&>(source.storage).sin6_port = 0;
-  else
-    reinterpret_cast<sockaddr_in&>(source.storage).sin_port = 0;
+  const auto source = with_port(sources.front(), 0);
   // Lets connect() choose the port, which connections to other peers can then share.
   const int on = 1;
   (void)::setsockopt(descriptor, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);

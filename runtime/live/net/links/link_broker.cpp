@@ -372,28 +372,18 @@ void link_broker::on_valid_hello(const link_connection_ptr& connection, const he
     return send_last_frame(connection, make_peer_addresses(*node_, setup_->address, directory_));
   }
   auto* sender = find_peer(id);
-  if (sender == nullptr || (outbound && !sender->is_dialed_by_self()))
-    return disconnect(connection);
+  if (sender == nullptr) return disconnect(connection);
   if (outbound) return establish(connection, *sender, received);
-  if (sender->is_dialed_by_self()) return on_reconnect_request(connection, *sender, received);
-  if (!connection->send_handshake_frame(make_hello(*node_, setup_->address, "")))
+  const bool has_crossed_own_dial = sender->connection()
+                                        ? admission_->incarnation_of(id) == received.incarnation
+                                        : sender->reconnect().is_handshaking();
+  if ((has_crossed_own_dial && node_->name < sender->name()) ||
+      !connection->send_handshake_frame(make_hello(*node_, setup_->address, "")))
     return disconnect(connection);
   establish(connection, *sender, received);
 }
 
-/// A request from a new incarnation proves that the current link is dead. A request from the linked
-/// incarnation is stale and leaves the link up.
-void link_broker::on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
-                                       const hello& received) {
-  disconnect(connection);
-  if (sender.connection() && admission_->incarnation_of(sender.id()) != received.incarnation)
-    return disconnect(sender.connection());
-  sender.reconnect().reset_backoff();
-  dial(sender);
-}
-
-/// Handles the end of an outbound connection that has not become a link. For a reconnect request,
-/// a plain close is the expected end.
+/// Handles the end of an outbound connection that has not become a link.
 void link_broker::on_handshake_failed(const link_connection& connection) {
   auto& other = *connection.dialed;
   other.reconnect().end_handshake();
@@ -402,12 +392,12 @@ void link_broker::on_handshake_failed(const link_connection& connection) {
   std::string error;
   if (!connection.rejection.empty()) {
     error = prefix + connection.rejection;  // The admission has logged the rejection.
-  } else if (connection.timed_out || other.is_dialed_by_self()) {
+  } else {
     error = prefix + (connection.timed_out ? "connected, but the handshake timed out"
                                            : "the connection was closed during the handshake");
     other.log_dial_error(error, severity::info);
   }
-  if (!error.empty()) directory_.try_next_address(other.id());
+  directory_.try_next_address(other.id());
   setup_->network->set_dial_error(other.id(), std::move(error));
   dial_after_backoff(other);
 }
@@ -418,7 +408,8 @@ void link_broker::establish(const link_connection_ptr& connection, link_peer& ot
   handshake_memory_.set(unauthenticated_.size() * unauthenticated_link_bytes(*node_));
   setup_->heartbeat->on_link_up(other.identity(), *connection);
   // A peer opens a new connection only if the previous connection is dead.
-  if (auto previous = other.attach(connection)) disconnect(std::move(previous));
+  if (auto previous = other.attach(connection, directory_.dial_address(other.id()).port))
+    disconnect(std::move(previous));
   admission_->on_link_up(other.id(), received, connection->remote_address);
   setup_->network->set_dial_error(other.id(), {});
   ack_writes(handle_of(*connection), true);

@@ -5,13 +5,11 @@
 /// The broker owns the sockets and runs the handshake. `peer_admission` decides which nodes may
 /// link, `link_peer` holds the state per node, and `link_writer` sends the queued frames.
 ///
-/// In each pair, the node with the smaller name opens the link. While the link is down, the node
-/// with the larger name sends reconnect requests. For such a request, it connects, sends the
-/// handshake message (Hello) and is disconnected. The node with the smaller name then opens the
-/// link immediately. A restarted node therefore does not wait for the backoff of its peers, and
-/// both nodes notice when no process listens at the other's address.
+/// While a link is down, both nodes dial, and the first connection becomes the link. A restarted
+/// node therefore waits neither for the backoff of its peers, nor for their DNS caches to learn its
+/// new address. If two dials cross, the node with the smaller name closes the other node's.
 ///
-/// With TLS, both nodes authenticate each other before the Hello, also for a reconnect request.
+/// With TLS, both nodes authenticate each other before the handshake message (Hello).
 /// Inbound TLS handshakes get at most a quarter of the event loop's time.
 ///
 /// The peers follow the cluster view through `peer_directory`. `join_server` answers the requests
@@ -100,8 +98,6 @@ class link_broker final : public caf::io::broker {
   void on_join_request(const link_connection_ptr& connection, const frame& request);
   void send_last_frame(const link_connection_ptr& connection, const frame& reply);
   void on_valid_hello(const link_connection_ptr& connection, const hello& received);
-  void on_reconnect_request(const link_connection_ptr& connection, link_peer& sender,
-                            const hello& received);
   void on_handshake_failed(const link_connection& connection);
   void establish(const link_connection_ptr& connection, link_peer& other, const hello& received);
   void disconnect_foreign_peers();

@@ -82,11 +82,4 @@ link_rejection check_former_member(const node_context& self, const hello& handsh
 link_rejection check_hello(const node_context& self, const hello& handshake,
                            std::string_view dialed, const endpoint* expected_address);
 
-/// Returns true if node `self` opens the TCP connection to node `other`. The node with the
-/// lexicographically smaller name opens the connection, so that each pair of nodes has one
-/// connection. The node with the larger name can only ask its peer to reconnect.
-inline bool should_dial(std::string_view self, std::string_view other) {
-  return self < other;
-}
-
 }  // namespace understudy

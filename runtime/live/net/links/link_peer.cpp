@@ -1,7 +1,5 @@
 #include "runtime/live/net/links/link_peer.hpp"
 
-#include "runtime/live/net/links/link_hello.hpp"
-
 #include <algorithm>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -30,7 +28,6 @@ void limit_unsent_bytes(int descriptor) {
 link_peer::link_peer(const node_context& self, peer identity, send_queue& queue)
     : self_(self),
       identity_(std::move(identity)),
-      dialed_by_self_(should_dial(self.name, identity_.name)),
       up_gauge_(self.metrics->make_gauge("understudy_link_up",
                                          "1 while the link to the peer is up, else 0",
                                          {{"peer", identity_.name}})),
@@ -42,13 +39,13 @@ void link_peer::remove_metric() {
   self_.metrics->remove_gauge("understudy_link_up", {{"peer", name()}});
 }
 
-link_connection_ptr link_peer::attach(link_connection_ptr connection) {
+link_connection_ptr link_peer::attach(link_connection_ptr connection, std::uint16_t port) {
   auto previous = std::exchange(connection_, std::move(connection));
   if (previous) writer_.close();
   connection_->peer = this;
   if (resolved_address remote;
-      dialed_by_self_ && ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
-    last_known_address_ = remote;
+      ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
+    last_known_address_ = with_port(unmapped(remote), port);
   is_address_doubted_ = false;
   up_since_ = self_.ports.clock->now();
   busy_ = false;

@@ -28,16 +28,13 @@ class link_peer {
   node_id id() const { return identity_.id; }
   const std::string& name() const { return identity_.name; }
 
-  /// Returns true if the local node opens the link, and false if the peer opens the link.
-  bool is_dialed_by_self() const { return dialed_by_self_; }
-
   /// Returns the established connection, or null while the link is down.
   const link_connection_ptr& connection() const { return connection_; }
 
   /// Makes `connection` the established connection and sets its socket options. Discards the frames
-  /// that were queued for a previous connection.
+  /// that were queued for a previous connection. The peer listens on `port`.
   /// @returns the previous connection, which the caller must close, or null.
-  link_connection_ptr attach(link_connection_ptr connection);
+  link_connection_ptr attach(link_connection_ptr connection, std::uint16_t port);
 
   /// Marks the link as down and discards unsent frames. Returns how long the link was up.
   duration detach();
@@ -51,7 +48,7 @@ class link_peer {
   /// once in ten minutes.
   void log_dial_error(const std::string& error, severity level);
 
-  /// Returns the remote address of the last link that this node has dialed, or nullopt.
+  /// Returns the IP address of the last link, with the port on which the peer listens, or nullopt.
   const std::optional<resolved_address>& last_known_address() const { return last_known_address_; }
   /// Call when a dial succeeds. Only a successful handshake ends the doubt.
   void doubt_address() { is_address_doubted_ = last_known_address_.has_value(); }
@@ -63,7 +60,6 @@ class link_peer {
  private:
   const node_context& self_;
   peer identity_;
-  bool dialed_by_self_;
   metrics::gauge up_gauge_;
   link_writer writer_;
   reconnect_state reconnect_;

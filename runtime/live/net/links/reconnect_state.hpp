@@ -2,7 +2,7 @@
 /// Tracks the attempts to connect to one peer, with exponential backoff.
 ///
 /// An attempt has two phases: the TCP connect and the handshake. At most one attempt runs at a
-/// time. The retry timer is independent of the attempt, because a reconnect request from the peer
+/// time. The retry timer is independent of the attempt, because a new address of the peer
 /// starts an attempt while the timer is still running.
 
 #include <algorithm>
@@ -33,6 +33,8 @@ class reconnect_state {
     phase_ = phase::handshaking;
     refusal_reported_ = false;
   }
+
+  bool is_handshaking() const { return phase_ == phase::handshaking; }
 
   /// Records that the handshake has failed.
   void end_handshake() { leave(phase::handshaking); }

@@ -1,5 +1,5 @@
 // Tests how a node's TCP links handle foreign nodes and misbehaving peers. The node under test is
-// "b". The node with the smaller name dials, so a raw socket plays the dialing node "a".
+// "b". A raw socket plays the dialing node "a".
 #include "runtime/live/net/links/link_hello.hpp"
 #include "runtime/live/net/links/link_network.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
@@ -336,24 +336,38 @@ TEST_F(HostilePeer, ThatNeverReadsDoesNotBlockShutdown) {
   b.live->stop();
 }
 
-// Node b dials node c, and c can only send reconnect requests. A reconnect request from a new
-// incarnation of c shows that the existing connection is dead, so b closes that connection and
-// dials again.
-TEST_F(HostilePeer, ThatRequestsAReconnectAfterARestartIsDialedAgain) {
+// Node c has restarted at an address that the DNS cache of node b does not know yet. The connection
+// of the new incarnation becomes the link, and shows that the previous link is dead.
+TEST_F(HostilePeer, ThatDialsAfterARestartReplacesItsLink) {
   cluster = test::make_cluster({"b", "c"}, home.path());
-  auto& c_port = cluster.nodes[1].address.port;
   b = test::start_node(system, cluster, "b");
-  auto first = raw_peer::accept_on(c_port);
+  auto first = raw_peer::accept_on(cluster.nodes[1].address.port);
   ASSERT_TRUE(first.receive());
   first.send(test::make_hello({.node = "c", .incarnation = 1}));
   ASSERT_TRUE(b.log->wait_for("link_up peer=c"));
-  raw_peer reconnecting{cluster.nodes[0].address.port};
-  reconnecting.send(test::make_hello({.node = "c", .expects = "b", .incarnation = 2}));
+  raw_peer second{cluster.nodes[0].address.port};
+  second.send(test::make_hello({.node = "c", .expects = "b", .incarnation = 2}));
+  const auto reply = second.receive();
+  ASSERT_TRUE(reply && read_hello(*reply));
   first.await_close();
-  auto second = raw_peer::accept_on(c_port);
-  ASSERT_TRUE(second.receive());
-  second.send(test::make_hello({.node = "c", .incarnation = 2}));
   EXPECT_TRUE(b.log->wait_for("link_up peer=c"));
+}
+
+// If each node accepted the other's dial and closed its own, no link would remain.
+TEST_F(HostilePeer, WithALargerNameLosesIfTheDialsCross) {
+  cluster = test::make_cluster({"b", "c"}, home.path());
+  b = test::start_node(system, cluster, "b");
+  const auto is_accepted = [&] {
+    raw_peer crossing{cluster.nodes[0].address.port};
+    crossing.send(test::make_hello({.node = "c", .expects = "b", .incarnation = 1}));
+    return crossing.receive().has_value();
+  };
+  auto dialed = raw_peer::accept_on(cluster.nodes[1].address.port);
+  ASSERT_TRUE(dialed.receive());
+  EXPECT_FALSE(is_accepted());
+  dialed.send(test::make_hello({.node = "c", .incarnation = 1}));
+  ASSERT_TRUE(b.log->wait_for("link_up peer=c"));
+  EXPECT_FALSE(is_accepted());
 }
 
 }  // namespace

@@ -156,6 +156,7 @@ struct NodeRoom {
   diskAvailable @2 :UInt64;
   diskLogReserve @3 :UInt64;
   replicas @4 :List(Replica);
+  mayHaveClients @5 :Bool;
 
   struct Replica {
     key @0 :UInt64;

@@ -37,6 +37,7 @@ struct NodeStatus {
   recentlyHeard @22 :List(Text) $Json.name("recently_heard");
   # The suspected peers whose silence is too short to tell a lost node from a link that comes and goes.
   failing @23 :List(FailingGroup);  # Absent if no request through this node has failed lately.
+  stoppingSinceMillis @24 :Int64 $Json.name("stopping_since_ms");  # A wall-clock time, or 0.
 
   struct FailingGroup {
     name @0 :Text;           # The service, with the partition if there are several.

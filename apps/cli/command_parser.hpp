@@ -81,6 +81,12 @@ class command_parser {
     auto* command = add_command("run", text);
     auto* node = command->add_option("-n,--node", options.node,
                                      "Only this node (default: all configured nodes)");
+    command
+        ->add_option("--stop-wait", options.stop_wait_seconds,
+                     "After SIGTERM, serve for up to this many seconds, until the other nodes can "
+                     "do without this one")
+        ->check(CLI::Range(0, 86'400))
+        ->needs(node);
     command->add_option("--ready-fd", options.ready_fd)->group("");
     add_log_options(command, "info");
     return node;

@@ -23,6 +23,7 @@
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -60,6 +61,20 @@ struct node_observations {
   std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
 };
 
+/// Sends the clients to other nodes before this node goes away. A node that is stopping or leaving
+/// still serves, but is unready, and closes each HTTP connection after the response.
+struct node_departure {
+  /// The time that a load balancer gets to notice that the node is unready.
+  static constexpr std::chrono::seconds notice_time{5};
+
+  bool gives_notice = false;            ///< True with the option `--stop-wait`.
+  std::atomic<bool> is_leaving{false};  ///< True if `gives_notice`, and the node is being removed.
+  std::atomic<std::int64_t> stopping_since_ms{0};  ///< The cluster time of the stop request, or 0.
+
+  /// Returns true if the clients should use other nodes.
+  bool has_begun() const { return is_leaving || stopping_since_ms != 0; }
+};
+
 /// Decides which nodes and clients may connect, and what they may do.
 struct node_access {
   /// The node's current TLS certificates. Present only if uses_tls().
@@ -95,6 +110,8 @@ struct node_context {
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// What this node has learned about the cluster.
   std::shared_ptr<node_observations> observed = std::make_shared<node_observations>();
+  /// Whether the node is about to go away.
+  std::shared_ptr<node_departure> departure = std::make_shared<node_departure>();
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   std::shared_ptr<memory_limit> memory;    ///< The node's memory use and limit.

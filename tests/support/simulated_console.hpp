@@ -95,6 +95,29 @@ class simulated_console {
     return text;
   }
 
+  /// Acts like SIGTERM on a node with `--stop-wait`. The caller stops the node once may_stop() has
+  /// it.
+  void signal(const std::string& node) {
+    const auto& context = *world_.node(node).context();
+    context.departure->stopping_since_ms = context.cluster_time_ms();
+  }
+  /// Returns the signalled nodes whose wait is over. All of them decide at the same moment.
+  names may_stop() {
+    const auto current = health();
+    names found;
+    for (const auto& each : current.nodes) {
+      const auto since = each.status ? each.status->getStoppingSinceMillis() : 0;
+      if (since == 0) continue;
+      const std::chrono::milliseconds waited{world_.node(each.name).context()->cluster_time_ms() -
+                                             since};
+      const auto advice = advise_stop(*layout_.view, current, each.name);
+      if (!advice.is_worth_waiting ||
+          (advice.obstacle.empty() && waited >= node_departure::notice_time))
+        found.push_back(each.name);
+    }
+    return found;
+  }
+
   /// Sends a command through a running node. Returns the error, or an empty string.
   std::string command(const std::function<void(message::ClusterCommand::Builder)>& fill) {
     survey();

@@ -233,6 +233,7 @@ scenario draw_scenario(choices& draw) {
   draw_creation(plan, draw);
   if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
   plan.backups_freeze = draw.on("freeze", 0.6);
+  plan.waits_to_stop = draw.on("stop_wait", 0.25);
   plan.starts_copies = draw.on("copies", 0.25);
   for (const std::string name : {"shop", "kv"})
     if (const auto* service = config.find_service(name);
@@ -282,6 +283,7 @@ std::string to_string(const scenario& plan) {
   if (std::ranges::count(plan.commands, "backup", &planned_command::name) > 0)
     text += fmt::format("backups {}, and are restored with the factors {}\n",
                         plan.backups_freeze ? "freeze" : "do not freeze", plan.restore_factors);
+  if (plan.waits_to_stop) text += "finally, all hosts but one restart with --stop-wait\n";
   if (plan.starts_copies) text += "finally, copies of directories start at other addresses\n";
   if (!plan.unmounted_service.empty()) text += "finally, a majority boots without its volumes\n";
   return text;

@@ -97,6 +97,8 @@ struct scenario {
   bool backups_freeze = false;
   /// By service: how many times as many partitions the cluster has into which a backup is restored.
   std::map<std::string, std::uint32_t> restore_factors;
+  /// True if all hosts but one finally restart with `--stop-wait` (majority.hpp).
+  bool waits_to_stop = false;
   /// True if copies of some directories finally start at other addresses (volume_drills.hpp).
   bool starts_copies = false;
   /// A service with several writers that is in use while a majority finally boots without volumes.

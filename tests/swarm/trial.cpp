@@ -117,6 +117,10 @@ class trial {
     cluster_.stats.mark(check::end);
     if (admin_.last_backup()) check_restore(*admin_.last_backup());
     const choices draw{plan_.seed};
+    if (plan_.waits_to_stop) {
+      require("stops", find_outage_by_stops(cluster_, draw.stream("stops"), timeout_of(cluster_)));
+      require_progress(cluster_, admin_, "stops");
+    }
     if (plan_.starts_copies)
       require("copies",
               find_dialed_original(cluster_, copies_.emplace(plan_), draw.stream("copies")));

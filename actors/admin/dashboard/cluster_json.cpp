@@ -239,6 +239,7 @@ class cluster_renderer {
   }
 
   std::vector<finding> findings() const { return findings_of(health_); }
+  stop_advice advice() const { return advise_stop(*layout_.view, health_, snapshot_.node); }
 
  private:
   void write_membership(message::NodeList::Builder out) const {
@@ -362,6 +363,10 @@ std::string node_list_json(const cluster_snapshot& snapshot) {
 
 std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.findings();
+}
+
+stop_advice advise_stop(const cluster_snapshot& snapshot) {
+  return cluster_renderer{snapshot, document_form::for_reader}.advice();
 }
 
 }  // namespace understudy

@@ -1,7 +1,7 @@
 #pragma once
 /// Renders the status document of a cluster (message::ClusterStatus). The module performs no I/O.
 
-#include "runtime/node/findings/finding.hpp"
+#include "actors/admin/status/cluster_health.hpp"
 
 #include <string>
 #include <vector>
@@ -28,5 +28,8 @@ std::string node_list_json(const cluster_snapshot& snapshot);
 
 /// Returns only the `findings` of the document.
 std::vector<finding> cluster_findings(const cluster_snapshot& snapshot);
+
+/// Applies advise_stop() to the node that has collected `snapshot`.
+stop_advice advise_stop(const cluster_snapshot& snapshot);
 
 }  // namespace understudy

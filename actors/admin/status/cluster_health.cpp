@@ -512,6 +512,36 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
       found->second->needs_recovery = true;
 }
 
+bool is_staying(const node_health& node) {
+  return node.presence != node_presence::unreachable &&
+         (!node.status || node.status->getStoppingSinceMillis() == 0);
+}
+
+/// When a node goes away, compared with the stopping node that asks.
+enum class stop_turn { earlier, together, later };
+
+/// Returns the turn of each of `nodes`. A host with a node that is already down goes first.
+std::vector<stop_turn> stop_turns(const cluster_view& view, const std::vector<node_health>& nodes,
+                                  const std::string& name) {
+  const auto host_of = [&](const std::string& node) {
+    const auto* known = view.find(node_id_of(node));
+    return known == nullptr || known->host.empty() ? node : known->host;
+  };
+  std::map<std::string, std::set<std::int64_t>> times;
+  for (const auto& each : nodes)
+    if (!is_staying(each))
+      times[host_of(each.name)].insert(each.status ? each.status->getStoppingSinceMillis() : 0);
+  const auto place = [&](const std::string& node) {
+    return std::pair{*times.at(host_of(node)).begin(), host_of(node)};
+  };
+  std::vector<stop_turn> turns;
+  for (const auto& each : nodes)
+    turns.push_back(is_staying(each) || place(each.name) > place(name) ? stop_turn::later
+                    : place(each.name) == place(name)                  ? stop_turn::together
+                                                                       : stop_turn::earlier);
+  return turns;
+}
+
 }  // namespace
 
 std::size_t service_layout::quorum_of(std::size_t voters) const {
@@ -652,6 +682,44 @@ cluster_health assess_cluster(const cluster_layout& layout,
   if (const auto count = count_failure_domains(storing); count.hosts < count.nodes)
     health.processes = count.nodes;
   return health;
+}
+
+stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
+                        const std::string& name) {
+  const auto& nodes = health.nodes;
+  const auto self = position_of(nodes, name);
+  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, "its own report"};
+  if (view.is_provisional || std::ranges::none_of(nodes, is_staying)) return {false};
+  const auto turns = stop_turns(view, nodes, name);
+  const node_links links{nodes};
+  const auto needs_node = [&](const partition_health& group) {
+    std::size_t running = 0, going = 0;
+    bool takes_vote = false;
+    std::vector<node_id> rest;
+    for (std::size_t i = 0; i < group.replicas.size(); ++i) {
+      const auto& replica = group.replicas[i];
+      if (!replica.is_voter) continue;
+      running += nodes[i].presence != node_presence::unreachable;
+      going += turns[i] == stop_turn::together;
+      const auto vote = replica.condition.vote;
+      takes_vote |= turns[i] == stop_turn::together &&
+                    (vote == vote_state::CURRENT || vote == vote_state::BEHIND);
+      if (turns[i] == stop_turn::later && vote == vote_state::CURRENT && !replica.is_behind &&
+          !nodes[i].has_stalled_disk)
+        rest.push_back(links.ids[i]);
+    }
+    if (!takes_vote || running < group.needed || group.voters < going + group.needed) return false;
+    return std::ranges::none_of(rest, [&](node_id executor) {
+      return is_linked_to_quorum(executor, {.read_quorum = group.needed}, rest,
+                                 std::bind_front(&node_links::hears, &links),
+                                 [](node_id) { return true; });
+    });
+  };
+  for (const auto& [service, partitions] : health.services)
+    if (!view.is_missing_somewhere(service->name) && std::ranges::any_of(partitions, needs_node))
+      return {true, "a caught-up quorum of " + service->name + " on the other nodes"};
+  if (!needs_node(health.metadata.group)) return {};
+  return {true, "a caught-up quorum of the metadata group on the other nodes"};
 }
 
 }  // namespace understudy

@@ -192,4 +192,22 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations);
 
+struct stop_advice {
+  bool is_worth_waiting =
+      true;                   ///< False if all running nodes are stopping, or nothing serves yet.
+  std::string obstacle = {};  ///< What the node must wait for, or empty.
+};
+
+/// Decides whether each group of the stopping node `name` keeps a caught-up quorum without it.
+/// Ignores a group that has no quorum anyway, or that can never do without the node.
+///
+/// Suppose that nodes a and b get SIGTERM together, while node c stays. If each counted on the
+/// other, both would stop, and if neither did, both would wait. A node therefore counts on those
+/// that began to stop later. It must not act until its own stop is known (node_departure).
+///
+/// The nodes of one host take their turn together, because `--processes` restarts them together.
+/// Otherwise two hosts could each stop one process, and wait for the other's to return.
+stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
+                        const std::string& name);
+
 }  // namespace understudy

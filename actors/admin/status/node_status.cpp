@@ -151,6 +151,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(
       static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  status.setStoppingSinceMillis(node.departure->stopping_since_ms);
   status.setViewVersion(view.cluster->version);
   if (const auto controller = controller_of(view); !controller.empty())
     status.setController(controller);

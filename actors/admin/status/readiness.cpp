@@ -164,6 +164,8 @@ bool awaits_metadata(const node_snapshot& view, const timing& timeouts) {
 
 std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& view,
                                             const std::vector<reported_service>& services) {
+  if (node.departure->has_begun())
+    return unreadiness{readiness_rule::node_works, "the node is about to stop"};
   for (const auto& each : node.notices->all(node.ports.clock->now()))
     if (kind_of(each.code).makes_unready)
       return unreadiness{readiness_rule::node_works, each.reason + "; " + each.next_step};

@@ -126,7 +126,7 @@ plan reconcile(cluster_view& view, const std::vector<move_report>& reports, cons
   advance_moves(view, reports);
   auto planned = plan_moves(view, absent, room);
   for (const auto& each : planned.moves) start_move(view, each);
-  remove_departed_nodes(view, absent);
+  remove_departed_nodes(view, absent, room);
   return planned;
 }
 

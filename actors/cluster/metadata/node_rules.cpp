@@ -226,7 +226,7 @@ result<std::string> name_directory(cluster_view& view, node_id node, std::uint64
   return std::string{};
 }
 
-void remove_departed_nodes(cluster_view& view, const absences& absent) {
+void remove_departed_nodes(cluster_view& view, const absences& absent, const cluster_room& room) {
   const auto absence_ms_max =
       std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
   abandon_hand_overs(view, [&](node_id id) {
@@ -241,7 +241,9 @@ void remove_departed_nodes(cluster_view& view, const absences& absent) {
                return depends_on(each, node.id);
              });
     };
-    if (node.membership == node_membership::leaving &&
+    const bool may_have_clients =
+        room.nodes && room.nodes->contains(node.id) && room.nodes->at(node.id).may_have_clients;
+    if (node.membership == node_membership::leaving && !may_have_clients &&
         std::ranges::none_of(view.placements, needs_node))
       erase_node(view, node);
   }

@@ -47,10 +47,11 @@ result<std::string> update_missing_groups(cluster_view& view, node_id node,
 /// a later generation (runtime/node/cluster/former_member_mark.hpp).
 result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id);
 
-/// Removes each leaving node on which no partition depends any more. An unreachable leaving node
-/// no longer has to hand over its multi-writer entries. Dropped groups do not count, so their
-/// assignments may name nodes that the view lacks.
-void remove_departed_nodes(cluster_view& view, const absences& absent);
+/// Removes each leaving node on which no partition depends any more, and which has no clients.
+/// An unreachable leaving node no longer has to hand over its multi-writer entries. Dropped groups
+/// do not count, so their assignments may name nodes that the view lacks.
+void remove_departed_nodes(cluster_view& view, const absences& absent,
+                           const cluster_room& room = {});
 
 /// Takes `node` out of the cluster, and revokes its keys. Leaves the assignments as they are.
 void erase_node(cluster_view& view, peer node);

@@ -117,6 +117,13 @@ class view_agent final : public node_actor {
     announce_missing_groups();
     announce_schemas();
     set_memory_aside(node());
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    auto& departure = *node().departure;
+    departure.is_leaving =
+        departure.gives_notice && own != nullptr && own->membership == node_membership::leaving;
+    if (departure.gives_notice && !departure.is_leaving)
+      has_clients_until_ = now() + node_departure::notice_time;
     after(interval(), [this] { tick(); });
   }
 
@@ -127,8 +134,10 @@ class view_agent final : public node_actor {
   }
 
   void report_room(const understudy::sender& to) {
-    (void)send_frame<message::NodeRoom>(
-        to.reply_address(), {}, [this](auto out) { write_room(measure_room(node()), out); });
+    auto room = measure_room(node());
+    room.may_have_clients = now() < has_clients_until_;
+    (void)send_frame<message::NodeRoom>(to.reply_address(), {},
+                                        [&](auto out) { write_room(room, out); });
   }
 
   // -- Views
@@ -442,6 +451,7 @@ class view_agent final : public node_actor {
   std::vector<move_report> frozen_logs_;  ///< The reports of the frozen metadata group.
   std::uint64_t received_version_ = 0;    ///< The newest view that has arrived, stored or not.
   time_point next_request_at_{};
+  time_point has_clients_until_{};
   bool is_storing_ = false;
   view_ptr next_to_store_;
   std::vector<move_report> reports_;             ///< The reports that are not sent yet.

@@ -3,6 +3,7 @@
 /// of them. `understudy::main` owns the whole process, with its signals and its exit code, whereas
 /// an `embedded_node` owns nothing but the node. Both run their nodes with node_runner.hpp.
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
@@ -22,6 +23,8 @@ class node_owner {
   virtual int request_descriptor() const = 0;
   /// Returns true the first time that the owner wants the nodes to stop.
   virtual bool take_stop_request(const event_logger& log) = 0;
+  /// Returns how long after that request the node may wait for the other nodes. May shrink.
+  virtual std::chrono::seconds stop_wait() const { return {}; }
   /// Reports why the start is delayed.
   virtual void on_waiting(const std::string& /*reason*/) {}
   /// Reports that the actors of `node` have been spawned. `node` runs until on_actors_exited().

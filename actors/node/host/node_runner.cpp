@@ -298,6 +298,7 @@ result<bool> node_runner::prepare(const node_config& node,
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
+  n.node().departure->gives_notice = options_.stop_wait_seconds > 0;
   if (const auto& settings = n.node().access.settings)
     settings->start_again = shutdown_.restart_trigger();
   if (!n.needs_new_start())
@@ -320,7 +321,11 @@ int node_runner::run() {
   auto code = start_again_code;
   if (std::ranges::none_of(nodes_, &running_node::needs_new_start)) {
     for (auto& n : nodes_) start(n);
-    code = shutdown_.wait([this] { return !all_up(); });
+    code = shutdown_.wait([this] { return !all_up(); },
+                          // A client that returns to an idle connection would meet a stopped node.
+                          [&admin = nodes_.front().admin] {
+                            if (admin) admin->close_idle();
+                          });
     shutdown_.owner().on_actors_exited();
   }
   for (auto& n : nodes_) {

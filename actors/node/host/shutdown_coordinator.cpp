@@ -1,8 +1,11 @@
 #include "actors/node/host/shutdown_coordinator.hpp"
 
+#include "actors/admin/dashboard/cluster_json.hpp"
+#include "actors/admin/dashboard/dashboard_actor.hpp"
 #include "actors/node/host/run_options.hpp"
 
 #include <caf/send.hpp>
+#include <kj/mutex.h>
 
 namespace understudy {
 
@@ -11,6 +14,7 @@ namespace {
 /// The time that the nodes get to transfer leadership and drain.
 constexpr std::chrono::milliseconds shutdown_timeout{10'000};
 constexpr std::chrono::milliseconds ready_poll_interval{10};
+constexpr std::chrono::milliseconds stop_poll_interval{100};
 constexpr std::chrono::milliseconds without_limit{-1};
 
 }  // namespace
@@ -41,7 +45,8 @@ bool shutdown_coordinator::is_cancelled_within(std::chrono::milliseconds delay) 
   return true;
 }
 
-int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
+int shutdown_coordinator::wait(const std::function<bool()>& is_starting,
+                               const std::function<void()>& on_waited) {
   for (bool starts = true;; starts = starts && is_starting()) {
     await_news(starts ? ready_poll_interval : without_limit);
     if (is_stop_requested_ || seen_.wants_restart || !seen_.exits.empty()) break;
@@ -50,6 +55,12 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
   const bool has_failed = !restarts && !is_stop_requested_;
   if (has_failed) report_failure();
   if (!restarts) owner_.on_stopping();
+  for (const auto& each : nodes_)
+    each.node->departure->stopping_since_ms = each.node->cluster_time_ms();
+  if (const auto& node = *nodes_.front().node; !has_failed && node.departure->gives_notice) {
+    await_other_nodes(node);
+    on_waited();
+  }
   const bool is_graceful = stop_all(caf::exit_reason::user_shutdown);
   if (!is_graceful && !stop_all(caf::exit_reason::kill)) owner_.on_stuck();
   while (seen_.exits.size() < nodes_.size()) await_news(without_limit);
@@ -71,6 +82,24 @@ void shutdown_coordinator::await_news(std::chrono::milliseconds limit) {
   const std::lock_guard lock{mailbox_->mutex};
   mailbox_->changed.clear();
   seen_ = mailbox_->content;
+}
+
+void shutdown_coordinator::await_other_nodes(const node_context& node) {
+  const auto latest = std::make_shared<kj::MutexGuarded<std::shared_ptr<const cluster_snapshot>>>();
+  const auto start = node.ports.clock->now();
+  const auto waited = [&] { return node.ports.clock->now() - start; };
+  for (std::string logged; waited() < owner_.stop_wait() && seen_.exits.empty();) {
+    post(node.registry->find(dashboard_key()),
+         cluster_query{[latest](const auto& snapshot) { *latest->lockExclusive() = snapshot; }});
+    await_news(stop_poll_interval);
+    const auto snapshot = std::exchange(*latest->lockExclusive(), nullptr);
+    if (!snapshot) continue;
+    const auto [is_worth_waiting, obstacle] = advise_stop(*snapshot);
+    if (!is_worth_waiting || (obstacle.empty() && waited() >= node_departure::notice_time)) return;
+    if (std::exchange(logged, obstacle) != obstacle && !obstacle.empty())
+      node.ports.log->write(severity::event, node.name + " waits for " + obstacle);
+  }
+  node.ports.log->write(severity::event, node.name + " waits no longer for the other nodes");
 }
 
 void shutdown_coordinator::report_failure() {

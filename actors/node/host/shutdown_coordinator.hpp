@@ -3,7 +3,8 @@
 ///
 /// A request of the owner, or the permanent failure of one node, starts a graceful shutdown of all
 /// nodes. Actors that are still running after 10 s are killed, and after another 10 s the owner
-/// learns that the nodes are stuck.
+/// learns that the nodes are stuck. With node_owner::stop_wait(), a node first goes on serving
+/// until the other nodes can do without it.
 
 #include "actors/node/host/descriptors.hpp"
 #include "actors/node/host/node_owner.hpp"
@@ -34,8 +35,9 @@ class shutdown_coordinator {
   /// Returns a thread-safe function that stops the nodes, and makes wait() return start_again_code.
   std::function<void()> restart_trigger() const;
   /// Blocks until all nodes have exited. Calls `is_starting` every 10 ms until it returns false.
+  /// Calls `on_waited` between the wait for the other nodes, if any, and the shutdown.
   /// Returns the process exit code: 0 after a graceful shutdown, otherwise 1.
-  int wait(const std::function<bool()>& is_starting);
+  int wait(const std::function<bool()>& is_starting, const std::function<void()>& on_waited);
 
  private:
   struct watched_node {
@@ -55,6 +57,7 @@ class shutdown_coordinator {
 
   /// Waits up to `limit` for a report or a request of the owner, and updates the last two members.
   void await_news(std::chrono::milliseconds limit);
+  void await_other_nodes(const node_context& node);
   void report_failure();
   /// Sends the nodes an exit message. Returns false if they have not exited in time.
   bool stop_all(caf::exit_reason reason);

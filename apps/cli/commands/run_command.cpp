@@ -19,17 +19,18 @@ namespace understudy {
 namespace {
 
 /// Stops the nodes on a shutdown signal, such as SIGINT or SIGTERM. A repeated signal ends the
-/// process immediately. Construct the owner before any thread starts, because the constructor
-/// blocks the process's signals.
+/// wait of `--stop-wait`, or else the process. Construct the owner before any thread starts,
+/// because the constructor blocks the process's signals.
 class process_owner final : public node_owner {
  public:
-  /// `ready_fd` is run_options::ready_fd. If a launcher has passed that descriptor, a second signal
-  /// is ignored, because both systemd and the launcher may send SIGTERM. The launcher uses SIGKILL
-  /// to force an exit.
-  explicit process_owner(int ready_fd) : ready_fd_(ready_fd) {}
+  /// If a launcher has passed run_options::ready_fd, no signal ends the process, because both
+  /// systemd and the launcher may send SIGTERM. The launcher uses SIGKILL to force an exit.
+  explicit process_owner(const run_options& options)
+      : ready_fd_(options.ready_fd), stop_wait_(options.stop_wait_seconds) {}
 
   int request_descriptor() const override { return signals_.fd(); }
   bool take_stop_request(const event_logger& log) override;
+  std::chrono::seconds stop_wait() const override { return stop_wait_; }
   void on_waiting(const std::string& reason) override { notifier_.report_waiting(reason); }
   void on_up() override;
   void on_stopping() override { notifier_.report_stopping(); }
@@ -39,6 +40,7 @@ class process_owner final : public node_owner {
   service_notifier notifier_;
   signal_queue signals_;
   int ready_fd_;
+  std::chrono::seconds stop_wait_;
   bool is_signalled_ = false;
 };
 
@@ -47,6 +49,8 @@ bool process_owner::take_stop_request(const event_logger& log) {
   while (const auto received = signals_.next())
     if (!received->requests_shutdown)
       log(ignored_signal_text(received->number));
+    else if (received->is_repeated && stop_wait_.count() > 0)
+      stop_wait_ = {};
     else if (received->is_repeated && ready_fd_ < 0)
       std::_Exit(exit_failed);
     else
@@ -113,7 +117,7 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
         return usage_error(valid.error().text);
   if (options.processes > 1 && config.find_node(options.node)->is_witness)
     return usage_error("a witness stores no records and needs one process; omit --processes");
-  process_owner owner{options.ready_fd};
+  process_owner owner{options};
   const auto code = run_owned_nodes(owner, assemble, config, options);
   return code ? *code : report_failure(code.error().text);
 }

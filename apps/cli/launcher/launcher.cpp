@@ -159,7 +159,7 @@ class launcher {
   void on_child_exit(child& c, int status) {
     drain(c);
     c.state = phase::exited;
-    if (stopping_) return stop_next();
+    if (stopping_) return;
     const auto& name = c.node.name;
     if (is_former_member(c.node.data)) {
       print_line(name + " is no longer a member of the cluster, and is not restarted");
@@ -188,7 +188,8 @@ class launcher {
       print_line("stopping");
       stop(exit_ok);
     } else if (received.is_repeated) {
-      for (auto& c : children_) c.process.signal(SIGKILL);
+      const int number = std::exchange(may_wait_, false) ? SIGTERM : SIGKILL;
+      for (auto& c : children_) c.process.signal(number);
     }
   }
 
@@ -197,18 +198,10 @@ class launcher {
     stopping_ = true;
     exit_code_ = code;
     for (auto& c : children_) {
-      c.alarm = nullptr;
       if (c.state != phase::running) c.state = phase::exited;
+      c.process.signal(SIGTERM);
+      set_alarm(c, plan_.stop_wait + kill_timeout, [&c] { c.process.signal(SIGKILL); });
     }
-    stop_next();
-  }
-
-  void stop_next() {
-    const auto last =
-        std::ranges::find(children_.rbegin(), children_.rend(), phase::running, &child::state);
-    if (last == children_.rend()) return;
-    last->process.signal(SIGTERM);
-    set_alarm(*last, kill_timeout, [&process = last->process] { process.signal(SIGKILL); });
   }
 
   bool all_exited() const {
@@ -223,6 +216,7 @@ class launcher {
       [](std::uint64_t count) { return fmt::format("({} lines were dropped)\n", count); }};
   std::list<child> children_;
   bool stopping_ = false;
+  bool may_wait_ = plan_.stop_wait.count() > 0;
   int exit_code_ = exit_ok;
 };
 

@@ -7,10 +7,10 @@
 /// exits before ever becoming ready, the launcher stops the whole cluster, because a restart cannot
 /// fix causes such as a TCP port in use.
 ///
-/// On SIGINT or SIGTERM, the launcher stops the children one at a time in reverse order. Each child
-/// gets SIGTERM, and SIGKILL if the child is still running after 12 s. A repeated shutdown signal
-/// kills all children.
+/// On SIGINT or SIGTERM, each child gets SIGTERM, and SIGKILL if it is still running 12 s after its
+/// `--stop-wait`. A repeated shutdown signal ends that wait, or else kills all children.
 
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -28,6 +28,7 @@ struct launch_plan {
   std::vector<std::string> banner = {};  ///< The lines to print at the start.
   std::string dashboard_url = {};        ///< Printed once all nodes are up, unless empty.
   bool prefixes_output = true;           ///< If true, each line starts with the node's name.
+  std::chrono::seconds stop_wait{};      ///< The children's `--stop-wait`.
 };
 
 /// Runs the processes until all have exited, and returns the process exit code. Call before any

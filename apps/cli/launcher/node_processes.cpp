@@ -79,7 +79,8 @@ int run_processes(const process_settings& first, const run_options& options,
   auto node = own ? read_own_node(*own, schema) : own.error();
   if (!node) return usage_error(node.error().text);
   launch_plan plan{.nodes = {{first.name, arguments, node->data}},
-                   .prefixes_output = !options.log.json};
+                   .prefixes_output = !options.log.json,
+                   .stop_wait = std::chrono::seconds{options.stop_wait_seconds}};
   for (unsigned index = 1; index < options.processes; ++index) {
     auto further = further_process(first, index, schema);
     if (!further) return usage_error(further.error().text);

@@ -7,6 +7,7 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
   to.setDiskTotal(room.disk.space.total);
   to.setDiskAvailable(room.disk.space.available);
   to.setDiskLogReserve(static_cast<std::uint64_t>(room.disk.log_reserve));
+  to.setMayHaveClients(room.may_have_clients);
   auto list = to.initReplicas(static_cast<unsigned>(room.replicas.size()));
   for (unsigned i = 0; const auto& [key, size] : room.replicas) {
     list[i].setKey(key.value);
@@ -25,6 +26,7 @@ node_room read_room(message::NodeRoom::Reader from) {
                  {{std::min(from.getDiskTotal(), disk_bytes_max),
                    std::min(from.getDiskAvailable(), disk_bytes_max)},
                   size_of(from.getDiskLogReserve())}};
+  room.may_have_clients = from.getMayHaveClients();
   for (const auto each : from.getReplicas()) {
     room.replicas[{each.getKey()}] = {size_of(each.getData()), size_of(each.getMemory()),
                                       size_of(each.getDisk())};

@@ -50,6 +50,7 @@ struct node_room {
   std::int64_t memory = unlimited_room;  ///< See rules::memory_room().
   disk_usage disk = {};
   replica_sizes replicas = {};
+  bool may_have_clients = false;  ///< True delays the node's removal; see node_departure.
 };
 
 void write_room(const node_room& room, message::NodeRoom::Builder to);

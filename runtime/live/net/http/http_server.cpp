@@ -474,7 +474,7 @@ class http_connection final : private exchange_transport {
 
   void send_response(http_response response) override {
     response = for_browser(std::move(response), cors_, form_.is_watch);
-    is_last_ |= server_.stopping;
+    is_last_ |= server_.stopping || (server_.node && server_.node->departure->has_begun());
     auto bytes = serialize_http_head(
         response, fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "",
                               response.body.size()));
@@ -742,6 +742,10 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
           server.name_this_thread("http_" + std::to_string(i));
           http_loop{server, *server.dispatcher, server.threads[i]}.run(listeners);
         }};
+}
+
+void http_server::close_idle() {
+  impl_->table->close_idle(SIZE_MAX);
 }
 
 http_server::~http_server() {

@@ -149,6 +149,8 @@ class http_server {
   /// Without a node, the server uses cleartext and all clients are anonymous.
   void serve(handler on_request, http_timeouts timeouts = {},
              std::shared_ptr<const node_context> node = nullptr, unsigned threads = 1);
+  /// Closes the connections that wait for no response. Call after serve().
+  void close_idle();
   std::uint16_t port() const;
 
  private:

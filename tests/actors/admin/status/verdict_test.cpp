@@ -747,5 +747,35 @@ TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {
   EXPECT_LE(findings_of(health()).size(), 20u);
 }
 
+TEST_F(Verdict, LetsANodeStopIfItsGroupCanNeverDoWithoutIt) {
+  place_kv("ab");
+  report("a", "abc", raft("leader", "a", 1, "ab")).setStoppingSinceMillis(1);
+  report("b", "abc", raft("follower", "a", 1, "ab"));
+  EXPECT_EQ(advise_stop(view, health(), "a").obstacle, "");
+}
+
+TEST_F(Verdict, MakesANodeWaitForTheMetadataGroup) {
+  add_fourth_node().replicas = ids("abd");
+  report("a", "abd", raft("leader", "a", 1, "abd")).setStoppingSinceMillis(1);
+  for (const auto* name : {"b", "d"}) report(name, "abd", raft("follower", "a", 1, "abd"));
+  EXPECT_THAT(advise_stop(view, health(), "a").obstacle, HasSubstr("the metadata group"));
+}
+
+// Node a shares its host with node d. If node b went between them, both hosts might wait for ever.
+TEST_F(Verdict, LetsTheNodesOfAHostStopInOneTurn) {
+  add_fourth_node();
+  view.nodes[3].host = "a";
+  report("a", "abcd", raft("leader", "a")).setStoppingSinceMillis(3);
+  report("b", "abcd", raft("follower", "a")).setStoppingSinceMillis(2);
+  report("c", "abcd", raft("follower", "a"));
+  const auto may_stop = [&](const char* name) {
+    return advise_stop(view, health(), name).obstacle.empty();
+  };
+  report("d", "abcd", replica("proxy", "a")).setStoppingSinceMillis(4);
+  EXPECT_TRUE(may_stop("b") && !may_stop("a") && !may_stop("d"));
+  report("d", "abcd", replica("proxy", "a")).setStoppingSinceMillis(1);
+  EXPECT_TRUE(!may_stop("b") && may_stop("a") && may_stop("d"));
+}
+
 }  // namespace
 }  // namespace understudy

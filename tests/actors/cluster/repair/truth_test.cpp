@@ -94,6 +94,61 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDiskUntilItsRemovalIsCommitted)
   EXPECT_TRUE(unready && unready->rule == readiness_rule::votes_current);
 }
 
+class StopWait : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, StopWait, all_patterns);
+using node_names = std::vector<std::string>;
+
+TEST_P(StopWait, LetsOneOfTwoNodesGoUntilItHasCaughtUpAgain) {
+  operated_cluster run{options_for(GetParam(), 3, 3)};
+  for (const auto* name : {"a", "b"}) run.console.signal(name);
+  EXPECT_EQ(run.console.may_stop(), node_names{});
+  EXPECT_EQ(run.console.unready_reason("a"), "the node is about to stop");
+  run.world.run_for(node_departure::notice_time);
+  ASSERT_EQ(run.console.may_stop(), node_names{"a"});
+  ASSERT_TRUE(run.node("a").stop());
+  run.fill(60);
+  EXPECT_EQ(run.console.may_stop(), node_names{});
+  run.world.network().start_burst(fault_kind::hold_large, 16'000, 5s);  // Delays the catch-up.
+  run.node("a").start();
+  run.world.run_for(2s);
+  EXPECT_EQ(run.console.may_stop(), node_names{});
+  ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+  run.world.run_for(1s);
+  EXPECT_EQ(run.console.may_stop(), node_names{"b"});
+}
+
+TEST(StopWaits, EndAtOnceIfNoRunningNodeStays) {
+  operated_cluster run{options_for(raft_pattern, 3, 1)};
+  ASSERT_TRUE(run.node("a").stop());
+  run.console.signal("b");
+  run.world.run_for(node_departure::notice_time);
+  EXPECT_EQ(run.console.may_stop(), node_names{});
+  run.console.signal("c");
+  EXPECT_EQ(run.console.may_stop(), (node_names{"b", "c"}));
+}
+
+TEST(StopWaits, NeedALinkBetweenTheOtherNodes) {
+  operated_cluster run{options_for(raft_pattern, 3, 1)};
+  run.world.network().split({"a"}, {"b"});
+  run.console.signal("c");
+  run.world.run_for(node_departure::notice_time);
+  EXPECT_EQ(run.console.may_stop(), node_names{});
+  run.world.network().heal();
+  run.world.run_for(3s);
+  EXPECT_EQ(run.console.may_stop(), node_names{"c"});
+}
+
+TEST(StopWaits, DelayTheRemovalOfANodeUntilItsClientsHaveLeft) {
+  operated_cluster run{options_for(raft_pattern, 4, 1)};
+  run.node("d").context()->departure->gives_notice = true;
+  run.world.run_for(2s);
+  run.operations.set_membership("d", node_membership::leaving);
+  run.world.run_for(node_departure::notice_time - 1s);
+  EXPECT_EQ(run.console.unready_reason("d"), "the node is about to stop");
+  EXPECT_EQ(run.increment("d", 1), counters);
+  EXPECT_TRUE(run.world.run_until([&] { return !run.node("d").running(); }, 30s));
+}
+
 /// One run of a sweep: a random cluster in which replicas move, and its operator.
 class trial {
  public:

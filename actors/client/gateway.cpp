@@ -1,13 +1,12 @@
 #include "actors/client/gateway.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/call_observer.hpp"
 #include "actors/client/ordered_calls.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
 #include <caf/actor_system.hpp>

@@ -5,9 +5,8 @@
 /// The requests of one step of the host travel to a gateway together, and so share batches. Each
 /// request gets exactly one outcome, in the host's context, unless the host terminates first.
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/gateway.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <map>
 #include <string>

@@ -1,6 +1,6 @@
 #include "actors/heartbeat/health_checker.hpp"
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <caf/actor_system.hpp>
 

@@ -1,7 +1,5 @@
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/heartbeat/clock_skew_monitor.hpp"
 #include "actors/heartbeat/phi_accrual.hpp"
 #include "actors/heartbeat/speed_monitor.hpp"
@@ -9,6 +7,7 @@
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <algorithm>
 

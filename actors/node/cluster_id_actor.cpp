@@ -1,8 +1,7 @@
 #include "actors/node/cluster_id_actor.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/node/cluster/node_discovered.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <caf/actor_system.hpp>
 

@@ -12,7 +12,7 @@
 ///
 /// While a replica's last copy is set aside, the actor reports it in the verdict (last_copy.hpp).
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy {
 

@@ -3,6 +3,8 @@
 
 #include <understudy/app.hpp>
 
+#include "runtime/node/context.hpp"
+
 namespace understudy {
 
 class tracer;

@@ -1,6 +1,6 @@
 #pragma once
 /// Defines a frontend: an actor that serves the clients of one network protocol, such as Redis or
-/// DNS. An application lists its frontends in its `app` definition.
+/// DNS. A bundled program lists its frontends in `app::frontends`.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
@@ -12,6 +12,8 @@
 
 #include <functional>
 #include <string>
+
+#include "messages/status.capnp.h"
 
 namespace understudy {
 
@@ -33,6 +35,8 @@ struct frontend {
   /// True if the protocol is designed for untrusted clients. The listen address may then be a
   /// non-loopback address without `insecure = true` in the configuration.
   bool is_public = false;
+  /// Adds the frontend's fields to the status of a node. Runs outside the event loop.
+  std::function<void(const node_context&, message::NodeStatus::Builder)> add_status = {};
 };
 
 }  // namespace understudy

@@ -23,6 +23,7 @@
 #include "actors/node/cluster_id_actor.hpp"
 #include "actors/node/data_directory_monitor.hpp"
 #include "actors/node/entity_setup.hpp"
+#include "actors/node/frontend.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -145,8 +146,7 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
 
 child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   dashboard_settings settings{layout_of(*plan->config), plan->config->uses_tls()};
-  settings.application_version = plan->application.version;
-  settings.add_status = plan->application.add_status;
+  settings.add_status = status_extension_of(plan->application);
   settings.node_table = plan->node_table;
   settings.root_supervisor = plan->root_children;
   return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
@@ -178,8 +178,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     spec.children.push_back(singleton_child(node, plan, singleton));
   if (const auto* local = config.find_node(node->name))
     for (const auto& frontend : application.frontends)
-      if (auto it = local->frontends.find(frontend.config_key); it != local->frontends.end())
-        spec.children.push_back(frontend_child(node, plan, frontend, it->second));
+      if (auto it = local->frontends.find(frontend->config_key); it != local->frontends.end())
+        spec.children.push_back(frontend_child(node, plan, *frontend, it->second));
   for (const auto& actor : application.actors)
     if (!actor.is_singleton())
       spec.children.push_back({.name = actor.name,
@@ -404,6 +404,15 @@ std::size_t rocks_partition_count(const cluster_config& config) {
   for (const auto& each : config.services)
     if (each.state == state_kind::rocksdb) count += each.partitions;
   return count;
+}
+
+status_extension status_extension_of(const app& application) {
+  return [frontends = application.frontends, version = application.version](
+             const node_context& node, message::NodeStatus::Builder status) {
+    if (!version.empty()) status.setApplicationVersion(version);
+    for (const auto& each : frontends)
+      if (each->add_status) each->add_status(node, status);
+  };
 }
 
 std::vector<app_actor> singletons_of(const app& application) {

@@ -5,6 +5,7 @@
 
 #include <understudy/app.hpp>
 
+#include "actors/admin/status/node_status.hpp"
 #include "actors/cluster/partitions/replica_factory.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
@@ -15,6 +16,9 @@
 #include <vector>
 
 namespace understudy {
+
+/// Returns the function that adds the version and the frontends' fields to the status of a node.
+status_extension status_extension_of(const app& application);
 
 /// Returns the actors of `application` that run on one node.
 std::vector<app_actor> singletons_of(const app& application);

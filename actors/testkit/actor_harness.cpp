@@ -62,16 +62,16 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   });
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
-      return tested_ = spawn_tested_actor(system, *context, std::move(object), options);
+      return tested_ = spawn_tested_actor(system, context, std::move(object), options);
     });
   });
 }
 
-caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_context& node,
+caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                              std::shared_ptr<actor> object,
                                              const alone_options& options) {
-  const auto context = std::make_shared<node_context>(node);
-  context->ports.log = std::make_shared<log_line_recorder>(node.ports.log, log_lines_);
+  const auto context = std::make_shared<node_context>(*node);
+  context->ports.log = std::make_shared<log_line_recorder>(node->ports.log, log_lines_);
   call_transport* transport = this;
   auto spawned = options.is_singleton
                      ? system.spawn<lone_singleton_host>(context, receiver_, std::move(object),

@@ -40,7 +40,7 @@ class actor_harness final : private call_transport {
  private:
   std::shared_ptr<call_state> start_call(call_request request) override;
   void start_watch(std::shared_ptr<watch_state> watch) override;
-  caf::actor spawn_tested_actor(caf::actor_system& system, const node_context& node,
+  caf::actor spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                 std::shared_ptr<actor> object, const alone_options& options);
   /// Ends `call` after the timeout of `options`, unless the probe has responded by then.
   void schedule_timeout(const std::shared_ptr<call_state>& call, const submit_options& options);

@@ -20,6 +20,8 @@
 ///
 /// The checker uses eight bytes of memory for each committed entry of the run.
 
+#include <understudy/simulated_cluster.hpp>
+
 #include "runtime/node/inspection.hpp"
 
 #include <cstdint>
@@ -30,14 +32,6 @@
 #include <vector>
 
 namespace understudy {
-
-/// The leader of one epoch.
-struct leadership {
-  /// The epoch (Raft's term).
-  understudy::epoch epoch;
-  /// The name of the leader's node.
-  std::string node;
-};
 
 /// The invariant checker of a simulated_cluster. Tracks each group by its name, such as "kv" or
 /// "kv/5".

@@ -4,6 +4,7 @@
 /// - All nodes that have a view of the same version have the same view.
 /// - A node has stored each view that it uses.
 
+#include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <functional>

@@ -2,7 +2,7 @@
 /// Stands in for the heartbeat monitor in understudy::alone. The test says what happens to the
 /// other nodes, and the tested actor learns it through the same node_watcher as in a cluster.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 

@@ -1,9 +1,8 @@
 #include "actors/testkit/simulated_client.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/client/partitioned_client.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/sim_node.hpp"
 
 #include <caf/actor_system.hpp>

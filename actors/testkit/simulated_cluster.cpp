@@ -4,6 +4,7 @@
 #include "actors/node/program.hpp"
 #include "actors/replication/leader_follower/open_store.hpp"
 #include "actors/replication/replica/partition_files.hpp"
+#include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/failure_checker.hpp"
 #include "actors/testkit/message_checker.hpp"
@@ -221,7 +222,8 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
       partitions_(std::move(partitions)),
       record_(std::move(options.record)),
       failures_(std::make_shared<failure_checker>()),
-      invariants_(4 * duration{options.timing.election_timeout_min}),
+      invariants_(
+          std::make_unique<cluster_invariants>(4 * duration{options.timing.election_timeout_min})),
       sim_({.nodes = node_names(options.nodes),
             .seed = options.seed,
             .timing = options.timing,
@@ -239,11 +241,16 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
   sim_.add_check("application", [this] { return failures_->take_violation(); });
   sim_.add_replica_check(
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
-        return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now(),
-                                         host.paused());
+        return invariants_->check_replica(host.name(), host.start_count(), replica, sim_.now(),
+                                          host.paused());
       });
   sim_.set_disk_loss_guard([this](const std::string& name) { return may_lose_disk(name); });
   sim_.set_leader_locator([this] { return locate_leader(); });
+}
+
+std::optional<leadership> simulated_cluster::latest_leadership(std::uint32_t partition) const {
+  if (groups_.empty()) return std::nullopt;
+  return invariants_->latest_leadership(groups_.at(partition));
 }
 
 /// Returns the target of a fault of the leader: the leader, or else the most recent leader, or else
@@ -502,7 +509,7 @@ std::string simulated_cluster::singleton_node(std::string_view singleton) const 
 
 bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
   if (leader(partition).empty()) return false;
-  const auto commit_index = invariants_.commit_index(groups_[partition]);
+  const auto commit_index = invariants_->commit_index(groups_[partition]);
   const auto group = members(partition);
   return std::ranges::all_of(replicas(partition), [&](const auto& each) {
     return std::ranges::find(group, each.first) == group.end() ||
@@ -625,7 +632,7 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
   const bool is_first_service = service == service_;
   if (is_first_service && replicas(partition.index).empty()) return false;
   const auto log = log_directory_of(service, partition);
-  const auto configurations = invariants_.last_known_voters(group_name(service, partition));
+  const auto configurations = invariants_->last_known_voters(group_name(service, partition));
   const auto is_witness = [is_first_service, newest = view()](node_id node) {
     return is_first_service && newest->find(node) != nullptr && newest->find(node)->is_witness;
   };

@@ -2,6 +2,8 @@
 
 #include <understudy/config_reader.hpp>
 
+#include "runtime/config/check_reader.hpp"
+
 #include <arpa/inet.h>
 #include <functional>
 #include <map>

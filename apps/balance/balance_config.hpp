@@ -3,7 +3,8 @@
 /// [limits]. docs/patterns/dns.md has a complete example.
 
 #include <understudy/config.hpp>
-#include <understudy/dns.hpp>
+
+#include "actors/node/dns/zone_server.hpp"
 
 #include <string>
 #include <vector>

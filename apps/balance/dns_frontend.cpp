@@ -1,9 +1,9 @@
 #include "apps/balance/dns_frontend.hpp"
 
-#include <understudy/dns.hpp>
-#include <understudy/frontend.hpp>
 #include <understudy/version.hpp>
 
+#include "actors/node/dns/zone_server.hpp"
+#include "actors/node/frontend.hpp"
 #include "apps/balance/balance_config.hpp"
 
 #include <memory>
@@ -29,17 +29,14 @@ understudy::app make_app() {
         return app->server.start(system, node, address, app->settings);
       },
       true};
-  understudy::app result{"balance", {}, {std::move(dns)}};
+  dns.add_status = [app](const auto& node, auto out) { app->server.add_status(node, out); };
+  understudy::app result{"balance", {}, {std::make_shared<understudy::frontend>(std::move(dns))}};
   result.description = "a DNS load balancer that answers with healthy backends only";
   result.version = understudy::version_string;
   result.config_tables = config_table_names();
   result.read_config = [app](const understudy::toml_reader& file,
                              const understudy::cluster_config& cluster) {
     app->settings = read_config(file, cluster);
-  };
-  result.add_status = [app](const understudy::node_context& node,
-                            understudy::message::NodeStatus::Builder out) {
-    app->server.add_status(node, out);
   };
   return result;
 }

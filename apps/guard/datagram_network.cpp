@@ -1,9 +1,8 @@
 #include "apps/guard/datagram_network.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "apps/guard/key_exchange.hpp"
 #include "runtime/live/net/links/link_hello.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <algorithm>
 #include <utility>

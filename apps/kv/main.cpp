@@ -3,6 +3,7 @@
 #include <understudy/config_reader.hpp>
 #include <understudy/version.hpp>
 
+#include "actors/node/frontend.hpp"
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
 
@@ -35,7 +36,7 @@ int main(int argc, char** argv) {
         .name = "kv",
         .services = {kv::make_service_with(
             [refuses_conditions] { return refuses_conditions->load(); })},
-        .frontends = {kv::redis_frontend()},
+        .frontends = {std::make_shared<understudy::frontend>(kv::redis_frontend())},
         .config_tables = {"kv"},
         .read_config =
             [refuses_conditions](const auto& file, const auto& cluster) {

@@ -8,6 +8,7 @@
 /// Frames and tasks are sent unwrapped. Any other value is wrapped in a local_message, so CAF needs
 /// to know only three message types. All functions are thread-safe.
 
+#include "messages/frame.hpp"
 #include "runtime/caf/task.hpp"
 
 #include <caf/actor.hpp>

@@ -2,12 +2,12 @@
 /// A closure that is sent as a message to an actor in the same process and runs in the context of
 /// that actor. Timers and executor jobs deliver their callbacks as tasks.
 
-#include "messages/frame.hpp"
 #include "runtime/caf/version.hpp"
 #include "runtime/core/shared_function.hpp"
 
 #include <caf/allowed_unsafe_message_type.hpp>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -15,6 +15,7 @@
 
 namespace understudy {
 
+class frame;
 class local_message;
 enum class call_error : std::uint8_t;
 

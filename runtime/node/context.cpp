@@ -26,6 +26,12 @@ std::string node_context::name_of(node_id node) const {
   return fmt::format("{:016x}", node.value);
 }
 
+std::vector<std::string> node_context::node_names() const {
+  std::vector<std::string> names;
+  for (const auto& each : nodes()) names.push_back(each.name);
+  return names;
+}
+
 bool node_context::has_node(node_id node) const {
   return view()->find(node) != nullptr;
 }

@@ -5,7 +5,8 @@
 /// Each start of a node creates a new context, which the node's program completes before it spawns
 /// an actor. The context is then immutable, except for members that synchronize internally.
 
-#include "messages/ids.hpp"
+#include <understudy/node_info.hpp>
+
 #include "runtime/caf/systems.hpp"
 #include "runtime/core/config/timing.hpp"
 #include "runtime/node/actor_registry.hpp"
@@ -19,6 +20,7 @@
 #include "runtime/node/findings/request_failures.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/leader_table.hpp"
+#include "runtime/node/program.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
@@ -89,13 +91,11 @@ struct node_access {
 };
 
 /// The identity, configuration and shared services of one running node.
-struct node_context {
+struct node_context final : node_info {
   /// Creates a context without limits, logins and exported telemetry.
   node_context();
 
   std::string cluster;            ///< The name of the cluster.
-  std::string name;               ///< The name of this node.
-  node_id id;                     ///< The id of this node, which node_id_of() derives from `name`.
   std::uint64_t incarnation = 0;  ///< Differs for each start of the node, and is then never 0.
   understudy::timing timing;      ///< The heartbeat intervals and timeouts.
   understudy::ports ports;        ///< The node's interfaces to time, randomness and I/O.
@@ -123,19 +123,19 @@ struct node_context {
   /// Shares the event loop among the client requests of all replicas. Only for the event loop.
   std::shared_ptr<scheduler_slot> scheduler = std::make_shared<scheduler_slot>();
 
+  std::string name_of(node_id node) const override;
+  std::vector<std::string> node_names() const override;
+  /// With an even number of clocks, returns this node's own time, clamped to the range between the
+  /// two middle readings.
+  std::int64_t cluster_time_ms() const override;
+  random_source& random() const override { return *ports.random; }
+
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.
   std::vector<peer> nodes() const { return view()->nodes; }
-  /// Returns the name of a current or recently removed node, or else the id as 16 hex digits.
-  std::string name_of(node_id node) const;
   /// Returns true if `node` is in the current view.
   bool has_node(node_id node) const;
-  /// Returns the median of the nodes' wall clocks in milliseconds since the Unix epoch, so that a
-  /// minority of wrong clocks has no effect. With an even number of clocks, returns this node's own
-  /// time, clamped to the range between the two middle readings. The result may jump in either
-  /// direction.
-  std::int64_t cluster_time_ms() const;
   /// Returns the latest time that the wall clocks of a majority of all nodes have reached, in
   /// milliseconds since the Unix epoch. Returns nullopt while fewer clocks than a majority are
   /// known. Use this time for decisions that destroy data.
@@ -161,10 +161,5 @@ struct node_context {
   ///   send queue is full, and errc::unreachable if there is no connection or no such local actor.
   errc send(node_id to, const frame& f) const;
 };
-
-/// A shared, read-only reference to a node's context.
-using node_ptr = std::shared_ptr<const node_context>;
-/// The reference through which a node_program adds its `entity_host` and `disk_space`.
-using starting_node_ptr = std::shared_ptr<node_context>;
 
 }  // namespace understudy

@@ -1,4 +1,4 @@
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include "runtime/core/ensure.hpp"
 

@@ -8,7 +8,7 @@
 ///
 /// Source: xoshiro256** and splitmix64 (Blackman and Vigna 2018).
 
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 #include "runtime/ports/random.hpp"
 
 #include <array>

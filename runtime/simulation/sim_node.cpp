@@ -1,11 +1,10 @@
 #include "runtime/simulation/sim_node.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"

@@ -8,6 +8,7 @@
 ///
 /// Invariant: no actor of a process is alive after the process has ended.
 
+#include "messages/ids.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -20,6 +21,10 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+namespace understudy {
+class inspectable;
+}
 
 namespace understudy::sim {
 
@@ -53,6 +58,7 @@ class node {
   /// misconfigured second cluster with the same name). Returns nullopt for any other node.
   const std::optional<foreign_identity>& foreign() const { return foreign_; }
   /// Returns the program that this simulated node runs when the node is next started.
+  /// @internal
   const node_program& program() const { return program_; }
 
   /// Starts a new process on this node, with the existing disk contents. Does nothing if the node
@@ -83,6 +89,7 @@ class node {
   /// Sends `user_shutdown` to the root actor and returns without waiting for the node to stop.
   void request_stop();
   /// Sets the program, such as a newer version, that upgrade() and the `upgrade` fault install.
+  /// @internal
   void set_next_program(node_program next) { next_program_ = std::move(next); }
   /// Installs the program from set_next_program() for all later starts. Does nothing if no next
   /// program is set.
@@ -109,8 +116,10 @@ class node {
 
   /// Returns the context (clock, disk, network and other services) of the node's running process,
   /// or null if the node is down.
+  /// @internal
   const node_ptr& context() const;
   /// Returns the root actor of the node's running process, or null if the node is down.
+  /// @internal
   caf::actor root() const;
   /// Returns the replicas on this node that have registered for invariant checks and inspection by
   /// tests. Returns an empty list if the node is down.
@@ -119,7 +128,8 @@ class node {
   std::vector<const inspectable*> replicas() const;
   /// Spawns an additional actor, such as a test client, on the running node. The actor is killed
   /// when the incarnation ends.
-  caf::actor spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory);
+  /// @internal
+  caf::actor spawn(const actor_spawner& factory);
   /// Runs `f` in the node's context and then runs the actors until all actors are idle. Tests use
   /// this function to send messages to the node's actors.
   void call(const std::function<void()>& f);

@@ -2,7 +2,7 @@
 /// Lets a handler take virtual time. Without this function, every handler in a simulation takes no
 /// time at all.
 
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 
 namespace understudy {
 

@@ -21,27 +21,40 @@
 /// and the last entries of the timeline.
 
 #include "runtime/core/config/timing.hpp"
-#include "runtime/core/coverage.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"
 #include "runtime/simulation/random_stream.hpp"
 #include "runtime/simulation/sim_node.hpp"
-#include "runtime/simulation/simulation_failure.hpp"
 
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 namespace understudy {
 
+class coverage_counts;
+class http_transport;
+
 namespace sim {
 class world;
 }
+
+/// Reports a violation in a simulated run.
+struct simulation_failure : std::runtime_error {
+  /// Creates a failure whose what() consists of `violation` and `timeline`.
+  explicit simulation_failure(const std::string& violation, const std::string& timeline = {})
+      : std::runtime_error(timeline.empty() ? violation : violation + "\n" + timeline),
+        summary(violation) {}
+
+  /// The message without the timeline.
+  std::string summary;
+};
 
 /// The settings of a simulation.
 struct simulation_options {
@@ -72,7 +85,7 @@ struct simulation_options {
 /// A simulated cluster with a virtual clock, fault injection and invariant checks. Not thread-safe.
 class simulation {
  public:
-  /// Creates the nodes in `options.nodes`, each of which runs `program`.
+  /// @internal Creates the nodes in `options.nodes`, each of which runs `program`.
   simulation(simulation_options options, node_program program);
   /// Kills all running nodes.
   ~simulation();
@@ -109,6 +122,7 @@ class simulation {
   sim::sim_network& network();
   /// Adds a node without starting the node. If `is_member` is true, nodes that start later include
   /// the new node in their list of cluster nodes. Pass false for a client outside the cluster.
+  /// @internal
   sim::node& add_node(const std::string& name, node_program program, bool is_member = true);
   /// Returns the random stream that is reserved for the test's workload.
   sim::random_stream& random();
@@ -140,9 +154,11 @@ class simulation {
   void add_check(std::string name, std::function<std::optional<std::string>()> f);
   /// A check of one replica. Returns a description of the violation, or nullopt if the check
   /// passes.
+  /// @internal
   using replica_check = std::function<std::optional<std::string>(sim::node&, const inspectable&)>;
   /// Registers an invariant check for replicas. Whenever a simulation event has reached a replica,
   /// `f` runs for that replica, after the replica's own check_invariants().
+  /// @internal
   void add_replica_check(replica_check f);
   /// Returns a hash of all events and log messages so far. The hash covers each event's time, kind,
   /// sender and receiver, and the type and bytes of each frame.
@@ -150,6 +166,7 @@ class simulation {
   /// Returns the number of events processed so far.
   std::uint64_t event_count() const;
   /// Returns how often the nodes have hit each coverage mark (a marked, rarely executed branch).
+  /// @internal
   const coverage_counts& coverage() const;
   /// Returns the seed of this simulation.
   std::uint64_t seed() const;

@@ -1,8 +1,7 @@
 #include "runtime/simulation/world.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/core/ensure.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>

@@ -21,8 +21,7 @@
 /// The supervisor uses the node's `clock` interface for timers and the node's random number
 /// generator for backoff jitter.
 
-#include <understudy/actor.hpp>
-
+#include "runtime/node/node_actor.hpp"
 #include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 

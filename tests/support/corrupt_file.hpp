@@ -1,6 +1,7 @@
 #pragma once
 /// Damages and removes single files on the disk of a simulated node.
 
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <string>

@@ -3,6 +3,7 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replication/leader_follower/group.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"

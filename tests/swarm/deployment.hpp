@@ -6,6 +6,7 @@
 
 #include <understudy/simulated_cluster.hpp>
 
+#include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/simulation/faults/file_damage.hpp"

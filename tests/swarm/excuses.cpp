@@ -1,6 +1,7 @@
 #include "tests/swarm/excuses.hpp"
 
 #include "actors/replication/replica/partition_files.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_file.hpp"
 

@@ -11,6 +11,7 @@
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/inspection.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <deque>

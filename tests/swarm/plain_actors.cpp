@@ -15,6 +15,10 @@ namespace {
   throw std::runtime_error{planned_exception};
 }
 
+const node_context& context_of(const node_info& node) {
+  return static_cast<const node_context&>(node);
+}
+
 unsigned own_priority(const node_context& node) {
   return raft::rules::priority_of(node.id, node.view()->priorities);
 }
@@ -38,7 +42,8 @@ void recorded_actor::start() {
   if (world == nullptr) return;
   index_ = ledger_->lives.size();
   ledger_->lives.push_back({name_, node().name, world->node(node().name).start_count(),
-                            world->now(), own_priority(node()), start_context().reason});
+                            world->now(), own_priority(context_of(node())),
+                            start_context().reason});
   if (ledger_->on_start) ledger_->on_start(*index_);
   if (world->now() < ledger_->broken_until[{name_, node().name}]) throw_as_planned();
 }
@@ -46,13 +51,14 @@ void recorded_actor::start() {
 void recorded_actor::stop() {
   auto* own = life();
   if (own == nullptr) return;
-  const auto view = node().view();
+  const auto& context = context_of(node());
+  const auto view = context.view();
   const auto* granters = view->find_assignment("chief", 0);
   own->is_stopped = true;
-  own->priority = own_priority(node());
+  own->priority = own_priority(context);
   own->has_outside_cause = ledger_->world->node(own->node).stopping() ||
-                           node().observed->links.cut_links(node().id) > 0 || granters == nullptr ||
-                           !granters->has_replica(node().id);
+                           context.observed->links.cut_links(node().id) > 0 ||
+                           granters == nullptr || !granters->has_replica(node().id);
 }
 
 void chore_actor::start() {

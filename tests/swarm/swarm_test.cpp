@@ -8,6 +8,7 @@
 //   UNDERSTUDY_FINDINGS       the number of findings after which the sweep stops
 //   UNDERSTUDY_DEBUG_LOGS     adds the nodes' debug records to the timeline
 #include "runtime/live/posix/live_random.hpp"
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/faults/shrink.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/swarm/trial.hpp"

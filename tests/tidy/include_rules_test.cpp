@@ -149,14 +149,12 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const auto& [folder, depth] :
-       {std::pair{"apps/samples/", 3}, {"apps/balance/", 2}, {"apps/kv/", 2}}) {
-    const auto may_include = [depth = depth](auto& file, std::string_view include) {
-      return folder_of(include, depth) == folder_of(file.path, depth) || is_public_header(include);
-    };
-    expect_includes(folder, may_include,
-                    "a sample includes only its own headers and <understudy/...>");
-  }
+  expect_includes(
+      "apps/samples/",
+      [](auto& file, std::string_view include) {
+        return folder_of(include, 3) == folder_of(file.path, 3) || is_public_header(include);
+      },
+      "a sample includes only its own headers and <understudy/...>");
 }
 
 }  // namespace

@@ -69,8 +69,6 @@ class report_provider {
       for (const auto& each : requests) {
         const auto fill = [&](message::NodeReport::Builder report) {
           write_report_status(report, *node, *view, settings->layout);
-          if (const auto& version = settings->application_version; !version.empty())
-            report.getStatus().setApplicationVersion(version);
           // A bug in the program's hook must not end this thread, and with it every node.
           if (settings->add_status)
             (void)kj::runCatchingExceptions(

@@ -20,7 +20,6 @@ namespace understudy {
 struct dashboard_settings {
   cluster_layout layout;
   bool uses_tls = false;
-  std::string application_version = {};
   status_extension add_status = {};
   std::shared_ptr<const node_status_table> node_table = {};
   std::shared_ptr<const child_registry> root_supervisor = {};

@@ -5,10 +5,9 @@
 /// The monitor subscribes to the node's leader_table. The table does not list the holders of
 /// active-passive groups, so the monitor polls these groups.
 
-#include <understudy/actor.hpp>
-
 #include "actors/admin/dashboard/outage_log.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy {
 

@@ -12,10 +12,9 @@
 /// Each message carries a callback, which runs in the actor's context. If the actor exits first,
 /// the callback is destroyed without being called.
 
-#include <understudy/actor.hpp>
-
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <caf/actor.hpp>
 

@@ -7,8 +7,9 @@
 /// fit, and those of a failed request, are dropped and counted. A stopping exporter sends its
 /// waiting spans first.
 
-#include <understudy/actor.hpp>
 #include <understudy/span.hpp>
+
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 

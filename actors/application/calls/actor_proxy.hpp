@@ -16,10 +16,9 @@
 /// threads. It announces the node's instances with ActorLocation, and answers ActorQuery. On a
 /// graceful shutdown, it rejects the unsent calls, and waits for the others like a gateway.
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/gateway.hpp"
 #include "runtime/core/config/singleton_config.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <optional>
 #include <string>

@@ -7,7 +7,7 @@
 ///
 /// Receives: CrashReport, ResumeTasks, resume_parked_tasks. Sends: CrashReport, ResumeTasks.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy::entities {
 

@@ -29,7 +29,7 @@
 /// Receives: wake_relay, partition_leader, ServiceStatus, RunningEffects, node_status_changed.
 /// Sends: StatusRequest, RunningEffects, and requests through the node's gateways.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 

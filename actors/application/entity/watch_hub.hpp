@@ -28,7 +28,7 @@
 ///
 /// Receives: start_watch and resume_watch (actors/client/subscription.hpp), entities_changed.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 #include <vector>

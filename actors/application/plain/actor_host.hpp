@@ -80,4 +80,11 @@ class actor_host : public node_actor, public answering_actor {
   std::uint64_t last_open_request_ = 0;
 };
 
+/// Spawns the CAF actor that runs `object`. If `transport` is not null, it replaces the
+/// cluster as the receiver of the object's calls and watches.
+caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
+                             const receiver_info& receiver, std::shared_ptr<actor> object,
+                             call_transport* transport = nullptr,
+                             const singleton_context& start = {});
+
 }  // namespace understudy::detail

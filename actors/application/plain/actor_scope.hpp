@@ -6,10 +6,9 @@
 /// therefore obey the host's rules, such as a singleton's lease, and their captures are destroyed
 /// with the actor, on the event loop.
 
-#include <understudy/actor.hpp>
-
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/node_watcher.hpp"
 
 #include <kj/function.h>

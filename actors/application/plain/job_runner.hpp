@@ -22,9 +22,8 @@
 ///
 /// Receives: submit_job and drop_stopped_jobs. Sends: each job's `on_end` to its owner.
 
-#include <understudy/actor.hpp>
-
 #include "actors/application/calls/actor_request.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <kj/function.h>
 

@@ -2,6 +2,7 @@
 
 #include <understudy/plain_actor.hpp>
 
+#include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -17,6 +18,15 @@ std::string to_string(start_reason reason) {
     case start_reason::restart: return "restart";
   }
   return "unknown";
+}
+
+app_actor detail::place_actor(receiver_info receiver,
+                              std::function<std::shared_ptr<actor>()> make_object) {
+  if (receiver.is_singleton) return {receiver.name, {}, receiver, std::move(make_object)};
+  const auto start = [receiver, make_object](caf::actor_system& system, const node_ptr& node) {
+    return spawn_plain_actor(system, node, receiver, make_object());
+  };
+  return {receiver.name, start, receiver};
 }
 
 void detail::require_job_result(const call_state& job) {
@@ -42,7 +52,7 @@ detail::actor_scope& actor::scope_for_callback(const char* member) const {
   return checked;
 }
 
-const node_context& actor::node() const {
+const node_info& actor::node() const {
   return scope("node()").node();
 }
 

@@ -11,7 +11,6 @@
 /// overload, the oldest request would always start just before its deadline, and end after it. A
 /// request is therefore rejected in its turn unless a handler like the last one would end in time.
 
-#include <understudy/actor.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_request.hpp"
@@ -19,6 +18,7 @@
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <map>
 

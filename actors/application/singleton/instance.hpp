@@ -10,6 +10,8 @@
 
 #include <understudy/plain_actor.hpp>
 
+#include "runtime/node/context.hpp"
+
 namespace understudy::singletons {
 
 /// Constructs the object of the singleton `definition`, and spawns the actor that runs the object.

@@ -19,12 +19,12 @@
 /// runs, the manager also offers it to the other nodes. The group decides whether one of them takes
 /// over.
 
-#include <understudy/actor.hpp>
 #include <understudy/plain_actor.hpp>
 
 #include "actors/application/singleton/lease.hpp"
 #include "actors/failover/active_passive/group.hpp"
 #include "runtime/core/config/singleton_config.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/ports/vip_manager.hpp"
 #include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"

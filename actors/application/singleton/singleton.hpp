@@ -10,6 +10,7 @@
 #include <understudy/plain_actor.hpp>
 
 #include "runtime/core/config/singleton_config.hpp"
+#include "runtime/node/context.hpp"
 
 namespace understudy {
 

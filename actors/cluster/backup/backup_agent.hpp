@@ -9,9 +9,9 @@
 /// Receives: backup_call. Sends: export_snapshot to the local replicas, ImportRecords and
 /// OutboxRequest through the node's gateways, and a backup's schema catalog to the controller.
 
-#include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/settings/schema_catalog.hpp"
 
 #include <functional>

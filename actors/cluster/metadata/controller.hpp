@@ -14,10 +14,9 @@
 /// RoomRequest and ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of
 /// Redpanda.
 
-#include <understudy/actor.hpp>
-
 #include "runtime/config/live_rate.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <string_view>
 

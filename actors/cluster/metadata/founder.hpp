@@ -21,7 +21,7 @@
 /// Sends and receives InitRequest, InitReply, FoundingRequest and FoundingReply. All of them are
 /// repeated with each heartbeat. Source: the command `init` of CockroachDB.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <functional>
 #include <string>

@@ -1,7 +1,5 @@
 #include "actors/cluster/metadata/node_announcer.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
@@ -10,6 +8,7 @@
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
 #include "runtime/node/telemetry/audit.hpp"

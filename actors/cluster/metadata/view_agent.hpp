@@ -19,10 +19,10 @@
 /// Receives ViewRequest, ViewUpdate, RoomRequest, MoveReports, ControllerRequest and
 /// partition_leader. Invariants: the stored version never falls, and only committed views are sent.
 
-#include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/settings/schema_catalog.hpp"
 
 namespace understudy::metadata {

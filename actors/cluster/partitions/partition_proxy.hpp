@@ -11,10 +11,10 @@
 /// Receives: SubmitBatch, OpenSession, WatchLeader, StatusRequest, TransferRequest,
 /// LeaderChanged, view_changed and export_snapshot.
 
-#include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 
 #include "runtime/core/records/partition.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 

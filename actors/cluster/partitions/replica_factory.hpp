@@ -3,11 +3,11 @@
 /// only place that maps a pattern to its actors. All other code uses the common interface of
 /// replicas (actors/replication/replica/replica_interface.hpp).
 
-#include <understudy/actor.hpp>
 #include <understudy/commit_hook.hpp>
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
+#include "runtime/node/node_actor.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/storage/state/state_engine.hpp"
 

@@ -15,12 +15,11 @@
 /// a peer. After begin_ending(), the actor queues incoming messages for the next role, so a role
 /// change loses no message.
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_passive/group_tracker.hpp"
 #include "actors/failover/active_passive/leases/lease_rules.hpp"
 #include "actors/failover/active_passive/takeover_rules.hpp"
 #include "actors/replication/replica/supervised_role.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <memory>
 #include <string>

@@ -18,8 +18,6 @@
 /// backoff. On user_shutdown, the role finishes first (an active node hands over), and then the
 /// supervisor exits.
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_passive/group.hpp"
 #include "actors/failover/active_passive/leases/granter_sync.hpp"
 #include "actors/failover/active_passive/leases/lease_granter.hpp"
@@ -27,6 +25,7 @@
 #include "actors/failover/active_passive/standby_report.hpp"
 #include "actors/replication/replica/basic_role_supervisor.hpp"
 #include "actors/replication/replica/condition.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <map>
 #include <optional>

@@ -145,7 +145,7 @@ class alone<T, detail::receiver_kind::actor> {
   /// test's next statement. See simulation::set_job_duration().
   void set_job_duration(duration length) { harness_.set_job_duration(length); }
   /// Makes the other node `name` reachable or unreachable, for actor::watch_nodes(). A new name
-  /// also joins node().nodes().
+  /// also joins node_info::node_names().
   /// @throws std::invalid_argument if `name` is the actor's own node.
   void set_reachable(const std::string& name, bool is_reachable) {
     harness_.set_reachable(name, is_reachable);

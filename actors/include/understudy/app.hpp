@@ -1,8 +1,8 @@
 #pragma once
 /// The definition of a program, and the entry point that runs the program as a cluster node.
 ///
-/// An `app` lists the services, frontends and actors of a program. A program with a
-/// single service needs only one line:
+/// An `app` lists the services and actors of a program. A program with a single service needs only
+/// one line:
 ///
 ///   int main(int argc, char** argv) { return understudy::main(argc, argv, counter_service); }
 ///
@@ -15,19 +15,15 @@
 #include <understudy/service.hpp>
 #include <understudy/span.hpp>
 
-#include "actors/node/frontend.hpp"
-
-#include <caf/actor.hpp>
-#include <caf/fwd.hpp>
-
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
-#include "messages/status.capnp.h"  // IWYU pragma: export
-
 namespace understudy {
+
+struct frontend;
 
 /// A static file that the nodes serve over HTTP, such as a web page. The CMake function
 /// `understudy_embed()` compiles files into a program.
@@ -44,8 +40,8 @@ struct app {
   std::string name;
   /// The services. The table `[service.NAME]` of the configuration selects the replication.
   std::vector<service> services = {};
-  /// The protocol frontends. See `<understudy/frontend.hpp>`.
-  std::vector<frontend> frontends = {};
+  /// @internal The protocol frontends of the bundled programs.
+  std::vector<std::shared_ptr<const frontend>> frontends = {};
   /// The actors that run on every node or on one node. See `<understudy/plain_actor.hpp>`.
   std::vector<app_actor> actors = {};
   /// The files that each node serves on its admin address to clients with the role `read`, keyed by
@@ -60,9 +56,6 @@ struct app {
   /// `<understudy/config_reader.hpp>`. Only the first app of an `app_factory` gets this call, and
   /// each node runs a later one, so store the values outside the factory, as apps/kv/main.cpp does.
   std::function<void(const toml_reader&, const cluster_config&)> read_config = {};
-  /// Adds the program's own fields to the status of a node. The function runs outside the event
-  /// loop, and must be thread-safe.
-  std::function<void(const node_context&, message::NodeStatus::Builder)> add_status = {};
   /// Observes the committed changes of the replicas on each node. See
   /// `<understudy/commit_hook.hpp>`.
   commit_hook on_commit = {};

@@ -16,6 +16,7 @@
 #include "actors/application/plain/caf_host.hpp"
 #include "runtime/caf/caf_message.hpp"  // IWYU pragma: export
 
+#include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
 
 namespace understudy {

@@ -13,6 +13,8 @@
 #include <understudy/caller.hpp>
 #include <understudy/json.hpp>  // IWYU pragma: export
 
+#include "runtime/ports/log_sink.hpp"  // IWYU pragma: export
+
 #include <chrono>
 #include <cstddef>
 #include <functional>

@@ -23,7 +23,6 @@
 #include <understudy/error.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/testkit/lab/combinations.hpp"
 #include "actors/testkit/lab/named_plans.hpp"  // IWYU pragma: export
 #include "actors/testkit/lab/results.hpp"      // IWYU pragma: export
 #include "runtime/ports/random.hpp"            // IWYU pragma: export
@@ -140,6 +139,14 @@ struct experiment {
   unsigned jobs = 0;  ///< The number of concurrent runs. 0 means one run per processor.
   /// If set, called with the number of finished runs and the total number of runs.
   std::function<void(std::size_t done, std::size_t total)> progress = {};
+};
+
+/// The name and the explanation that the reports show for one failover or replication setting.
+struct labeled_choice {
+  /// The short name of the failover or replication setting, such as "active-passive".
+  std::string name;
+  /// A one-line explanation of the setting, for report readers who do not know the setting's name.
+  std::string description;
 };
 
 /// The results of one strategy, that is, one combination of failover and replication.

@@ -17,18 +17,19 @@
 ///                           .actors = {understudy::on_each_node<greeter>("greeter")}};
 /// @endcode
 
-#include <understudy/actor.hpp>
 #include <understudy/caller.hpp>
+#include <understudy/node_info.hpp>  // IWYU pragma: export
 
-#include "runtime/entity/responder.hpp"   // IWYU pragma: export
-#include "runtime/node/node_watcher.hpp"  // IWYU pragma: export
+#include "runtime/core/time.hpp"         // IWYU pragma: export
+#include "runtime/entity/responder.hpp"  // IWYU pragma: export
+#include "runtime/node/program.hpp"
 
-#include <caf/actor_system.hpp>
 #include <kj/function.h>
 
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -41,14 +42,13 @@ namespace understudy {
 class actor;
 class singleton_lease;
 
-/// A user-defined actor and its placement, usually from on_each_node() or on_one_node().
+/// A user-defined actor and its placement, from on_each_node() or on_one_node().
 struct app_actor {
   /// The name of the actor in log messages. A singleton has this name in the configuration too.
   std::string name;
-  /// Spawns an actor that runs on every node. The node's supervisor starts the actor after the
-  /// services, stops the actor first, and calls this function again if the actor fails or the
-  /// function throws.
-  std::function<caf::actor(caf::actor_system&, const node_ptr&)> start;
+  /// @internal Spawns an actor that runs on every node. The node's supervisor starts the actor
+  ///   after the services, stops it first, and calls this function again after a failure.
+  actor_spawner start;
   /// @internal The handlers of a plain actor.
   std::optional<detail::receiver_info> receiver = {};
   /// @internal Constructs the object of a singleton, which has no `start` function.
@@ -186,8 +186,8 @@ class actor : public caller {
   virtual void stop() {}
 
  protected:
-  /// Returns the context of the actor's node, with the node's `name` and the cluster's `nodes()`.
-  const node_context& node() const;
+  /// Returns the actor's node, with its `name`.
+  const node_info& node() const;
   /// Returns why this instance of a singleton was started, and its epoch. An actor that runs on
   /// each node gets the default values, with the epoch 0.
   const singleton_context& start_context() const {
@@ -221,7 +221,7 @@ class actor : public caller {
 
   /// Calls `f(reachable)` in this actor with the names of the reachable nodes: first with the own
   /// node alone, and then after each change. A node that restarts always leaves the set first.
-  void watch_nodes(node_watcher::callback f);
+  void watch_nodes(shared_function<void(const std::set<std::string>& reachable)> f);
 
   /// Returns a function `post(f)` by which any thread, such as a library's, runs `f()` in this
   /// actor. One thread's functions run in order, without a limit on their number. Once the actor
@@ -248,12 +248,8 @@ class actor : public caller {
 
 namespace detail {
 
-/// @internal Spawns the CAF actor that runs `object`. If `transport` is not null, it replaces the
-///   cluster as the receiver of the object's calls and watches.
-caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
-                             const receiver_info& receiver, std::shared_ptr<actor> object,
-                             call_transport* transport = nullptr,
-                             const singleton_context& start = {});
+/// @internal Returns the definition of an actor whose objects `make_object` constructs.
+app_actor place_actor(receiver_info receiver, std::function<std::shared_ptr<actor>()> make_object);
 
 /// @internal Returns the description of the plain actor class `T`.
 template <class T>
@@ -277,12 +273,8 @@ receiver_info describe_actor(std::string name) {
 /// @param args the constructor arguments. Each start constructs a new object from copies of them.
 template <class T, class... Args>
 app_actor on_each_node(std::string name, Args... args) {
-  auto receiver = detail::describe_actor<T>(name);
-  return {std::move(name),
-          [receiver, args...](caf::actor_system& system, const node_ptr& node) {
-            return detail::spawn_plain_actor(system, node, receiver, std::make_shared<T>(args...));
-          },
-          receiver};
+  return detail::place_actor(detail::describe_actor<T>(std::move(name)),
+                             [args...] { return std::make_shared<T>(args...); });
 }
 
 /// Defines a plain actor of the class `T` that runs on one node at a time, for `app::actors`. Such
@@ -293,10 +285,10 @@ app_actor on_each_node(std::string name, Args... args) {
 /// @param args the constructor arguments. Each start constructs a new object from copies of them.
 template <class T, class... Args>
 app_actor on_one_node(std::string name, Args... args) {
-  auto receiver = detail::describe_actor<T>(name);
+  auto receiver = detail::describe_actor<T>(std::move(name));
   receiver.is_singleton = true;
-  return {
-      std::move(name), {}, std::move(receiver), [args...] { return std::make_shared<T>(args...); }};
+  return detail::place_actor(std::move(receiver),
+                             [args...] { return std::make_shared<T>(args...); });
 }
 
 }  // namespace understudy

@@ -26,16 +26,14 @@
 #include <understudy/http.hpp>
 #include <understudy/probe.hpp>
 
-#include "actors/testkit/cluster_invariants.hpp"
-#include "actors/testkit/simulated_client.hpp"        // IWYU pragma: export
-#include "runtime/simulation/faults/fault_plan.hpp"   // IWYU pragma: export
-#include "runtime/simulation/ports/sim_clock.hpp"     // IWYU pragma: export
-#include "runtime/simulation/ports/sim_disk.hpp"      // IWYU pragma: export
-#include "runtime/simulation/ports/sim_network.hpp"   // IWYU pragma: export
-#include "runtime/simulation/sim_node.hpp"            // IWYU pragma: export
-#include "runtime/simulation/simulate_work.hpp"       // IWYU pragma: export
-#include "runtime/simulation/simulation.hpp"          // IWYU pragma: export
-#include "runtime/simulation/simulation_failure.hpp"  // IWYU pragma: export
+#include "actors/testkit/simulated_client.hpp"       // IWYU pragma: export
+#include "runtime/simulation/faults/fault_plan.hpp"  // IWYU pragma: export
+#include "runtime/simulation/ports/sim_clock.hpp"    // IWYU pragma: export
+#include "runtime/simulation/ports/sim_disk.hpp"     // IWYU pragma: export
+#include "runtime/simulation/ports/sim_network.hpp"  // IWYU pragma: export
+#include "runtime/simulation/sim_node.hpp"           // IWYU pragma: export
+#include "runtime/simulation/simulate_work.hpp"      // IWYU pragma: export
+#include "runtime/simulation/simulation.hpp"         // IWYU pragma: export
 
 #include <cstdint>
 #include <functional>
@@ -113,6 +111,16 @@ fault_plan fault_plan_of(const cluster_options& options);
 cluster_config simulated_config(const std::string& service = {},
                                 const cluster_options& options = {});
 
+/// The leader of one epoch.
+struct leadership {
+  /// The epoch (Raft's term).
+  understudy::epoch epoch;
+  /// The name of the leader's node.
+  std::string node;
+};
+
+class cluster_invariants;
+struct cluster_view;
 class elastic_operator;
 class failure_checker;
 
@@ -129,8 +137,8 @@ class simulated_membership {
   /// Asks the controller to give the node `name` the membership `next`, as `nodes drain`, `nodes
   /// undrain` and `nodes remove` do. Repeats the request as time passes, until it is accepted.
   void set_membership(const std::string& name, node_membership next);
-  /// Returns the newest cluster view of any running node.
-  view_ptr view() const;
+  /// @internal Returns the newest cluster view of any running node.
+  std::shared_ptr<const cluster_view> view() const;
   /// Runs the cluster until all requested joins and drains have ended, no replica moves, the
   /// planner proposes no move, and all running members have the newest view.
   /// @returns false if `limit` was reached first.
@@ -159,8 +167,8 @@ class simulated_cluster : public simulated_membership {
   /// Creates a cluster in which all nodes share one application object.
   /// @throws std::invalid_argument if a handler has captures, which would survive a crash.
   simulated_cluster(cluster_options options, const app& application);
-  /// Creates a cluster that runs an arbitrary node program. `service` names the service that the
-  /// other member functions refer to, and `partitions` describes the partitions of that service.
+  /// @internal Creates a cluster that runs an arbitrary node program. The other member functions
+  ///   refer to `service`, which has `partitions`.
   simulated_cluster(cluster_options options, node_program program, std::string service,
                     partitioning partitions = {});
   ~simulated_cluster();
@@ -215,10 +223,7 @@ class simulated_cluster : public simulated_membership {
   std::string leader(std::uint32_t partition = 0) const;
   /// Returns the leader of the highest epoch so far, even if that node is down. Returns nullopt
   /// before the first election.
-  std::optional<leadership> latest_leadership(std::uint32_t partition = 0) const {
-    if (groups_.empty()) return std::nullopt;
-    return invariants_.latest_leadership(groups_.at(partition));
-  }
+  std::optional<leadership> latest_leadership(std::uint32_t partition = 0) const;
   /// Runs the cluster until every partition has a leader.
   /// @returns false if `limit` was reached first.
   [[nodiscard]] bool wait_for_leader(duration limit = std::chrono::seconds{5});
@@ -299,7 +304,7 @@ class simulated_cluster : public simulated_membership {
   std::map<std::string, bool> actors_;
   std::shared_ptr<run_record> record_;
   std::shared_ptr<failure_checker> failures_;
-  cluster_invariants invariants_;
+  std::unique_ptr<cluster_invariants> invariants_;
   mutable simulation sim_;
   fault_plan plan_;
   replication_pattern replication_;

@@ -1,5 +1,5 @@
 // Connects the zone actor to the live UDP and TCP listeners and to the live prober.
-#include <understudy/dns.hpp>
+#include "actors/node/dns/zone_server.hpp"
 
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 #include "runtime/dns/server/dns_tcp.hpp"

@@ -1,6 +1,7 @@
 #include "actors/node/host/node_configuration.hpp"
 
 #include "actors/node/entity_setup.hpp"
+#include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -93,8 +94,8 @@ config_schema config_language_of(const app& application) {
       language.unpartitionable[service.name()] = request->request.getShortDisplayName().cStr();
   }
   for (const auto& frontend : application.frontends) {
-    language.frontend_keys.push_back(frontend.config_key);
-    if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
+    language.frontend_keys.push_back(frontend->config_key);
+    if (frontend->is_public) language.public_frontend_keys.push_back(frontend->config_key);
   }
   for (const auto& singleton : singletons_of(application))
     language.singletons.push_back(singleton.name);

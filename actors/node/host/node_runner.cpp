@@ -78,11 +78,6 @@ class app_assembly final : public node_assembly {
   }
 
   std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
-    const auto add_status = [version = application_.version, custom = application_.add_status](
-                                const node_context& context, message::NodeStatus::Builder status) {
-      if (!version.empty()) status.setApplicationVersion(version);
-      if (custom) custom(context, status);
-    };
     const auto check_settings = [this](const cluster_view& view, const std::string& settings,
                                        bool allows_new_tables) {
       if (!allows_new_tables)
@@ -93,8 +88,8 @@ class app_assembly final : public node_assembly {
       return check_program_settings(application_, view, settings, config_.uses_tls());
     };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
-                                           config_.services, add_status, check_settings,
-                                           each_node_services(application_));
+                                           config_.services, status_extension_of(application_),
+                                           check_settings, each_node_services(application_));
     api->add_page(
         std::string{openapi_path},
         {200, openapi_document(application_.name, application_.version,

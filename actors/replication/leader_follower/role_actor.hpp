@@ -8,8 +8,6 @@
 /// If a message handler throws (a broken invariant or a disk failure), the role actor exits with an
 /// error. The in-memory store is then destroyed, and the replica is reopened from disk.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/leader_follower/condition.hpp"
 #include "actors/replication/leader_follower/election/voting_rules.hpp"
 #include "actors/replication/leader_follower/group.hpp"
@@ -17,6 +15,7 @@
 #include "actors/replication/leader_follower/store.hpp"
 #include "actors/replication/replica/supervised_role.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <memory>
 #include <string>

@@ -17,12 +17,11 @@
 /// supervisor then restarts the replica from disk, with backoff. On user_shutdown, the role stops
 /// first (a leader transfers leadership), and then the supervisor syncs the log and exits.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/leader_follower/group.hpp"
 #include "actors/replication/leader_follower/roles.hpp"
 #include "actors/replication/replica/basic_role_supervisor.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy::raft {
 

@@ -11,9 +11,8 @@
 /// directory may belong to a different cluster. A joining or retiring leader forwards the requests
 /// of its node to another leader.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/group.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy::leader_leader {
 

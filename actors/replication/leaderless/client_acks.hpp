@@ -6,9 +6,8 @@
 /// entries that have become durable since the previous one. If a WriteAck is lost, a later WriteAck
 /// or the client's retry completes the request. The epoch of a WriteAck is the assignment version.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/log_exchange/replication_progress.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <map>
 

@@ -10,11 +10,10 @@
 /// Guarantees: a write is executed at most once. With R = W = 1, one live replica suffices. With
 /// R + W > N, a request sees every acknowledged write, and reads with R > 1 never go back.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/group.hpp"
 #include "actors/replication/multi_writer/routing/proxy.hpp"
 #include "runtime/core/calls/read_policy.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy::leaderless {
 

@@ -9,11 +9,10 @@
 /// reachable peers, or alone after the heartbeat timeout. A joining replica follows the rules of
 /// multi_writer/moves/ instead.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/condition.hpp"
 #include "actors/replication/multi_writer/log_exchange/replication_progress.hpp"
 #include "actors/replication/multi_writer/requests/request_executor.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <string>
 

@@ -1,9 +1,8 @@
 #pragma once
 /// Reports the status and the metrics of a multi-writer replica, including the lag of its peers.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <cstddef>
 #include <string>

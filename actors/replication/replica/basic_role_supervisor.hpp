@@ -10,10 +10,9 @@
 /// If a role crashes, the supervisor exits with an error, and the parent supervisor restarts the
 /// replica. If the supervisor exits, the role actor is killed.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/supervised_role.hpp"
 #include "runtime/caf/version.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/supervision/child_registry.hpp"
 
 #include <caf/send.hpp>

@@ -6,9 +6,8 @@
 /// the installation of a snapshot. A suspended feed ignores changes, and reports one reset when the
 /// feed resumes. A new feed is suspended.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <memory>
 #include <span>

@@ -13,9 +13,8 @@
 ///
 /// Sends WatchLeader to other nodes. Receives their LeaderChanged through on_notice().
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/requests/client_messages.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <functional>
 #include <map>

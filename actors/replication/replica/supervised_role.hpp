@@ -8,7 +8,7 @@
 /// 3. The supervisor stops forwarding messages to the role, and replies with `exit_permitted`.
 /// 4. The role returns the deferred messages and quits. The supervisor starts the next role.
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <deque>
 #include <memory>

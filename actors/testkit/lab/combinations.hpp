@@ -3,19 +3,12 @@
 /// combination is one row of the result table. To add a pattern, add an entry in combinations.cpp.
 
 #include <understudy/config.hpp>
+#include <understudy/lab.hpp>
 
 #include <string>
 #include <vector>
 
 namespace understudy::compare {
-
-/// The name and the explanation that the reports show for one failover or replication setting.
-struct labeled_choice {
-  /// The short name of the failover or replication setting, such as "active-passive".
-  std::string name;
-  /// A one-line explanation of the setting, for report readers who do not know the setting's name.
-  std::string description;
-};
 
 /// One service configuration under comparison: a failover pattern with a replication pattern.
 struct combination {

@@ -7,7 +7,7 @@
 #include "actors/testkit/lab/report/text_report.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
-#include "runtime/simulation/simulation_failure.hpp"
+#include "runtime/simulation/simulation.hpp"
 
 #include <algorithm>
 #include <exception>

@@ -4,7 +4,7 @@
 #include "actors/testkit/lab/combinations.hpp"
 #include "actors/testkit/lab/parallel.hpp"
 #include "actors/testkit/lab/simulated/run.hpp"
-#include "runtime/simulation/simulation_failure.hpp"
+#include "runtime/simulation/simulation.hpp"
 
 #include <algorithm>
 #include <mutex>

@@ -105,6 +105,31 @@ std::uint64_t count_conflicts(const std::vector<request_record>& requests) {
 
 }  // namespace
 
+void write_id_set::add(std::uint64_t id) {
+  const auto preceding = std::ranges::find(id_ranges, id - 1, &id_range::last);
+  if (preceding != id_ranges.end() && !contains(id))
+    preceding->last = id;
+  else
+    id_ranges.push_back({id, id});
+}
+
+bool write_id_set::contains(std::uint64_t id) const {
+  return std::ranges::any_of(
+      id_ranges, [&](const id_range& each) { return each.first <= id && id <= each.last; });
+}
+
+std::uint64_t write_id_set::duplicate_count() const {
+  auto sorted = id_ranges;
+  std::ranges::sort(sorted, {}, &id_range::first);
+  std::uint64_t count = 0;
+  std::uint64_t next = 0;  // One past the highest ID in the ranges visited so far.
+  for (const auto& each : sorted) {
+    if (each.first < next) count += std::min(each.last + 1, next) - each.first;
+    next = std::max(next, each.last + 1);
+  }
+  return count;
+}
+
 std::vector<std::size_t> lost_writes(const run_record& run) {
   std::vector<std::size_t> lost;
   for (std::size_t i = 0; i < run.requests.size(); ++i) {

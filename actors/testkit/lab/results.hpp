@@ -5,8 +5,7 @@
 /// All times are relative to the start of the load and the fault plan. A request is "answered" if
 /// the client received the service's reply before the timeout.
 
-#include "actors/testkit/lab/clients/write_tracking.hpp"
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 
 #include <array>
 #include <cstdint>
@@ -17,6 +16,23 @@
 #include <vector>
 
 namespace understudy::compare {
+
+/// A multiset of write IDs, stored as ranges of consecutive IDs.
+struct write_id_set {
+  /// The IDs from `first` to `last`, inclusive.
+  struct id_range {
+    std::uint64_t first;  ///< The lowest ID.
+    std::uint64_t last;   ///< The highest ID.
+  };
+  std::vector<id_range> id_ranges;  ///< The ranges, which overlap if an ID was added twice.
+
+  /// Adds one occurrence of `id`.
+  void add(std::uint64_t id);
+  /// Returns true if `id` was added.
+  bool contains(std::uint64_t id) const;
+  /// Returns the number of duplicates. An ID that was added n times contributes n - 1.
+  std::uint64_t duplicate_count() const;
+};
 
 /// The outcome of a request from the client's point of view.
 enum class request_outcome : std::uint8_t {

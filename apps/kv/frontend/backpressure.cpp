@@ -1,6 +1,6 @@
 #include "apps/kv/frontend/backpressure.hpp"
 
-#include <understudy/frontend.hpp>
+#include "actors/replication/replica/replica_loading.hpp"
 
 namespace kv {
 

@@ -3,10 +3,9 @@
 /// The class provides timers and deferred calls to the broker's components,
 /// without exposing the broker's own state.
 
-#include <understudy/frontend.hpp>
-
 #include "runtime/caf/loop_actor.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/node/context.hpp"
 
 #include <utility>
 

@@ -1,5 +1,7 @@
 #include "apps/kv/frontend/client_io.hpp"
 
+#include "runtime/node/limits/memory_limit.hpp"
+
 namespace kv {
 
 namespace {

@@ -2,9 +2,8 @@
 /// Maps Redis commands to the series of the node's telemetry, so that the request metrics show the
 /// command's name. Only names from the command table become labels.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/commands/commands.hpp"
+#include "runtime/node/telemetry/telemetry.hpp"
 
 #include <vector>
 

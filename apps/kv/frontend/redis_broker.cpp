@@ -1,8 +1,7 @@
 #include "apps/kv/frontend/redis_broker.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "apps/kv/commands/command_context.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace kv {
 

@@ -1,8 +1,7 @@
 #pragma once
 /// The Redis frontend of the kv service. The frontend supports RESP2 and RESP3.
 
-#include <understudy/frontend.hpp>
-
+#include "actors/node/frontend.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
 
 namespace kv {

@@ -6,8 +6,6 @@
 /// flight. The batch that is being filled holds views into the clients' input buffers, so the
 /// caller must flush() before a client releases its input.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/frontend/client_table.hpp"
 
 #include <deque>

@@ -5,6 +5,7 @@
 
 #include "runtime/core/calls/acknowledgement.hpp"
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -93,5 +94,12 @@ constexpr bool has_several_writers(replication_pattern pattern) {
 /// Returns why `pattern` cannot keep what `options` ask for, or an empty string. The text starts
 /// with the name of the option, and says what to use instead.
 std::string unsupported_option_error(replication_pattern pattern, const submit_options& options);
+
+/// Whether a node should store replicas.
+enum class node_membership : std::uint8_t {
+  active,    ///< The node takes its share of the replicas.
+  draining,  ///< The node's replicas move to other nodes. The node stays in the cluster.
+  leaving,   ///< Like `draining`, and the node is removed once no partition depends on it.
+};
 
 }  // namespace understudy

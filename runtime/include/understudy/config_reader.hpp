@@ -8,5 +8,4 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/config/check_reader.hpp"      // IWYU pragma: export
 #include "runtime/core/config/toml_reader.hpp"  // IWYU pragma: export

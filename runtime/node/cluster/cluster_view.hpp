@@ -10,6 +10,7 @@
 /// Source: the tablet table of ScyllaDB, and the versioned layout of Garage.
 
 #include "messages/ids.hpp"
+#include "runtime/core/config/patterns.hpp"
 
 #include <cstdint>
 #include <map>
@@ -23,13 +24,6 @@ namespace understudy {
 
 /// The name of the built-in leader-follower service that stores the cluster view.
 inline constexpr std::string_view metadata_group_name = "_metadata";
-
-/// Whether a node should store replicas.
-enum class node_membership : std::uint8_t {
-  active,
-  draining,  ///< The node's replicas move to other nodes. The node stays in the cluster.
-  leaving,   ///< Like `draining`, and the node is removed once no partition depends on it.
-};
 
 /// Describes one node of the cluster.
 struct peer {

@@ -4,7 +4,7 @@
 /// A plan is generated from a seed, built in code, or loaded from a file (plan_file.hpp).
 /// simulation::play() executes a plan, and undoes each fault when the fault's duration has elapsed.
 
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 #include "runtime/simulation/faults/fault_kinds.hpp"
 
 #include <cstdint>

@@ -1,5 +1,6 @@
 #include "runtime/simulation/faults/file_damage.hpp"
 
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/ports/sim_file.hpp"
 
 #include <fmt/format.h>

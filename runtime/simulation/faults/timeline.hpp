@@ -5,7 +5,7 @@
 /// The application's calls are kept apart, because a busy second of calls would otherwise push out
 /// the faults and elections that explain a failure.
 
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstddef>

@@ -1,3 +1,4 @@
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/simulation/ports/sim_file.hpp"
 

@@ -1,3 +1,4 @@
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/simulation/ports/sim_file.hpp"
 
@@ -54,8 +55,8 @@ class file_port final : public understudy::file {
     if (disk == nullptr) return power_lost_error();
     // The executor lets the time pass. This is the mean length of its jobs on lane::log.
     constexpr double sync_ns = 200'000;
-    ++access_->activity.syncs;
-    access_->activity.sync_time +=
+    ++access_->syncs;
+    access_->sync_time +=
         std::chrono::nanoseconds{static_cast<std::int64_t>(sync_ns * disk->slowdown())};
     return disk->sync(*content_);
   }
@@ -142,7 +143,8 @@ class disk_port final : public understudy::disk {
     disk->sync_directory(name);
     return done{};
   }
-  disk_activity activity() const override { return access_->activity; }
+  /// Counts no bytes, because a simulated sync takes no longer for them.
+  disk_activity activity() const override { return {0, access_->syncs, access_->sync_time}; }
   std::uint64_t boot_id() override {
     auto* disk = access_->begin_operation();
     return disk == nullptr ? 0 : disk->boot_id();

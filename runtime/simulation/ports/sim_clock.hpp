@@ -4,7 +4,7 @@
 /// Timers follow the node's local clock. With a drift of +1000 ppm, a one-second timer fires after
 /// about 999 ms of virtual time. A timer never fires before now() has reached the timer's deadline.
 
-#include "runtime/ports/clock.hpp"
+#include "runtime/core/time.hpp"
 
 #include <chrono>
 #include <cstdint>

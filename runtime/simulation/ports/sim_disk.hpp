@@ -10,7 +10,8 @@
 /// readable, but a later sync does not make the writes durable. Linux's fsync behaves the same way.
 /// The error codes are documented in runtime/ports/disk.hpp.
 
-#include "runtime/ports/disk.hpp"
+#include <understudy/error.hpp>
+
 #include "runtime/simulation/random_stream.hpp"
 
 #include <cstdint>
@@ -20,6 +21,11 @@
 #include <span>
 #include <string>
 #include <vector>
+
+namespace understudy {
+class disk;
+struct disk_space;
+}  // namespace understudy
 
 namespace understudy::sim {
 
@@ -184,7 +190,8 @@ class disk_access {
   /// Returns the space of the disk, without counting an operation.
   disk_space space() const;
 
-  disk_activity activity;  ///< Counts no bytes, because a simulated sync takes no longer for them.
+  std::uint64_t syncs = 0;
+  duration sync_time{};  ///< The sum over all `syncs`.
 
  private:
   disk_image* image_;

@@ -1,8 +1,7 @@
 #include "runtime/simulation/ports/sim_network.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "messages/wire.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/link_lanes.hpp"
 #include "runtime/simulation/world.hpp"

@@ -14,8 +14,9 @@
 /// resets the settings that inject faults. A burst is a temporary fault on all links that applies
 /// in addition to these settings.
 
-#include "messages/frame.hpp"
-#include "runtime/node/context.hpp"
+#include <understudy/error.hpp>
+
+#include "messages/ids.hpp"
 #include "runtime/simulation/faults/fault_kinds.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
@@ -26,6 +27,10 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+namespace understudy {
+class frame;
+}
 
 namespace understudy::sim {
 

@@ -9,6 +9,7 @@
 /// node. A dead node therefore counts as a holder until the lifetime expires. Releases and
 /// callbacks take a short random time.
 
+#include "runtime/node/context.hpp"
 #include "runtime/ports/vip_manager.hpp"
 #include "runtime/simulation/simulation.hpp"
 

@@ -1,10 +1,10 @@
 // Unit tests for `partitioned_client` with three partitions and a manual clock. The test fakes the
 // replicas. Covers the routing of requests to partitions and the outcome of requests that all
 // partitions execute.
-#include <understudy/actor.hpp>
 #include <understudy/record.hpp>
 
 #include "actors/client/partitioned_client.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "tests/support/manual_node.hpp"
 

@@ -6,6 +6,7 @@
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/simulation/checkers/linearizability.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/quarantine.hpp"

@@ -5,6 +5,7 @@
 #include "runtime/core/net/capnp_body.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/context.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 
 #include <gmock/gmock.h>

@@ -1,6 +1,8 @@
 // Tests what the test kit sees of an application: its exceptions, exits, actors and calls.
 #include <understudy/testing.hpp>
 
+#include "runtime/node/context.hpp"
+
 #include <gmock/gmock.h>
 
 #include <set>
@@ -205,7 +207,9 @@ TEST(Application, MayExitOnlyInTheProcessThatMeetsADiskFault) {
 struct id_maker : actor {
   using id = std::tuple<std::string, std::uint64_t, std::uint64_t>;
   explicit id_maker(std::multiset<id>* made) : ids(made) {}
-  void start() override { ids->emplace(node().name, node().incarnation, 1); }
+  void start() override {
+    ids->emplace(node().name, static_cast<const node_context&>(node()).incarnation, 1);
+  }
   std::multiset<id>* ids;
 };
 

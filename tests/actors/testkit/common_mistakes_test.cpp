@@ -1,10 +1,10 @@
 // Tests typical beginner's mistakes in a simulated cluster. Code that would fail on real machines
 // must also fail in the simulation, or be rejected.
-#include <understudy/actor.hpp>
 #include <understudy/simulated_cluster.hpp>
 #include <understudy/testing.hpp>
 
 #include "actors/client/service_client.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

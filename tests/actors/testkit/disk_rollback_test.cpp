@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
+#include "runtime/core/coverage.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 

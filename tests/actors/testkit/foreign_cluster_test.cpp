@@ -2,6 +2,7 @@
 // this cluster, a node mounts a foreign disk, or a node's address changes.
 #include <understudy/testing.hpp>
 
+#include "runtime/node/context.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 

@@ -1,6 +1,7 @@
 // Tests, for every replication pattern in simulation, what an operator sees during bootstrap and
 // how an operator recovers from full disks.
 #include "runtime/core/coverage.hpp"
+#include "runtime/ports/disk.hpp"
 #include "tests/actors/testkit/simulated_kv.hpp"
 #include "tests/support/record_counter.hpp"
 

@@ -2,6 +2,7 @@
 // detects a failure as fast as the node-level heartbeat monitor.
 #include <understudy/testing.hpp>
 
+#include "runtime/node/context.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <caf/send.hpp>

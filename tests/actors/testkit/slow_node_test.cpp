@@ -1,6 +1,7 @@
 // Tests that leaderships move away from slow nodes, and that the nodes name the cause.
 #include <understudy/testing.hpp>
 
+#include "runtime/node/context.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>

@@ -3,9 +3,8 @@
 /// a free port. The nodes communicate over TCP or through an in-process network. Helper actors echo
 /// or record the frames that they receive.
 
-#include <understudy/actor.hpp>
-
 #include "runtime/live/live_node.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <caf/scoped_actor.hpp>

@@ -1,7 +1,6 @@
 // Tests `node_actor` and `node_context` with a manual clock: frame dispatch, timers, exceptions and
 // registration.
-#include <understudy/actor.hpp>
-
+#include "runtime/node/node_actor.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/exit_reason.hpp>

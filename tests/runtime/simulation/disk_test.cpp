@@ -2,6 +2,7 @@
 /// only unsynced data. tests/runtime/ports tests the contract that the simulated and the real disk
 /// share.
 
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

@@ -3,8 +3,7 @@
 /// heartbeats to all other nodes and can append each received heartbeat to a file through the
 /// executor.
 
-#include <understudy/actor.hpp>
-
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/simulation.hpp"
 

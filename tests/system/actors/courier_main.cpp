@@ -1,9 +1,9 @@
 // The courier program for tests with real processes. The service is named "kv", and
 // the program accepts the key `redis`, because process_cluster writes configuration files for kv.
 #include <understudy/app.hpp>
-#include <understudy/frontend.hpp>
 
 #include "tests/actors/application/entity/courier.hpp"
+#include "tests/support/stub_frontend.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -22,14 +22,7 @@ us::app courier_program() {
     built.every(std::chrono::milliseconds{50}, [](us::records<Pong>& all) {
       if (all["poison"].read().getNumber() != 0) crash_process();
     });
-  const us::frontend unused{.config_key = "redis",
-                            .service = "kv",
-                            .start = [](caf::actor_system& system, const us::node_ptr&,
-                                        auto&&...) -> us::result<caf::actor> {
-                              // Without an argument, CAF 0.17 dereferences a null pointer.
-                              return system.spawn([](int) { return caf::behavior{[](int) {}}; }, 0);
-                            }};
-  return {.name = "courier", .services = {built}, .frontends = {unused}};
+  return {.name = "courier", .services = {built}, .frontends = {us::test::stub_redis_frontend()}};
 }
 
 }  // namespace

@@ -1,10 +1,9 @@
 #include "tests/system/actors/live_load.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_active/router/router.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 #include "runtime/live/net/free_ports.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "tests/actors/failover/active_active/router/echo_service.hpp"
 
 #include <caf/scoped_actor.hpp>

@@ -2,6 +2,7 @@
 // request. Also tests the calls from outside the cluster to a plain actor of either placement.
 #include <understudy/client.hpp>
 
+#include "runtime/caf/post.hpp"
 #include "runtime/live/net/free_ports.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "tests/actors/application/singleton/desk_service.hpp"

@@ -2,6 +2,7 @@
 // configuration that process_cluster writes.
 #include <understudy/app.hpp>
 
+#include "tests/support/stub_frontend.hpp"
 #include "tests/system/actors/tally.hpp"
 
 #include <cstdlib>
@@ -18,12 +19,8 @@ int main(int argc, char** argv) {
                                     count.edit().setValue(1);
                                     reply.setName(echo.getName());
                                   });
-  const understudy::frontend no_redis{
-      .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-        // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
-        return understudy::result<caf::actor>{
-            system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
-      }};
-  return understudy::main(
-      argc, argv, understudy::app{.name = "tally", .services = {kv}, .frontends = {no_redis}});
+  return understudy::main(argc, argv,
+                          understudy::app{.name = "tally",
+                                          .services = {kv},
+                                          .frontends = {understudy::test::stub_redis_frontend()}});
 }

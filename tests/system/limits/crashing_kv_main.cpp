@@ -6,13 +6,14 @@
 // id of each actor that a request can name, or 0 while the node has no such actor.
 //
 // `run --node all` runs all nodes in one process.
-#include <understudy/actor.hpp>
 #include <understudy/app.hpp>
 
+#include "actors/node/frontend.hpp"
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -77,9 +78,10 @@ int main(int argc, char** argv) {
   // process_cluster always passes `--node NAME` last. Without that option, `run` runs all nodes.
   if (argc > 3 && std::string{argv[argc - 1]} == "all") argc -= 2;
   return understudy::main(argc, argv, [] {
-    return understudy::app{.name = "kv",
-                           .services = {kv::make_service()},
-                           .frontends = {kv::redis_frontend()},
-                           .actors = {{"crash injector", understudy::spawn_crash_injector}}};
+    return understudy::app{
+        .name = "kv",
+        .services = {kv::make_service()},
+        .frontends = {std::make_shared<understudy::frontend>(kv::redis_frontend())},
+        .actors = {{"crash injector", understudy::spawn_crash_injector}}};
   });
 }

@@ -2,6 +2,7 @@
 // handler that calls a payment gateway, and logs each execution to stderr.
 #include <understudy/app.hpp>
 
+#include "tests/support/stub_frontend.hpp"
 #include "tests/support/waiting.hpp"
 
 #include <cstdio>
@@ -30,21 +31,11 @@ understudy::service slow_service() {
   return slow;
 }
 
-/// Returns a stub frontend that accepts the `redis` key, which process_cluster writes for every
-/// node.
-understudy::frontend no_redis() {
-  return {
-      .config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-        // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
-        return understudy::result<caf::actor>{
-            system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
-      }};
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
-  return understudy::main(
-      argc, argv,
-      understudy::app{.name = "slow", .services = {slow_service()}, .frontends = {no_redis()}});
+  return understudy::main(argc, argv,
+                          understudy::app{.name = "slow",
+                                          .services = {slow_service()},
+                                          .frontends = {understudy::test::stub_redis_frontend()}});
 }

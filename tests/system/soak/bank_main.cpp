@@ -4,6 +4,7 @@
 // it.
 #include <understudy/app.hpp>
 
+#include "actors/node/frontend.hpp"
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/redis_frontend.hpp"
 
@@ -60,8 +61,9 @@ struct account : us::entity<Account> {
 int main(int argc, char** argv) {
   understudy::service bank{"bank"};
   bank.add<soak::account>("account").add<soak::printer>("printer");
-  return understudy::main(argc, argv,
-                          understudy::app{.name = "soak_bank",
-                                          .services = {bank, kv::make_service()},
-                                          .frontends = {kv::redis_frontend()}});
+  return understudy::main(
+      argc, argv,
+      understudy::app{.name = "soak_bank",
+                      .services = {bank, kv::make_service()},
+                      .frontends = {std::make_shared<understudy::frontend>(kv::redis_frontend())}});
 }

@@ -3,6 +3,7 @@
 // configuration that process_cluster writes.
 #include "tests/actors/node/versioned_bank.hpp"
 #include "tests/support/record_counter.hpp"
+#include "tests/support/stub_frontend.hpp"
 
 #include <cstdlib>
 
@@ -14,11 +15,6 @@ int main(int argc, char** argv) {
   else
     bank.services[0].kind<versions::OldItem>("item");
   if (std::getenv("BANK_COUNTER") != nullptr) bank.services.push_back(record_counter_service());
-  bank.frontends.push_back(
-      {.config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
-         // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
-         return understudy::result<caf::actor>{
-             system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
-       }});
+  bank.frontends.push_back(understudy::test::stub_redis_frontend());
   return understudy::main(argc, argv, std::move(bank));
 }

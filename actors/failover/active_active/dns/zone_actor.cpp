@@ -1,9 +1,8 @@
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>

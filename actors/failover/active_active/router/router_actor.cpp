@@ -1,8 +1,7 @@
 #include "actors/failover/active_active/router/router_actor.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/requests/forwarded_requests.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <caf/actor_system.hpp>
 

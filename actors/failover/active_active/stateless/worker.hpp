@@ -15,12 +15,12 @@
 /// are in flight, or until `drain_timeout` expires. The worker then rejects the remaining requests
 /// in the mailbox with reason `stopping` and exits.
 
-#include <understudy/actor.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/replication/replica/requests/replies.hpp"
 #include "actors/replication/replica/requests/reply_cache.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/handler_timer.hpp"
 
 #include <map>

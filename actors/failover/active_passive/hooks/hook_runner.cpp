@@ -1,12 +1,11 @@
 #include "actors/failover/active_passive/hooks/hook_runner.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/group_tracker.hpp"
 #include "actors/heartbeat/health_checker.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <caf/actor_system.hpp>

@@ -17,10 +17,9 @@
 /// Sends PromiseQuery and move reports once per heartbeat while work is pending. Receives
 /// PromiseReply. A new version of the assignment restarts the merge.
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_passive/leases/lease_granter.hpp"
 #include "actors/failover/active_passive/leases/promise_merge.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <optional>
 #include <string>

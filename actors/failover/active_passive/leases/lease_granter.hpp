@@ -16,10 +16,9 @@
 /// the write of a grant to b reports an error, but has reached the disk. If the granter went on
 /// renewing the lease of a, it would grant to b at once after a restart.
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_passive/group.hpp"
 #include "actors/failover/active_passive/leases/lease_file.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <functional>
 #include <optional>

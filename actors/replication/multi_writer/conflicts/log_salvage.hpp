@@ -13,9 +13,8 @@
 /// not recovered. A quarantine with such writes, or with entries that could not be applied, is
 /// `kept`. Any other is `replaced` (runtime/storage/quarantine.hpp).
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/storage/quarantine.hpp"
 
 #include <deque>

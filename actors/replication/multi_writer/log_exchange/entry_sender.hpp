@@ -11,10 +11,9 @@
 /// nothing, and needs a snapshot. The backlog of a joining peer counts against the node's budget
 /// for moves.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <deque>
 #include <memory>

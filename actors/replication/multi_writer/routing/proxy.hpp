@@ -4,9 +4,8 @@
 ///
 /// Receives OpenSession, SubmitBatch, WatchLeader and StatusRequest from clients.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/group.hpp"
+#include "runtime/node/node_actor.hpp"
 
 namespace understudy::multi_writer {
 

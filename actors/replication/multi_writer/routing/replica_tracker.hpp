@@ -8,12 +8,11 @@
 /// While this node forwards requests, the tracker also renews its subscriptions. A replica that
 /// the heartbeat monitor suspects counts as unavailable. An idle partition causes no messages.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/multi_writer/routing/replica_selection.hpp"
 #include "actors/replication/replica/replica_id.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <set>
 #include <vector>

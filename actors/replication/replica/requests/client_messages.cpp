@@ -1,6 +1,6 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <cstddef>
 #include <utility>

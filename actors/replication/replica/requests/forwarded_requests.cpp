@@ -1,9 +1,8 @@
 #include "actors/replication/replica/requests/forwarded_requests.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <utility>
 

@@ -2,9 +2,8 @@
 /// Schedules the periodic tasks of a service, such as expiring keys. The service's replication
 /// pattern, such as leader-follower, decides on which replica the tasks run.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <functional>

@@ -1,9 +1,8 @@
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <algorithm>

@@ -1,8 +1,7 @@
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/scheduling/request_scheduler.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <utility>
 

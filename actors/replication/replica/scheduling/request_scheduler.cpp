@@ -1,9 +1,8 @@
 #include "actors/replication/replica/scheduling/request_scheduler.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <algorithm>
 #include <cstdlib>

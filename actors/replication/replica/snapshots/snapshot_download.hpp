@@ -9,9 +9,8 @@
 ///
 /// Receives: SnapshotChunk. Sends: SnapshotReply. The sending side is snapshot_upload.hpp.
 
-#include <understudy/actor.hpp>
-
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 

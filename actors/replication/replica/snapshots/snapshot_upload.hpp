@@ -11,11 +11,10 @@
 ///
 /// Receives: SnapshotReply. Sends: SnapshotChunk. The receiving side is snapshot_download.hpp.
 
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
 #include "runtime/config/live_rate.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <deque>

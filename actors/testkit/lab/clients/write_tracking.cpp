@@ -67,6 +67,16 @@ class change_detecting_view final : public record_view {
   bool changed_ = false;
 };
 
+/// Sets the field `writeIds` of `to`.
+template <class Builder>
+void set_write_ids(Builder to, const write_id_set& ids) {
+  auto list = to.initWriteIds(static_cast<unsigned>(ids.id_ranges.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setFirst(ids.id_ranges[i].first);
+    list[i].setLast(ids.id_ranges[i].last);
+  }
+}
+
 /// Executes the wrapped request and, if the request changed a record, stores the write ID. `Record`
 /// is the Cap'n Proto struct that holds the write IDs.
 template <class Record>
@@ -75,8 +85,8 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   const auto request = envelope.getAs<message::TrackedRequest>();
   auto reply = reply_message.initRoot<message::TrackedReply>();
   record<Record> stored{records, write_ids_key(request.getKey())};
-  write_id_set ids{stored.read().getWriteIds()};
-  ids.write(reply.initWriteIds(ids.range_count()));
+  auto ids = read_write_ids(stored.read().getWriteIds());
+  set_write_ids(reply, ids);
   if (request.getType() == 0) return records.read_only();
   const auto* type = inner.find(request.getType());
   if (type == nullptr) throw rejected{"the service has no such request"};
@@ -89,7 +99,7 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   reply.setChanged(view.changed());
   if (!view.changed() || request.getWriteId() == 0) return;
   ids.add(request.getWriteId());
-  ids.write(stored.edit().initWriteIds(ids.range_count()));
+  set_write_ids(stored.edit(), ids);
   stored.flush();
 }
 
@@ -118,40 +128,10 @@ understudy::service wrap_service(const understudy::service& inner) {
 
 }  // namespace
 
-write_id_set::write_id_set(capnp::List<message::WriteIdRange>::Reader ranges) {
-  for (const auto each : ranges) ranges_.push_back({each.getFirst(), each.getLast()});
-}
-
-void write_id_set::add(std::uint64_t id) {
-  const auto preceding = std::ranges::find(ranges_, id - 1, &id_range::last);
-  if (preceding != ranges_.end() && !contains(id))
-    preceding->last = id;
-  else
-    ranges_.push_back({id, id});
-}
-
-bool write_id_set::contains(std::uint64_t id) const {
-  return std::ranges::any_of(
-      ranges_, [&](const id_range& each) { return each.first <= id && id <= each.last; });
-}
-
-std::uint64_t write_id_set::duplicate_count() const {
-  auto ranges = ranges_;
-  std::ranges::sort(ranges, {}, &id_range::first);
-  std::uint64_t count = 0;
-  std::uint64_t next = 0;  // One past the highest ID in the ranges visited so far.
-  for (const auto& each : ranges) {
-    if (each.first < next) count += std::min(each.last + 1, next) - each.first;
-    next = std::max(next, each.last + 1);
-  }
-  return count;
-}
-
-void write_id_set::write(capnp::List<message::WriteIdRange>::Builder to) const {
-  for (unsigned i = 0; i < to.size(); ++i) {
-    to[i].setFirst(ranges_[i].first);
-    to[i].setLast(ranges_[i].last);
-  }
+write_id_set read_write_ids(capnp::List<message::WriteIdRange>::Reader ranges) {
+  write_id_set ids;
+  for (const auto each : ranges) ids.id_ranges.push_back({each.getFirst(), each.getLast()});
+  return ids;
 }
 
 void write(const tracked_request& from, message::TrackedRequest::Builder to) {

@@ -8,6 +8,8 @@
 
 #include <understudy/service.hpp>
 
+#include "actors/testkit/lab/results.hpp"
+
 #include <kj/array.h>
 
 #include <cstdint>
@@ -19,28 +21,8 @@
 
 namespace understudy::compare {
 
-/// A multiset of write IDs, stored as ranges of consecutive IDs.
-class write_id_set {
- public:
-  write_id_set() = default;
-  explicit write_id_set(capnp::List<message::WriteIdRange>::Reader ranges);
-
-  void add(std::uint64_t id);
-  bool contains(std::uint64_t id) const;
-  /// Returns the number of duplicate write IDs in this multiset. An ID that was added n times
-  /// contributes n - 1.
-  std::uint64_t duplicate_count() const;
-  bool empty() const { return ranges_.empty(); }
-  /// Serializes the ranges into `to`, which must have range_count() elements.
-  void write(capnp::List<message::WriteIdRange>::Builder to) const;
-  unsigned range_count() const { return static_cast<unsigned>(ranges_.size()); }
-
- private:
-  struct id_range {
-    std::uint64_t first, last;
-  };
-  std::vector<id_range> ranges_;
-};
+/// Returns the IDs that a message lists.
+write_id_set read_write_ids(capnp::List<message::WriteIdRange>::Reader ranges);
 
 /// The in-memory form of message::TrackedRequest: a service's request with a key and a write ID.
 struct tracked_request {

@@ -54,7 +54,7 @@ node_reply simulated_transport::to_reply(const call& completed) const {
     return {completed.outcome() == outcome_kind::rejected ? kind::rejected : kind::unknown};
   if (!track_writes_) return {kind::done};
   const auto reply = completed.reply().getAs<message::TrackedReply>();
-  return {kind::done, write_id_set{reply.getWriteIds()}, reply.getChanged()};
+  return {kind::done, read_write_ids(reply.getWriteIds()), reply.getChanged()};
 }
 
 void simulated_transport::send(std::uint32_t client, std::size_t node,

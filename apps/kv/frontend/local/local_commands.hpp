@@ -2,11 +2,12 @@
 /// Local commands: the commands that the frontend executes without the service, such as PING,
 /// HELLO, CLIENT and INFO. The functions do no I/O and read the server's state from `server_info`.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/protocol/session.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/telemetry/audit.hpp"
+#include "runtime/ports/memory_probe.hpp"
 
 #include <cstdint>
 #include <functional>

@@ -1,10 +1,9 @@
 #pragma once
 /// Decides whether a user may execute a Redis command or a transaction. The functions are pure.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/commands/transaction.hpp"
+#include "runtime/core/users/user_table.hpp"
 
 #include <span>
 #include <string>

@@ -8,10 +8,9 @@
 /// replies. Invariant: the oldest slot that has not been moved to the output still waits for its
 /// reply.
 
-#include <understudy/frontend.hpp>
-
 #include "apps/kv/commands/transaction.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
+#include "runtime/node/telemetry/audit.hpp"
 
 #include <cstdint>
 #include <functional>

@@ -2,10 +2,11 @@
 /// The state that a Redis client has built up on one connection: settings, names, the transaction
 /// since MULTI, and the newest data version that the client has seen (for session consistency).
 
-#include <understudy/frontend.hpp>
 #include <understudy/options.hpp>
 
+#include "actors/client/partitioned_client.hpp"
 #include "apps/kv/commands/transaction.hpp"
+#include "runtime/node/limits/connection_limits.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,10 +1,9 @@
 #include "runtime/live/net/links/link_broker.hpp"
 
-#include <understudy/actor.hpp>
-
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <sys/socket.h>
 

@@ -1,6 +1,6 @@
 #include "runtime/live/net/links/local_network.hpp"
 
-#include <understudy/actor.hpp>
+#include "runtime/node/node_actor.hpp"
 
 #include <mutex>
 

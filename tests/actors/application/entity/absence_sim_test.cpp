@@ -1,4 +1,5 @@
 // Tests that a multi-writer replica which has been out of touch starts no work on outdated records.
+#include "runtime/ports/disk.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 
 namespace courier {

@@ -1,6 +1,7 @@
 // Tests watches, plain actors, calls from singletons, and the test harness for one entity or actor.
 #include <understudy/alone.hpp>
 
+#include "runtime/node/context.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 
 namespace courier {

@@ -4,10 +4,12 @@
 #include <understudy/testing.hpp>
 
 #include "actors/client/subscription.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/entity/operations/dead_letter_resolver.hpp"
 #include "runtime/entity/operations/jobs.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "tests/actors/application/entity/flows.hpp"
 #include "tests/runtime/service/map_view.hpp"

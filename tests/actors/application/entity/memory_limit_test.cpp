@@ -1,5 +1,6 @@
 // Tests the memory limit in the simulated cluster, with the same tests for each replication
 // pattern.
+#include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 

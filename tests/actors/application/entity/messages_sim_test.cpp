@@ -1,5 +1,6 @@
 // Tests calls, messages, answers, timers and effects of entities in the simulated cluster.
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/state/state.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"

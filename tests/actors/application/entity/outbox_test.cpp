@@ -3,6 +3,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/context.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 #include "tests/runtime/service/map_view.hpp"
 

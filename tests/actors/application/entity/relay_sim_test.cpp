@@ -1,6 +1,7 @@
 // Tests the relay with slow receivers, many channels, full disks and damaged outboxes.
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"

@@ -1,5 +1,6 @@
 // Tests handlers and effects that take time or never return, in the simulated cluster.
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/context.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 
 #include <map>

@@ -3,8 +3,10 @@
 #include <understudy/testing.hpp>
 
 #include "actors/client/subscription.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/context.hpp"
 
 #include <gmock/gmock.h>
 

@@ -2,6 +2,7 @@
 #include <understudy/caf.hpp>
 
 #include "actors/application/singleton/lease.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 #include "tests/support/outside_call.hpp"

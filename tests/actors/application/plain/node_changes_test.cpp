@@ -1,4 +1,5 @@
 // Tests actor::watch_nodes() with the real failure detector, and with the script of `alone`.
+#include "runtime/node/cluster/cluster_view.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 
 #include <numeric>

@@ -1,4 +1,5 @@
 // Compares the verdict and /readyz with the truth, and plays an operator who believes both.
+#include "runtime/core/coverage.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 #include "tests/support/soak.hpp"
 

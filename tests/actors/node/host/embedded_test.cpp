@@ -1,6 +1,7 @@
 // Tests embedded_node with real sockets and disks, inside the test's own process.
 #include <understudy/embedded.hpp>
 
+#include "runtime/caf/systems.hpp"
 #include "runtime/live/net/free_ports.hpp"
 #include "tests/actors/application/entity/flows.hpp"
 #include "tests/support/scoped_variable.hpp"
@@ -9,6 +10,7 @@
 #include "tests/support/waiting.hpp"
 
 #include <caf/actor_system_config.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

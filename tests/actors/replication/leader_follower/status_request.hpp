@@ -2,9 +2,8 @@
 /// An actor that requests the status of the local replica of the list-append service once, as the
 /// HTTP frontend does.
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/service_client.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <memory>
 #include <optional>

@@ -4,6 +4,8 @@
 
 #include <understudy/testing.hpp>
 
+#include "runtime/node/inspection.hpp"
+#include "runtime/ports/disk.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 

@@ -3,6 +3,7 @@
 #include "actors/replication/replica/replica_id.hpp"
 #include "messages/frame.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
 #include <caf/actor_system.hpp>

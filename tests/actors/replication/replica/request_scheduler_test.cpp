@@ -1,8 +1,7 @@
 // Tests the request_scheduler with a manual clock. A fake replica "executes" a request by advancing
 // the clock by as many milliseconds as the request's type says.
-#include <understudy/actor.hpp>
-
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <gtest/gtest.h>

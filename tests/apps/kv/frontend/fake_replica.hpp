@@ -2,9 +2,8 @@
 /// A fake replica of the kv service for frontend tests. The replica executes requests on in-memory
 /// records, either immediately or when the test releases them, or replies with a fixed outcome.
 
-#include <understudy/actor.hpp>
-
 #include "apps/kv/commands/commands.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "tests/apps/kv/map_view.hpp"
 
 #include <caf/actor.hpp>

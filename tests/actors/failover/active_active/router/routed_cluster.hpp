@@ -3,9 +3,8 @@
 /// whose router sends requests continuously. The fixture records the outcome and the execution
 /// count of each request.
 
-#include <understudy/actor.hpp>
-
 #include "actors/failover/active_active/router/router.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "tests/actors/failover/active_active/router/echo_service.hpp"
 

@@ -2,10 +2,9 @@
 /// A simulated client of the list-append service. The client submits random requests and records
 /// each outcome in a history.
 
-#include <understudy/actor.hpp>
-
 #include "actors/client/partitioned_client.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "tests/actors/replication/leader_follower/simulated/list_history.hpp"
 

@@ -13,6 +13,7 @@
 #include <understudy/simulated_cluster.hpp>
 
 #include "actors/replication/leader_follower/group.hpp"
+#include "runtime/core/coverage.hpp"
 #include "tests/actors/replication/leader_follower/simulated/list_client.hpp"
 #include "tests/actors/replication/leader_follower/simulated/loss_reconciliation.hpp"
 #include "tests/actors/replication/leader_follower/simulated/truncation_observer.hpp"

@@ -5,20 +5,15 @@
 /// down if more than half of the nodes with a recent result report the backend as down. The server
 /// speaks UDP and TCP (RFC 1035, RFC 7766).
 ///
-/// apps/balance is a complete example, and docs/patterns/dns.md describes the behaviour. Link with
-/// `understudy::app` and `understudy::dns`.
+/// apps/balance runs the server, and docs/patterns/dns.md describes its behaviour.
 
-#ifdef UNDERSTUDY_WITHOUT_DNS
-#error "<understudy/dns.hpp> needs Understudy to be built with UNDERSTUDY_DNS=ON"
-#endif
-
-#include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/config/health_check.hpp"  // IWYU pragma: export
-#include "runtime/dns/zone.hpp"             // IWYU pragma: export
-#include "runtime/ports/prober.hpp"         // IWYU pragma: export
+#include "runtime/config/health_check.hpp"
+#include "runtime/dns/zone.hpp"
+#include "runtime/node/node_actor.hpp"
+#include "runtime/ports/prober.hpp"
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>
@@ -58,7 +53,7 @@ struct zone_server_options {
 };
 
 /// Serves a zone on each node of this process. Call `start()` from `frontend::start` and
-/// `add_status()` from `app::add_status`. Thread-safe.
+/// `add_status()` from `frontend::add_status`. Thread-safe.
 class zone_server {
  public:
   /// Opens `address` for UDP and TCP, and spawns the actor that runs the health checks of `node`.

@@ -8,21 +8,21 @@
 
 #include <understudy/error.hpp>
 
-#include "messages/frame.hpp"     // IWYU pragma: export
-#include "messages/handlers.hpp"  // IWYU pragma: export
-#include "messages/ids.hpp"       // IWYU pragma: export
+#include "messages/frame.hpp"
+#include "messages/handlers.hpp"
+#include "messages/ids.hpp"
 #include "runtime/caf/loop_actor.hpp"
-#include "runtime/caf/post.hpp"                // IWYU pragma: export
-#include "runtime/caf/task.hpp"                // IWYU pragma: export
-#include "runtime/core/time.hpp"               // IWYU pragma: export
-#include "runtime/node/actor_registry.hpp"     // IWYU pragma: export
-#include "runtime/node/context.hpp"            // IWYU pragma: export
-#include "runtime/node/telemetry/metrics.hpp"  // IWYU pragma: export
-#include "runtime/ports/clock.hpp"             // IWYU pragma: export
-#include "runtime/ports/executor.hpp"          // IWYU pragma: export
-#include "runtime/ports/log_sink.hpp"          // IWYU pragma: export
-#include "runtime/ports/ports.hpp"             // IWYU pragma: export
-#include "runtime/ports/random.hpp"            // IWYU pragma: export
+#include "runtime/caf/post.hpp"
+#include "runtime/caf/task.hpp"
+#include "runtime/core/time.hpp"
+#include "runtime/node/actor_registry.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/telemetry/metrics.hpp"
+#include "runtime/ports/clock.hpp"
+#include "runtime/ports/executor.hpp"
+#include "runtime/ports/log_sink.hpp"
+#include "runtime/ports/ports.hpp"
+#include "runtime/ports/random.hpp"
 
 #include <kj/function.h>
 

@@ -26,7 +26,7 @@ list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 
 option(UNDERSTUDY_NODE "Build the libraries of a node. With OFF, builds only understudy::client, which needs no CAF" ON)
 option(UNDERSTUDY_ROCKSDB "Support state = rocksdb (needs RocksDB)" ON)
-option(UNDERSTUDY_DNS "Build the DNS server of <understudy/dns.hpp> (needs ldns)" ON)
+option(UNDERSTUDY_DNS "Build the DNS server balance (needs ldns)" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_VIRTUAL_ADDRESSES "Support virtual IP addresses (needs libnl)" ON)
 option(UNDERSTUDY_CHARTS "Draw the charts of the dashboard (needs Chart.js)" ON)
 set(UNDERSTUDY_FIRST_TYPE_ID "" CACHE STRING "With CAF 1.x, the first of Understudy's three CAF type ids (default: 4000)")
@@ -42,6 +42,9 @@ if((UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS) AND NOT (PROJECT_IS_TOP_LEVEL AND
 endif()
 
 include(UnderstudyDependencies)
+if(UNDERSTUDY_NODE AND UNDERSTUDY_DNS)  # No installed library needs ldns.
+  understudy_find_library(ldns ldns/ldns.h ldns "install it, or build with UNDERSTUDY_DNS=OFF")
+endif()
 include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
 include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.
 include(UnderstudyRebuilds) # understudy_fast_rebuilds(), for the programs of users.

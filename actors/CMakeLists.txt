@@ -36,7 +36,7 @@ file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS admin
 understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")
 
-# The DNS server of <understudy/dns.hpp>. Few programs need it, so the others neither compile it nor link ldns.
+# The DNS server of balance. The library is not installed.
 if(UNDERSTUDY_DNS)
   understudy_library(dns LINK understudy::actors understudy::live LINK_PRIVATE understudy::ldns understudy::xxhash CapnProto::kj-async)
 endif()

@@ -10,7 +10,7 @@ set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
 
 # The libraries of the outside client are a set of their own, which a project can load without CAF.
 set(client_targets us_capnp us_schemas us_messages us_core us_client)
-foreach(library runtime live addresses rocks simulator checkers actors dns node_schemas node app testkit compare_schemas compare)
+foreach(library runtime live addresses rocks simulator checkers actors node_schemas node app testkit compare_schemas compare)
   if(TARGET us_${library})
     list(APPEND node_targets us_${library})
   endif()

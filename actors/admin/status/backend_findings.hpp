@@ -1,5 +1,5 @@
 #pragma once
-/// The findings about the backends of a DNS zone (<understudy/dns.hpp>). Performs no I/O.
+/// The findings about the backends of a DNS zone (see zone_server). Performs no I/O.
 ///
 /// A name whose backends are all down is *unavailable* under each `all_down` policy, because its
 /// clients get either no address or only dead ones. If another name server still answers with a

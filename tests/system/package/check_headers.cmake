@@ -14,13 +14,20 @@ if(NOT top_level STREQUAL "understudy")
   message(FATAL_ERROR "the installation adds more than understudy/ to the include path: ${top_level}")
 endif()
 
-foreach(internal actors/replication/leader_follower/leader.hpp actors/node/program.hpp runtime/storage/state/state.hpp)
+foreach(internal actors/node/frontend.hpp runtime/node/context.hpp runtime/node/node_actor.hpp)
   if(NOT EXISTS ${UNDERSTUDY_ROOT}/${internal})
     message(FATAL_ERROR "${internal} no longer exists; name another internal header in this test")
   elseif(EXISTS ${installed}/detail/${internal} OR EXISTS ${installed}/${internal})
     message(FATAL_ERROR "the internal header ${internal} is installed")
   endif()
 endforeach()
+
+# Users compile each installed header, and come to depend on it. Declare a type instead of including its header.
+file(GLOB_RECURSE internal_headers RELATIVE ${installed}/detail ${installed}/detail/*)
+list(LENGTH internal_headers count)
+if(count GREATER 75)
+  message(FATAL_ERROR "the public headers include ${count} internal headers, but the limit is 75: ${internal_headers}")
+endif()
 
 # One compiler run checks a chain of headers in which each header includes the previous header. A header in a chain sees
 # only declarations that the header would have included anyway.

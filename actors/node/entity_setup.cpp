@@ -191,7 +191,6 @@ app attach_entities(const app& application, const cluster_config& config, node_c
       .request_bytes = request_bytes_max(node, config.link.max_frame),
       .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk,
                                                 records_crashes),
-      .heartbeat = node.ports.busy_heartbeat,
       .tracer = std::move(spans),
       .node = &node};
   for (const auto& each : application.services) {

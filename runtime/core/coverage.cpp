@@ -12,6 +12,7 @@ constexpr std::array<std::string_view, coverage_point_count> coverage_point_name
     "leadership_transfer_aborted",
     "batch_kept_open",
     "group_quiesced",
+    "speculation_committed",
     "read_by_lease",
     "disk_stalled",
     "witness_directory_mismatch",

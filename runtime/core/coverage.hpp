@@ -20,8 +20,9 @@ enum class coverage_point : unsigned char {
   // -- Leader.
   timeout_now_sent,             ///< A leader asked a follower to take over leadership.
   leadership_transfer_aborted,  ///< The target of a leadership transfer did not take over in time.
-  batch_kept_open,  ///< Group commit kept a batch open while earlier entries were pending.
-  group_quiesced,   ///< An idle group stopped sending heartbeats.
+  batch_kept_open,        ///< Group commit kept a batch open while earlier entries were pending.
+  group_quiesced,         ///< An idle group stopped sending heartbeats.
+  speculation_committed,  ///< The result of a handler that ran in parallel was committed.
   // -- Leases.
   read_by_lease,
   // -- Disks and witnesses.

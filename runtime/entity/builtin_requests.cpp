@@ -4,6 +4,7 @@
 #include "runtime/entity/operations/dead_letter_resolver.hpp"
 #include "runtime/entity/operations/inspection.hpp"
 #include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
@@ -132,8 +133,8 @@ class outbox_step {
   }
 
   /// Returns true if the request must leave the remaining messages or timers to a later request.
-  bool must_yield() const {
-    return dispatcher_.is_batch_full() || host_.node().ports.clock->now() >= slice_end_;
+  bool must_yield(const speculation& ahead) const {
+    return dispatcher_.is_batch_full() || ahead.is_slice_over(host_.node().ports.clock->now());
   }
 
   void deliver(OutboxRequest::Deliver::Reader delivery) {
@@ -176,10 +177,17 @@ class outbox_step {
   bool receive(const std::string& source, const Messages& messages) {
     inbox handled{*stored_position{outbox_.get(section::inbox, source)}};
     auto through = reply_.initThrough();
-    for (const auto bytes : messages) {
-      const stored_message sent{bytes};
+    unsigned next = 0;
+    speculation ahead{host_, slice_end_, [&] {
+                        for (auto i = next; i < messages.size(); ++i)
+                          if (const stored_message later{messages[i]};
+                              !dispatcher_.speculate(ahead, work_of(source, *later), *later))
+                            break;
+                      }};
+    while (next < messages.size()) {
+      const stored_message sent{messages[next++]};
       if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber())) {
-        if (must_yield()) break;
+        if (must_yield(ahead)) break;
         if (const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
             !has_run(result)) {
           reply_.setBlocked(std::get<waits>(result).cause);
@@ -220,15 +228,20 @@ class outbox_step {
     if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
     std::vector<record_bytes> waiting;
     std::vector<capnp::Data::Reader> congested;
-    for (const auto each : names) {
-      if (must_yield()) break;
+    unsigned next = 0;
+    speculation ahead{host_, slice_end_, [&] {
+                        for (auto i = next; i < names.size(); ++i)
+                          if (!dispatcher_.speculate(ahead, text_of(names[i]))) break;
+                      }};
+    while (next < names.size() && !must_yield(ahead)) {
+      const auto each = names[next++];
       const auto name = text_of(each);
       const auto result = dispatcher_.fire(name, only_reclaims);
       if (has_run(result)) {
         reply_.setTotal(reply_.getTotal() + 1);
         // Each firing handles one of the messages that are set aside.
         if (name.starts_with(scheduled_name(section::job, resume_job_name(""))))
-          while (!must_yield() && has_run(dispatcher_.fire(name))) continue;
+          while (!must_yield(ahead) && has_run(dispatcher_.fire(name))) continue;
       } else if (const auto* obstacle = std::get_if<waits>(&result)) {
         reply_.setBlocked(obstacle->cause);
         waiting.emplace_back(name);

@@ -19,6 +19,8 @@ class tracer;
 
 namespace understudy::entities {
 
+class speculation;
+
 /// The defaults follow from the default of `link.max_frame`.
 struct dispatch_limits {
   /// For a message, a late reply and a row. Also the size at which a batch is full.
@@ -99,6 +101,8 @@ class dispatch_environment {
                          kj::FunctionParam<void()> handler) {
     handler();
   }
+  /// Returns null if all handlers of this service run on the event loop.
+  virtual entities::speculation* speculation() const { return nullptr; }
   /// Converts the current exception of `handler`, like rejection_from_handler(). `request` is null
   /// unless a client has sent it.
   virtual rejection explain_exception(const detail::handler_info& handler,

@@ -4,6 +4,7 @@
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
 #include <fmt/format.h>
@@ -44,7 +45,20 @@ bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
          (step.getStatus() == status::RUNNING || step.getStatus() == status::UNDOING);
 }
 
+work_id work_of_timer(const std::string& service, std::string_view name, std::int64_t created_ms) {
+  return key_hash(fmt::format("{}/{}/{}", service, created_ms, name));
+}
+
 }  // namespace
+
+handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info* handler) {
+  if (!request.getAcceptsLateReply() || request.getIdempotencyKey() == 0)
+    return {.call = request, .handler = handler};
+  return {.call = request,
+          .request_id = keyed_request_id(request),
+          .fingerprint = fingerprint_of_call(request),
+          .handler = handler};
+}
 
 /// The name of a timer starts with an entity type, and so never with '.'.
 std::string scheduled_name(section part, std::string_view name) {
@@ -97,7 +111,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
                               "but not on the node that took the request; finish the upgrade"};
   if (handler->is_read_only) records_.read_only();
   try {
-    call({entity, handler}, {.call = request, .handler = handler}, reply);
+    call({entity, handler}, input_of_call(request, handler), reply);
   } catch (...) {
     throw inner_rejection{environment_.explain_exception(*handler, request.getBody())};
   }
@@ -120,7 +134,7 @@ void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Re
 
 /// The id of an open request follows from its idempotency key, so a retry finds the request even
 /// after days, when the replicas' reply cache has long forgotten the key.
-void dispatcher::call(const target& to, handler_input input, capnp::MessageBuilder& reply) {
+void dispatcher::call(const target& to, const handler_input& input, capnp::MessageBuilder& reply) {
   const auto request = *input.call;
   const auto run_with = [&](capnp::MessageBuilder& handler_reply) {
     detail::invocation run{text_of(request.getKey()), records_.now_ms(), request.getBody(),
@@ -129,11 +143,7 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
   };
   if (!request.getAcceptsLateReply()) return void(run_with(reply));
   auto late = reply.initRoot<message::LateReply>();
-  if (request.getIdempotencyKey() != 0) {
-    input.request_id = keyed_request_id(request);
-    input.fingerprint = fingerprint_of_call(request);
-    if (find_late_reply(input, input.request_id, late)) return;
-  }
+  if (!input.request_id.empty() && find_late_reply(input, input.request_id, late)) return;
   if (to.handler->has_responder && !environment_.admits_request(to.entity->name))
     throw overload_error{"the service is overloaded: the earlier messages or effects of " +
                          to.entity->name + " wait too long for their turn; retry later"};
@@ -302,6 +312,22 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   }
 }
 
+/// A message that would be set aside or parked may crash its handler.
+bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Reader pending) {
+  const auto to = find_target(pending);
+  return to.handler != nullptr && reason_to_wait(work, pending).empty() &&
+         !outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))) &&
+         !outcomes_.find_park_rule(pending) && environment_.verdict(work) == crash_verdict::run &&
+         ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
+                   {.pending = pending, .handler = to.handler});
+}
+
+bool dispatcher::speculate(speculation& ahead, std::string_view name) {
+  const stored_message timer{outbox_.get(section::timer, name)};
+  const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
+  return timer->getDueMillis() <= records_.now_ms() && speculate(ahead, work, *timer);
+}
+
 /// Erasing a timer and running its handler are one log entry.
 dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
   const auto part = scheduled.starts_with(".j")   ? section::job
@@ -329,8 +355,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
   } else {
     // An approval that was set aside precedes its timeout, once this version can handle it.
     if (has_run(resume_entity(owner_at(timer->getReceiver())))) return ran{};
-    const auto work = key_hash(
-        fmt::format("{}/{}/{}", environment_.service_name(), timer->getCreatedMillis(), name));
+    const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
     if (auto reason = reason_to_wait(work, *timer); !reason.empty())
       return waits{std::move(reason)};
     outbox_.erase(part, name);

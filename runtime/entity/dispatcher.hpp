@@ -32,6 +32,9 @@ inline bool has_run(const dispatch_result& result) {
   return std::holds_alternative<ran>(result);
 }
 
+/// Adds the id and the fingerprint of the request that the call may open.
+handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info* handler);
+
 class dispatcher {
  public:
   dispatcher(dispatch_environment& environment, record_view& records);
@@ -55,6 +58,9 @@ class dispatcher {
   /// Fires the timer, runs the job or expires the reply whose scheduled_name() is `scheduled`.
   /// With `only_reclaims`, skips everything but sweeps and expiries.
   dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
+  /// Adds the handler that receive() or fire() would run to `ahead`. See speculation::add().
+  bool speculate(speculation& ahead, work_id work, message::StoredMessage::Reader pending);
+  bool speculate(speculation& ahead, std::string_view name);
 
   /// Runs the handler of the dead letter of a message or timer. Throws `rejected` if it cannot run,
   /// or if it throws.
@@ -97,7 +103,7 @@ class dispatcher {
   /// Reads the state of a client's open request, after cancelling it if the client asks for that.
   void resume(const detail::receiver_info& entity, message::Invoke::Reader request,
               message::LateReply::Builder out);
-  void call(const target& to, handler_input input, capnp::MessageBuilder& reply);
+  void call(const target& to, const handler_input& input, capnp::MessageBuilder& reply);
   /// Writes the state of the client's request `id`. Returns false if there is no such request.
   bool find_late_reply(const handler_input& input, std::string_view id,
                        message::LateReply::Builder out) const;

@@ -34,7 +34,6 @@ entity_host::entity_host(settings from)
       frame_bytes_(from.frame_bytes),
       request_bytes_(from.request_bytes),
       crashes_(std::move(from.crashes)),
-      heartbeat_(std::move(from.heartbeat)),
       tracer_(std::move(from.tracer)),
       node_(from.node) {
   for (auto& each : from.services) {

@@ -10,8 +10,8 @@
 #include "runtime/entity/work/work_index.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
-#include "runtime/ports/busy_heartbeat.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <deque>
 #include <map>
@@ -41,6 +41,10 @@ struct hosted_service {
   const std::uint32_t partitions;
   const bool is_multi_writer;         ///< True with leader-leader and leaderless replication.
   const acknowledgement acknowledge;  ///< The level of a write that names no level.
+  /// True if the service has parallel entities, and a pattern that runs them on several threads.
+  const bool is_parallel =
+      !is_multi_writer &&
+      std::ranges::any_of(definition.receivers(), &detail::receiver_info::is_parallel);
   mutable work_index index;
   /// True while a wake-up is on its way to the service's relay.
   mutable std::atomic<bool> is_relay_waking{false};
@@ -95,7 +99,6 @@ class entity_host {
     std::size_t frame_bytes = 64u << 20;    ///< The maximum size of a frame between nodes.
     std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
     std::shared_ptr<crash_ledger> crashes = {};
-    std::shared_ptr<busy_heartbeat> heartbeat = {};
     std::shared_ptr<understudy::tracer> tracer = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
   };
@@ -132,6 +135,13 @@ class entity_host {
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
   handler_reports& reports() const { return reports_; }
+  /// Returns the innermost speculation of the event loop, or null.
+  speculation*& current_speculation() const { return speculation_; }
+  /// Returns the moving average of the run time of the handler `label`. Only for the event loop.
+  duration handler_time(std::string_view label) const { return handler_times_[label]; }
+  void record_handler_time(std::string_view label, duration length) const {
+    handler_times_[label] += (length - handler_time(label)) / 4;
+  }
   /// Returns the time until which the relays of a stopping node wait for their running effects. The
   /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
   std::atomic<time_point>& effects_deadline() const { return effects_deadline_; }
@@ -139,7 +149,6 @@ class entity_host {
   /// Decides whether a handler of `owner` may run `work` on the event loop now.
   crash_verdict verdict(const hosted_service& owner, work_id work) const;
   crash_ledger& crashes() const { return *crashes_; }
-  busy_heartbeat& heartbeat() const { return *heartbeat_; }
   /// Returns the tracer, or null if tracing is off.
   understudy::tracer* tracer() const { return tracer_.get(); }
   bool has_app() const { return node_ != nullptr; }  ///< False for make_empty_entity_host().
@@ -162,10 +171,11 @@ class entity_host {
   std::size_t frame_bytes_;
   std::size_t request_bytes_;
   std::shared_ptr<crash_ledger> crashes_;
-  std::shared_ptr<busy_heartbeat> heartbeat_;
   std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
   mutable handler_reports reports_;
+  mutable speculation* speculation_ = nullptr;
+  mutable std::map<std::string_view, duration> handler_times_;
   mutable std::atomic<time_point> effects_deadline_{};
 };
 

@@ -76,7 +76,6 @@ entity_transaction::entity_transaction(dispatch_environment& environment, outbox
       entity_(entity),
       input_(input),
       run_(run),
-      trace_(input.trace && environment.tracer() != nullptr ? input.trace : trace_context{}),
       stored_key_(kind_prefix(entity.name).append(run.key)),
       stored_state_(records.records().get(stored_key_)) {
   if (stored_state_) run.state.load(*stored_state_);
@@ -156,7 +155,7 @@ principal entity_transaction::caller() const {
 void entity_transaction::log(std::string_view text) {
   constexpr std::size_t lines_max = 100;
   if (log_lines_.size() < lines_max)
-    log_lines_.push_back({entity_.name, std::string{run_.key}, shortened(text), trace_});
+    log_lines_.push_back({entity_.name, std::string{run_.key}, shortened(text)});
 }
 
 // -- Cancellations
@@ -306,7 +305,6 @@ std::string entity_transaction::open_request() {
     open.setType(input_.handler->type());
     open.setReplyType(input_.handler->reply.getProto().getId());
     open.initRequest().setId(id);
-    if (trace_) open.getRequest().setTrace(data_of(trace_.encode()));
     if (open.hasTrace() && environment_.tracer() == nullptr) open.disownTrace();
     if (!input_.call) return;
     set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
@@ -415,9 +413,13 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
 
 // -- Committing
 
-transaction_result entity_transaction::commit() {
+transaction_result entity_transaction::commit(const trace_context& trace) {
   transaction_result result;
-  for (auto& line : log_lines_) records_.report(std::move(line));
+  if (trace && environment_.tracer() != nullptr) trace_ = trace;
+  for (auto& line : log_lines_) {
+    line.trace = trace_;
+    records_.report(std::move(line));
+  }
   if (steps_ && steps_->has_changes()) steps_->record_times(run_.key, trace_of_new_work());
   if (steps_ && steps_->due_number() != summary().getFlow().getDueNumber())
     result.due_number = steps_->due_number();
@@ -444,7 +446,7 @@ transaction_result entity_transaction::commit() {
   for (auto& each : tables_) each.commit();
   if (requests_) {
     result.request_id = requests_->opened_id();
-    result.reply = requests_->commit(steps_ ? steps_->outcome() : flow_outcome{});
+    result.reply = requests_->commit(steps_ ? steps_->outcome() : flow_outcome{}, trace_);
   }
   commit_summary();
   records_.save_serial();

@@ -51,7 +51,8 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   /// Runs `code`, and applies the rules of steps to what it has done. Propagates its exception, and
   /// throws `rejected` at a limit.
   void run(kj::FunctionParam<void()> code);
-  transaction_result commit();
+  /// `trace` is the span in which the code has run.
+  transaction_result commit(const trace_context& trace);
   step_runner& flow();
   staged_requests& requests();
 
@@ -122,7 +123,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   const detail::receiver_info& entity_;
   const handler_input& input_;
   detail::invocation& run_;
-  const trace_context trace_;  ///< Empty if tracing is off.
+  trace_context trace_;  ///< Set by commit(). Empty if tracing is off.
   const std::string stored_key_;
   const record_bytes stored_state_;
   std::optional<std::string> new_state_;

@@ -2,6 +2,7 @@
 
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
 
@@ -52,16 +53,20 @@ stored_record<message::EntitySummary> handler_runner::summary_of(const entity_ru
 
 transaction_result handler_runner::transact(const entity_run& entity, const handler_input& input,
                                             detail::invocation& run, transaction_body& body) {
-  entity_transaction transaction{environment_, records_, entity.type, input, run};
-  environment_.supervise(entity.work,
-                         input.handler != nullptr ? input.handler->label : flow_function_label,
-                         entity.key, [&] { transaction.run([&] { body(transaction, run); }); });
-  auto result = transaction.commit();
-  state_bytes_ += result.state_bytes;
-  on_commit_(result);
+  auto* const ahead = entity.type.is_parallel ? environment_.speculation() : nullptr;
+  auto result = ahead != nullptr ? ahead->commit(entity, input, records_, run.reply) : std::nullopt;
+  if (!result) {
+    entity_transaction transaction{environment_, records_, entity.type, input, run};
+    environment_.supervise(entity.work,
+                           input.handler != nullptr ? input.handler->label : flow_function_label,
+                           entity.key, [&] { transaction.run([&] { body(transaction, run); }); });
+    result = transaction.commit(input.trace);
+  }
+  state_bytes_ += result->state_bytes;
+  on_commit_(*result);
   // A blocked flow chooses no function. Its continuation waits for the next version.
-  if (result.is_blocked) send_continuation(entity, no_function);
-  return result;
+  if (result->is_blocked) send_continuation(entity, no_function);
+  return std::move(*result);
 }
 
 transaction_result handler_runner::transact(const entity_run& entity, const handler_input& input,

@@ -127,8 +127,17 @@ void node_environment::count_opened_request(const std::string& entity) {
 void node_environment::supervise(work_id work, const char* label, std::string_view key,
                                  kj::FunctionParam<void()> handler) {
   const work_scope scope{host_.crashes(), work, label};
-  host_.heartbeat().set_current_handler(label, key);
+  host_.node().ports.busy_heartbeat->set_current_handler(label, key);
+  if (speculation() == nullptr) return handler();
+  const auto& time = *host_.node().ports.clock;
+  const auto started_at = time.now();
+  const auto record = kj::defer([&] { host_.record_handler_time(label, time.now() - started_at); });
   handler();
+}
+
+speculation* node_environment::speculation() const {
+  if (!owner_.is_parallel || host_.node().ports.executor->threads() == 1) return nullptr;
+  return host_.current_speculation();
 }
 
 rejection node_environment::explain_exception(const detail::handler_info& handler,

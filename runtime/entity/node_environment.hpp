@@ -32,6 +32,7 @@ class node_environment final : public dispatch_environment {
   crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
   void supervise(work_id work, const char* label, std::string_view key,
                  kj::FunctionParam<void()> handler) override;
+  entities::speculation* speculation() const override;
   rejection explain_exception(const detail::handler_info& handler,
                               capnp::AnyPointer::Reader request) override;
   void count(work_kind kind, message::StoredMessage::Reader work,

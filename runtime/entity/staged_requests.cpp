@@ -103,7 +103,12 @@ std::size_t staged_requests::check_changes() {
   return total;
 }
 
-std::optional<std::string> staged_requests::commit(const flow_outcome& flow) {
+std::optional<std::string> staged_requests::commit(const flow_outcome& flow,
+                                                   const trace_context& trace) {
+  if (trace && !opened_id_.empty())
+    opened_record_ = edited_copy(*stored_message{opened_record_}, [&](auto open) {
+      open.getRequest().setTrace(data_of(trace.encode()));
+    });
   if (flow.is_undoing) hold_early_reply(flow.request);
   if (is_open(marked_))
     records_.put(section::request, owner_ + marked_,

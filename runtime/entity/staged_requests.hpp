@@ -53,8 +53,8 @@ class staged_requests {
   /// Returns the size of the changes. Throws `rejected` if a reply is too large.
   std::size_t check_changes();
   /// Writes the changes. Returns the reply to the request that this transaction has opened, if
-  /// there is one already.
-  std::optional<std::string> commit(const flow_outcome& flow);
+  /// there is one already. `trace` is the span of the handler.
+  std::optional<std::string> commit(const flow_outcome& flow, const trace_context& trace);
 
  private:
   struct request_end {

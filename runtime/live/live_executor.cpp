@@ -3,6 +3,7 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/live/memory/allocator.hpp"
+#include "runtime/live/posix/stall_detector.hpp"
 
 #include <pthread.h>
 #include <sched.h>
@@ -131,6 +132,37 @@ void run_worker(const std::shared_ptr<job_queue>& queue, lane job_lane) {
   }
 }
 
+/// The state of one run_parallel(). A thread that wakes after the end finds no job left.
+struct parallel_run {
+  const parallel_jobs* jobs = nullptr;
+  std::mutex mutex;
+  std::condition_variable job_ended;
+  std::size_t next_job = 0;
+  std::vector<duration> lengths;
+  /// The running jobs, with the flags that tell whether their threads wait for the disk.
+  std::map<std::size_t, const std::atomic<bool>*> running;
+
+  bool has_next_job() const { return next_job < lengths.size(); }
+  void run_next_job(std::unique_lock<std::mutex>& lock) {
+    const auto job = next_job++;
+    running[job] = &disk_wait_scope::flag_of_this_thread();
+    lock.unlock();
+    const auto started_at = std::chrono::steady_clock::now();
+    jobs->run(job);
+    lengths[job] = std::chrono::steady_clock::now() - started_at;
+    lock.lock();
+    running.erase(job);
+    job_ended.notify_one();
+  }
+  /// The stall detector observes only the event loop, which therefore mirrors the job's disk waits.
+  void wait_for(std::size_t job, std::unique_lock<std::mutex>& lock) {
+    while (running.contains(job)) {
+      const disk_wait_scope mirrored{*running[job]};
+      job_ended.wait_for(lock, stall_detector::check_interval);
+    }
+  }
+};
+
 }  // namespace
 
 class live_executor::worker {
@@ -249,6 +281,29 @@ void live_executor::run_job(application_job job, caf::actor receiver, task on_do
         work();
       },
       std::move(receiver), std::move(on_done));
+}
+
+std::vector<duration> live_executor::run_parallel(const parallel_jobs& jobs) {
+  const auto shared = std::make_shared<parallel_run>();
+  shared->jobs = &jobs;
+  shared->lengths.resize(jobs.count);
+  for (std::size_t i = 0; i + 1 < std::min<std::size_t>(threads_, jobs.count); ++i) try {
+      if (i == parallel_workers_.size())
+        parallel_workers_.push_back(std::make_unique<worker>(lane::log));
+      const auto help = [shared] {
+        for (std::unique_lock lock{shared->mutex}; shared->has_next_job();)
+          shared->run_next_job(lock);
+      };
+      parallel_workers_[i]->push({help, {}, {}});
+    } catch (const std::system_error&) {
+      break;  // The thread limit is reached, so the existing threads run all jobs.
+    }
+  std::unique_lock lock{shared->mutex};
+  while (shared->has_next_job())
+    jobs.supervise(shared->next_job, [&] { shared->run_next_job(lock); });
+  for (std::size_t job = 0; job < jobs.count; ++job)
+    if (shared->running.contains(job)) jobs.supervise(job, [&] { shared->wait_for(job, lock); });
+  return shared->lengths;
 }
 
 bool live_executor::is_busy() const {

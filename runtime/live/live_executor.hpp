@@ -52,6 +52,10 @@ class live_executor final : public executor {
   void run_blocking(std::function<void()> job, caf::actor receiver, task on_done) override;
   /// Like run_blocking(), and raises the nice value of the thread.
   void run_job(application_job job, caf::actor receiver, task on_done) override;
+  void set_threads(unsigned count) { threads_ = count; }
+  unsigned threads() const override { return threads_; }
+  /// The threads start when they are first needed, and have the priority of the event loop.
+  std::vector<duration> run_parallel(const parallel_jobs& jobs) override;
   /// Returns true while try_run_inline() is running a job on its caller's thread.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the queued jobs and stops accepting new jobs. Must not be called from a job.
@@ -69,6 +73,8 @@ class live_executor final : public executor {
   std::shared_ptr<worker> fallback_worker_;
   /// One worker thread with its job queue for each value of `lane`.
   std::array<std::unique_ptr<worker>, lane_count> workers_;
+  unsigned threads_ = 1;
+  std::vector<std::unique_ptr<worker>> parallel_workers_;
   /// The completions of the run_blocking() jobs that are still running.
   std::shared_ptr<blocking_jobs> blocking_jobs_;
   std::optional<sigset_t> effect_mask_;  ///< The signal mask of the run_blocking() jobs.

@@ -184,6 +184,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports.random = std::make_shared<live_random>();
   context->ports.http = std::make_shared<curl_transport>();
   context->ports.executor = live->executor_ = std::make_shared<live_executor>();
+  live->executor_->set_threads(options.threads);
   context->ports.log = options.log ? options.log
                                    : std::make_shared<live_log_sink>(
                                          options.style, self_config.audit_file, context->metrics);

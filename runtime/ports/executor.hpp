@@ -4,6 +4,7 @@
 /// of the simulated disk.
 
 #include "runtime/caf/task.hpp"
+#include "runtime/core/time.hpp"
 
 #include <caf/actor.hpp>
 
@@ -12,6 +13,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 
@@ -34,6 +36,14 @@ struct application_job {
   std::string actor;           ///< The name of the plain actor.
   /// The token that `work` observes, if any. The simulator ends the job early when it is stopped.
   std::stop_token stop;
+};
+
+/// Independent jobs, numbered from 0. See executor::run_parallel().
+struct parallel_jobs {
+  std::size_t count = 0;
+  std::function<void(std::size_t job)> run;  ///< Must not throw.
+  /// Must call `block`, in which the event loop runs `job` or waits for it.
+  std::function<void(std::size_t job, const std::function<void()>& block)> supervise;
 };
 
 /// Runs blocking jobs in the background and notifies an actor when a job has completed.
@@ -75,6 +85,10 @@ class executor {
                               task on_done) {
     run(job_lane, std::move(job), std::move(receiver), std::move(on_done));
   }
+  /// Returns how many jobs run_parallel() runs at a time. At 1, that function must not be called.
+  virtual unsigned threads() const { return 1; }
+  /// Runs `jobs` on the event loop and on further threads, and returns how long each has taken.
+  virtual std::vector<duration> run_parallel(const parallel_jobs& /*jobs*/) { return {}; }
 };
 
 }  // namespace understudy

@@ -134,8 +134,7 @@ void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader 
     throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
 }
 
-std::string cut_rejection_text(std::string_view text) {
-  std::size_t size = 4096;
+std::string cut_rejection_text(std::string_view text, std::size_t size) {
   if (text.size() <= size) return std::string{text};
   while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 characters whole.
   return std::string{text.substr(0, size)} + "...";

@@ -74,9 +74,9 @@ periodic_task_result execute(const service& target, const service::periodic_task
 std::string foreign_key_message(const service& target, std::string_view stored_key,
                                 const partition_id& partition);
 
-/// Cuts the text of a rejection to 4 KiB, because it is cached and sent outside the request's
-/// budget.
-std::string cut_rejection_text(std::string_view text);
+/// Cuts the text of a rejection to `size` bytes, because it is cached and sent outside the
+/// request's budget.
+std::string cut_rejection_text(std::string_view text, std::size_t size = 4096);
 
 /// Converts the current exception into a rejection with the exception's text. Must be called from a
 /// catch block. Rethrows state_failure.

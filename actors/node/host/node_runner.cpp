@@ -50,6 +50,7 @@ class app_assembly final : public node_assembly {
   status open_sockets(live_node_options& options) override {
     if (auto supported = validate_build(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
+    options.threads = own_threads();
     for (const auto& [key, address] : local_.frontends)
       if (auto available = listen_on_all(address, key); !available) return available.error();
     return done{};
@@ -108,13 +109,16 @@ class app_assembly final : public node_assembly {
     const auto needs_workers = [](const app_actor& each) {
       return each.receiver && each.receiver->is_caf_actor;
     };
-    if (local_.threads != 0 || std::ranges::none_of(application_.actors, needs_workers))
-      return local_.threads;
+    return std::ranges::any_of(application_.actors, needs_workers) ? own_threads() : local_.threads;
+  }
+
+ private:
+  unsigned own_threads() const {
+    if (local_.threads != 0) return local_.threads;
     return static_cast<unsigned>(
         std::ceil(cores_ / static_cast<double>(sharing_nodes() * options_.processes)));
   }
 
- private:
   /// Returns the number of nodes that share the cgroup of this process, apart from `--processes`.
   std::size_t sharing_nodes() const {
     // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.

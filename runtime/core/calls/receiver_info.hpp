@@ -78,6 +78,7 @@ struct receiver_info {
   capnp::StructSchema state = {};  ///< The schema of an entity's state.
   bool public_state = false;
   bool tolerates_repeats = false;
+  bool is_parallel = false;   ///< See entity::parallel.
   bool is_singleton = false;  ///< True for a plain actor that runs on one node of the cluster.
   bool is_caf_actor = false;  ///< True for a plain actor that runs an ordinary CAF actor.
   /// True if the program contains a send() or timer() that involves this entity type.

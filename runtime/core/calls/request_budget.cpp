@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <atomic>
 #include <utility>
 
 namespace understudy {
@@ -9,10 +11,7 @@ namespace understudy {
 namespace {
 
 constinit thread_local request_budget* innermost_budget = nullptr;
-constinit thread_local std::uint64_t last_budget_id = 0;
-
-/// Lets a handler open some records, however small the limit is.
-constexpr std::size_t free_buffer_bytes = 1u << 20;
+constinit std::atomic<std::uint64_t> last_budget_id = 0;
 
 }  // namespace
 
@@ -32,7 +31,9 @@ request_budget::request_budget(const request_limits& limits, const capnp::Messag
 request_budget::request_budget(std::size_t bytes_max) : request_budget(request_limits{bytes_max}) {
   if (outer_ == nullptr) return;
   reply_ = outer_->reply_;
+  limits_.bytes_max = std::min(bytes_max, outer_->limits_.bytes_max);
   limits_.reply_room = outer_->limits_.reply_room;
+  limits_.free_buffer_bytes = outer_->limits_.free_buffer_bytes;
 }
 
 request_budget::~request_budget() {
@@ -61,7 +62,8 @@ void request_budget::charge_read(std::size_t bytes) {
 void request_budget::resize_buffer(std::size_t old_bytes, std::size_t new_bytes) {
   const auto total = buffer_bytes_ - old_bytes + new_bytes;
   if (new_bytes > old_bytes)
-    check("open records and unfinished messages", total, 3 * limits_.bytes_max + free_buffer_bytes);
+    check("open records and unfinished messages", total,
+          3 * limits_.bytes_max + limits_.free_buffer_bytes);
   buffer_bytes_ = total;
 }
 

@@ -53,6 +53,8 @@ struct request_limits {
   /// The size of the largest reply for which the node has memory at the moment. A larger reply
   /// stops the handler with the reason overloaded.
   std::size_t reply_room = SIZE_MAX;
+  /// Lets a handler open some records, however small `bytes_max` is.
+  std::size_t free_buffer_bytes = 1u << 20;
 };
 
 class request_budget {
@@ -63,14 +65,14 @@ class request_budget {
   /// `reply` is the builder of the client's reply, or null if there is none.
   explicit request_budget(const request_limits& limits,
                           const capnp::MessageBuilder* reply = nullptr);
-  /// Creates the budget of one handler among several of a request. Keeps the outer reply's limit.
+  /// Creates the budget of one handler among several of a request. Keeps the outer limits.
   explicit request_budget(std::size_t bytes_max);
   request_budget(request_budget&&) = delete;
   ~request_budget();
 
   /// Returns the innermost budget of this thread, or null outside a handler.
   static request_budget* current();
-  /// Identifies this budget among all budgets of its thread. Never 0.
+  /// Identifies this budget among those of all threads. Never 0.
   std::uint64_t id() const { return id_; }
 
   /// Calls `handler()`. If the budget has stopped the handler, throws the budget's exception,

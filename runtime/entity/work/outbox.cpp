@@ -3,6 +3,7 @@
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -67,10 +68,7 @@ std::string describe(message::EntityAddress::Reader address) {
 }
 
 std::string shortened(std::string_view text) {
-  std::size_t size = 1024;
-  if (text.size() <= size) return std::string{text};
-  while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 sequences whole.
-  return std::string{text.substr(0, size)} + "...";
+  return cut_rejection_text(text, 1024);
 }
 
 bool is_after(message::StoredMessage::Reader sent, message::ChannelPosition::Reader last) {
@@ -113,7 +111,18 @@ std::uint64_t outbox::next_serial() {
   if (unsaved_serial_ == 0)
     unsaved_serial_ = std::max(stored_position(get(section::serial, ""))->getNumber(),
                                static_cast<std::uint64_t>(records_.now_ms()) << 16);
-  return ++unsaved_serial_;
+  auto* const shared = environment_.speculation();
+  return unsaved_serial_ = shared ? shared->draw_serial(unsaved_serial_) : unsaved_serial_ + 1;
+}
+
+void outbox::write_through(outbox& other, kj::FunctionParam<void()> write) {
+  other.log_token_ = log_token_;
+  other.unsaved_serial_ = std::max(other.unsaved_serial_, std::exchange(unsaved_serial_, 0));
+  // A higher number may have been stored since `other` has drawn its last one.
+  if (other.unsaved_serial_ != 0) other.next_serial();
+  write();
+  log_token_ = other.log_token_;
+  written_bytes_ += other.written_bytes_;
 }
 
 void outbox::save_serial() {

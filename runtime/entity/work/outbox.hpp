@@ -54,11 +54,13 @@ class outbox {
   /// Returns the total size of the records that this object has written.
   std::size_t written_bytes() const { return written_bytes_; }
 
-  /// Returns a number that is higher than all earlier results in this partition. The numbers follow
-  /// the clock, so a partition that was restored from a backup does not repeat them. Needs
+  /// Returns a number that is unique in this partition, and higher than all stored ones. They
+  /// follow the clock, so a partition that was restored from a backup does not repeat them. Needs
   /// leader-follower replication, and a call of save_serial() before the request ends.
   std::uint64_t next_serial();
   void save_serial();
+  /// Calls `write`, which writes through `other` to the same view, as if `other` were this object.
+  void write_through(outbox& other, kj::FunctionParam<void()> write);
 
   /// Appends a message to the channel to partition `to` of `to_service`.
   void send(std::string_view to_service, std::uint32_t to, const message_filler& fill);

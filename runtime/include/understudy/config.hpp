@@ -87,7 +87,7 @@ struct node_config {
   /// The number of threads that serve `admin`, 1 to 64. 0 derives the number from the cores that
   /// the process may use.
   unsigned http_threads = 0;
-  /// The number of threads for ordinary CAF actors, 1 to 1,024. 0 stands for the node's cores.
+  /// The threads for parallel handlers and for CAF actors, 1 to 1,024. 0 means the node's cores.
   unsigned threads = 0;
 };
 

@@ -188,6 +188,9 @@ class entity {
   /// Redeclare as true to allow messages and timers under leader-leader and leaderless replication,
   /// where a message or a timer can be handled more than once.
   static constexpr bool tolerates_repeats = false;
+  /// Redeclare as true to let slow handlers of calls, messages and timers run beside those of other
+  /// keys, on further threads. Has no effect under leader-leader and leaderless replication.
+  static constexpr bool parallel = false;
   /// @internal Distinguishes entities from effects and plain actors.
   static constexpr auto kind_of_receiver = detail::receiver_kind::entity;
 
@@ -445,6 +448,7 @@ receiver_info describe_entity(std::string name) {
   info.state = capnp::Schema::from<state>();
   info.public_state = T::public_state;
   info.tolerates_repeats = T::tolerates_repeats;
+  info.is_parallel = T::parallel;
   info.uses_messages = uses_messages<state>;
   (void)&class_registration<T>;
   info.usage = &usage_of_state<state>();

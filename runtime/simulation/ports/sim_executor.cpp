@@ -126,6 +126,24 @@ void executor_port::run_job(application_job submitted, caf::actor receiver, task
   started->on_stop.emplace(submitted.stop, [self = started.get()] { self->run_after({}); });
 }
 
+std::vector<duration> executor_port::run_parallel(const parallel_jobs& jobs) {
+  std::vector<duration> lengths(jobs.count);
+  for (std::size_t first = 0; first < jobs.count; first += threads()) {
+    std::vector<std::size_t> round;
+    for (auto job = first; job < std::min(first + threads(), jobs.count); ++job)
+      round.insert(round.begin() + static_cast<int>(random_.between(0, round.size())), job);
+    duration elapsed{};
+    for (const auto job : round) {
+      incarnation_->blocking_time = &lengths[job];
+      jobs.run(job);
+      incarnation_->blocking_time = nullptr;
+      jobs.supervise(job, [&] { simulate_work(std::max(lengths[job] - elapsed, duration{})); });
+      elapsed = std::max(elapsed, lengths[job]);
+    }
+  }
+  return lengths;
+}
+
 void executor_port::start_job(std::size_t lane_index) {
   auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
   if (random_.bernoulli(slow_probability)) length *= slow_factor;

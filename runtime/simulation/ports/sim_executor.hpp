@@ -35,6 +35,10 @@ class executor_port final : public understudy::executor {
   /// Runs `job` at the end of its duration (simulation::set_job_duration()), or as soon as its
   /// token is stopped.
   void run_job(application_job job, caf::actor receiver, task callback) override;
+  unsigned threads() const override { return 4; }
+  /// Runs the jobs in rounds of threads(), and each round in a random order. A round takes as long
+  /// as its longest job has asked for with simulate_work().
+  std::vector<duration> run_parallel(const parallel_jobs& jobs) override;
 
   // Executes and completes the oldest disk job in the job queue `lane_index`. If the disk hangs,
   // suspends the queue until resume_parked() instead.

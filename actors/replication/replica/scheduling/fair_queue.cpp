@@ -43,6 +43,15 @@ void fair_queue::branch::pop() {
   }
 }
 
+bool fair_queue::branch::peek(const std::function<bool(const request_run&)>& visit) const {
+  bool has_visited_all = true;
+  for (const auto& child : children) {
+    if (!(child.runs.empty() ? child.peek(visit) : visit(child.runs.front()))) return false;
+    has_visited_all &= child.runs.size() <= 1;
+  }
+  return has_visited_all;
+}
+
 void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& matches,
                                     std::vector<request_run>& out) {
   for (auto next = runs.begin(); next != runs.end();) {

@@ -51,13 +51,19 @@ const rejection* reason_to_stop_waiting(const request_run& run, time_point now) 
 /// The first slice of a batch that has found no other requests waiting.
 class first_slice final : public request_slice {
  public:
-  first_slice(message::SubmitBatch::Reader header, const sender& from, const clock& time,
+  first_slice(message::SubmitBatch::Reader header, const sender& from, const node_context& node,
               time_point end)
-      : request_slice(header, from), requests_(header.getRequests()), clock_(time), end_(end) {}
+      : request_slice(header, from),
+        requests_(header.getRequests()),
+        clock_(*node.ports.clock),
+        ahead_(*node.entity_host, end, [this] {
+          for (auto i = taken_; i < requests_.size(); ++i)
+            if (!ahead_.add(requests_[i])) break;
+        }) {}
 
   std::optional<sliced_request> next() override {
     if (taken_ == requests_.size()) return std::nullopt;
-    if (taken_ > 0 && clock_.now() >= end_ && !requests_[taken_].getJoinsPrevious())
+    if (taken_ > 0 && ahead_.is_slice_over(clock_.now()) && !requests_[taken_].getJoinsPrevious())
       return std::nullopt;
     return sliced_request{taken_++};
   }
@@ -66,7 +72,7 @@ class first_slice final : public request_slice {
  private:
   capnp::List<message::Request>::Reader requests_;
   const clock& clock_;
-  time_point end_;
+  entities::speculation ahead_;
   unsigned taken_ = 0;
 };
 
@@ -74,20 +80,20 @@ class first_slice final : public request_slice {
 class queued_slice final : public request_slice {
  public:
   queued_slice(message::SubmitBatch::Reader header, const scheduled_batch& scheduled,
-               fair_queue& source, const clock& time, time_point end)
+               fair_queue& source, const clock& time, const entities::speculation& turn)
       : request_slice(header, scheduled.client),
         requests_(header.getRequests()),
         scheduled_(scheduled),
         source_(source),
         clock_(time),
-        end_(end) {}
+        turn_(turn) {}
 
   std::optional<sliced_request> next() override {
     if (source_.empty() || source_.front().batch.get() != &scheduled_) return std::nullopt;
     sliced_request request{source_.front().begin, source_.front().refusal};
     if (request.refusal == nullptr) {
       const auto now = clock_.now();
-      if (taken_ > 0 && now >= end_ && !requests_[request.position].getJoinsPrevious())
+      if (taken_ > 0 && turn_.is_slice_over(now) && !requests_[request.position].getJoinsPrevious())
         return std::nullopt;
       request.refusal = reason_to_stop_waiting(source_.front(), now);
     }
@@ -102,7 +108,7 @@ class queued_slice final : public request_slice {
   const scheduled_batch& scheduled_;
   fair_queue& source_;
   const clock& clock_;
-  time_point end_;
+  const entities::speculation& turn_;
   unsigned taken_ = 0;
 };
 
@@ -154,7 +160,7 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
   batch.deadline = deadline_of(node, batch, header, now);
   unsigned position = 0;
   if (may_run_at_once(now) && now < batch.deadline) {
-    first_slice slice{header, client, *node.ports.clock, now + slice_time - debt_};
+    first_slice slice{header, client, node, now + slice_time - debt_};
     batch.execute(slice);
     charge(node, now);
     position = slice.taken();
@@ -303,7 +309,10 @@ void request_scheduler::post_turn(request_queue& owner, duration pause) {
 void request_scheduler::run_turn(request_queue& owner) {
   const auto& node = owner.actor_->node();
   sweep(node, node.ports.clock->now());
-  while (debt_ < slice_time && !(refused_.empty() && waiting_.empty())) {
+  entities::speculation turn{*node.entity_host, owner.actor_->now() + slice_time - debt_,
+                             [&] { look_ahead(owner, turn); }};
+  while ((debt_ < slice_time || !turn.is_slice_over(debt_at_)) &&
+         !(refused_.empty() && waiting_.empty())) {
     auto& source = refused_.empty() ? waiting_ : refused_;
     if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
     // A slow background handler would hold up the commits of the requests that have just run.
@@ -311,14 +320,27 @@ void request_scheduler::run_turn(request_queue& owner) {
     if (is_background && has_served_clients_ && pause_ > 0ns)
       return post_turn(owner, std::exchange(pause_, 0ns));
     has_served_clients_ |= !is_background && &source == &waiting_;
-    run_slice(source, slice_time - debt_);
+    run_slice(source, turn);
   }
   turn_owner_ = nullptr;
   schedule_turn();
 }
 
+/// Adds the requests that `owner` will execute next to `wave`, also those of other batches.
+void request_scheduler::look_ahead(const request_queue& owner, entities::speculation& wave) const {
+  waiting_.peek([&, now = owner.actor_->now()](const request_run& run) {
+    if (run.batch->owner != &owner || run.batch->work || reason_to_stop_waiting(run, now))
+      return false;
+    opened_frame opened{run.batch->encoded};
+    const auto requests = opened.body<message::SubmitBatch>().getRequests();
+    for (auto i = run.begin; i < run.end; ++i)
+      if (!wave.add(requests[i])) return false;
+    return true;
+  });
+}
+
 /// Runs one slice of the batch at the front of `source`. Call in the actor that owns the batch.
-void request_scheduler::run_slice(fair_queue& source, duration length) {
+void request_scheduler::run_slice(fair_queue& source, const entities::speculation& turn) {
   const auto batch = source.front().batch;
   const auto& node = batch->owner->actor_->node();
   const auto started_at = node.ports.clock->now();
@@ -330,8 +352,7 @@ void request_scheduler::run_slice(fair_queue& source, duration length) {
     return charge(node, started_at);
   }
   opened_frame opened{batch->encoded};
-  queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock,
-                     started_at + length};
+  queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock, turn};
   slice.progress = batch->progress;
   batch->execute(slice);
   const bool drops_rest = slice.taken() == 0;
@@ -422,7 +443,8 @@ void request_scheduler::flush(request_queue& owner) {
   });
   fair_queue in_order;
   for (auto& run : runs) in_order.push({}, std::move(run), {});
-  while (!in_order.empty()) run_slice(in_order, 24h);
+  const entities::speculation turn{*owner.actor_->node().entity_host, time_point::max(), [] {}};
+  while (!in_order.empty()) run_slice(in_order, turn);
 }
 
 void request_scheduler::remove(request_queue& owner) {

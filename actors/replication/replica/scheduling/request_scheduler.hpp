@@ -7,6 +7,7 @@
 ///   nothing is queued. After 5 ms of handlers, the remaining requests wait in a fair_queue. The
 ///   loop then gets a pause of an eighth of the handlers' time for heartbeats, commits and replies.
 ///   One scheduler serves all partitions, because their slices would otherwise add up.
+/// - Parallel handlers. The scheduler tells an entities::speculation which requests are next.
 /// - Background work. The relays' requests and the periodic tasks together count as one user.
 /// - Admission. A request is rejected on arrival if its estimated wait ends after its deadline. The
 ///   timeout of an outside client is unknown and may be much shorter. Its requests therefore follow
@@ -25,6 +26,7 @@
 
 #include "actors/replication/replica/scheduling/fair_queue.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/entity/speculation.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
 #include <map>
@@ -92,7 +94,8 @@ class request_scheduler {
   void schedule_turn();
   void post_turn(request_queue& owner, duration pause);
   void run_turn(request_queue& owner);
-  void run_slice(fair_queue& source, duration length);
+  void run_slice(fair_queue& source, const entities::speculation& turn);
+  void look_ahead(const request_queue& owner, entities::speculation& wave) const;
   void charge(const node_context& node, time_point started_at);
 
   // Removal

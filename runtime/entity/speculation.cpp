@@ -1,0 +1,268 @@
+#include "runtime/entity/speculation.hpp"
+
+#include "runtime/core/coverage.hpp"
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/work/stored_work.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/ports/disk_wait.hpp"
+
+#include <algorithm>
+
+namespace understudy::entities {
+
+namespace {
+
+/// Waking a thread takes about 30 us, and so does waking the event loop afterwards.
+constexpr duration slow_handler_time = std::chrono::microseconds{60};
+/// At the end of a wave, each thread idles for half a handler on average.
+constexpr std::size_t wave_handlers_per_thread = 8;
+/// The handlers of a wave divide the budget of one handler. Smaller shares would often not suffice.
+constexpr std::size_t budget_share_bytes_min = 128u << 10;
+
+capnp::AnyStruct::Reader content_of(const handler_input& input) {
+  return input.call ? capnp::AnyStruct::Reader{*input.call} : input.pending;
+}
+
+/// Reads a view that several threads share, and keeps a copy of each result. After validate(),
+/// passes all calls on to the view of the handler's own request.
+class recording_view final : public request_view_base {
+ public:
+  recording_view(record_view& base, std::mutex& mutex)
+      : request_view_base(base.now_ms(), base.partition()), base_(&base), mutex_(&mutex) {}
+
+  void hide_timer(std::string_view name) {
+    hidden_ = hidden_key{partition().index, section::timer, name}.stored();
+    records_[hidden_] = std::nullopt;
+  }
+
+  /// Returns true if `current` gives the same results. The reads also tell `current` on which
+  /// uncommitted writes its request depends. Serial numbers need not be consecutive.
+  bool validate(record_view& current) {
+    base_ = &current;
+    mutex_ = nullptr;
+    const auto serial_key = hidden_key{partition().index, section::serial, ""}.stored();
+    for (const auto& [key, value] : records_)
+      if (const auto stored = current.get(key);
+          key != serial_key && (stored ? value != *stored : value.has_value()))
+        return false;
+    return std::ranges::all_of(ranges_, [&](const range_read& each) {
+      return current.ordered_keys(each.range, each.count_max) == each.keys;
+    });
+  }
+
+  record_bytes get(std::string_view key) override {
+    if (mutex_ == nullptr) return base_->get(key);
+    const auto [copy, is_new] = records_.try_emplace(std::string{key});
+    if (is_new) {
+      const auto lock = lock_base();
+      const auto stored = base_->get(key);
+      charge_.add(sizeof *copy + key.size() + stored->size());
+      if (stored) copy->second = *stored;
+    }
+    return copy->second ? record_bytes{*copy->second} : std::nullopt;
+  }
+
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    if (mutex_ == nullptr) return base_->ordered_keys(range, count_max);
+    const auto lock = lock_base();
+    auto keys = base_->ordered_keys(range, count_max + 1);
+    std::erase(keys, hidden_);
+    keys.resize(std::min(keys.size(), count_max));
+    charge_.add(sizeof(range_read) + range.from.size() + range.to.size());
+    for (const auto& each : keys) charge_.add(sizeof each + each.size());
+    return ranges_.emplace_back(range_read{range, count_max, std::move(keys)}).keys;
+  }
+
+  // A transaction calls the following functions only when it commits, if at all.
+  void put(std::string_view key, std::string value) override { base_->put(key, std::move(value)); }
+  void erase(std::string_view key) override { base_->erase(key); }
+  void clear() override { base_->clear(); }
+  std::uint64_t size() override { return base_->size(); }
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
+    return base_->scan(from, budget, f);
+  }
+
+ private:
+  struct range_read {
+    key_range range;
+    std::size_t count_max;
+    std::vector<std::string> keys;
+  };
+
+  std::unique_lock<std::mutex> lock_base() {
+    const disk_wait_scope waiting;  // The owner of the lock may be reading from the disk.
+    return std::unique_lock{*mutex_};
+  }
+
+  record_view* base_;
+  std::mutex* mutex_;  ///< Null after validate().
+  std::string hidden_;
+  std::map<std::string, std::optional<std::string>> records_;
+  std::vector<range_read> ranges_;
+  memory_charge charge_;
+};
+
+}  // namespace
+
+/// One handler of a wave, with a copy of its input.
+class speculation::early_run {
+ public:
+  early_run(speculation& wave, const entity_run& of, const handler_input& input)
+      : key(of.key), entity{of.type, key, of.work}, wave_(wave), input_(input) {
+    input_copy_.setRoot(content_of(input));
+    if (input.call)
+      input_.call = input_copy_.getRoot<message::Invoke>().asReader();
+    else
+      input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
+    // The dispatcher erases a timer before it runs the handler.
+    if (const auto timer = input.pending; !input.call && kind_of(timer) == work_kind::timer)
+      view_.hide_timer(
+          timer_name(owner_at(timer.getReceiver()), timer.getType(), timer.getName().cStr()));
+  }
+
+  const char* label() const { return input_.handler->label; }
+
+  /// Keeps no exception but a rejection. A limit may be due to the small `bytes_max`, and a
+  /// kj::Exception aborts the process unless the thread that has thrown it also destroys it.
+  void execute(std::size_t bytes_max) try {
+    has_started = true;
+    const work_scope scope{wave_.host_.crashes(), entity.work, label()};
+    const request_budget budget{{.bytes_max = bytes_max, .free_buffer_bytes = 0}, &reply_};
+    run_.body = input_.call ? input_.call->getBody() : *body_.emplace(input_.pending.getBody());
+    transaction_.emplace(*wave_.environment_, records_, entity.type, input_, run_);
+    transaction_->run([this] { input_.handler->run(run_); });
+  } catch (const limit_error&) {
+    transaction_.reset();
+  } catch (const rejected&) {
+    rejection_ = std::current_exception();
+  } catch (...) {
+    transaction_.reset();
+  }
+
+  std::optional<transaction_result> commit(const handler_input& input, outbox& records,
+                                           capnp::MessageBuilder& reply) {
+    if (!transaction_ || input.handler != input_.handler ||
+        content_of(input).equals(content_of(input_)) != capnp::Equality::EQUAL ||
+        !view_.validate(records.records()))
+      return std::nullopt;
+    if (rejection_) std::rethrow_exception(rejection_);
+    coverage_mark(coverage_point::speculation_committed);
+    reply.getRoot<capnp::AnyPointer>().set(reply_.getRoot<capnp::AnyPointer>().asReader());
+    transaction_result result;
+    records.write_through(records_, [&] { result = transaction_->commit(input.trace); });
+    return result;
+  }
+
+  const std::string key;
+  const entity_run entity;
+  bool has_started = false;
+
+ private:
+  speculation& wave_;
+  capnp::MallocMessageBuilder input_copy_{128};
+  handler_input input_;
+  recording_view view_{*wave_.base_, wave_.mutex_};
+  outbox records_{*wave_.environment_, view_};
+  std::optional<stored_record<capnp::AnyPointer>> body_;
+  small_message_builder reply_;
+  detail::invocation run_{key, view_.now_ms(), {}, reply_};
+  std::optional<entity_transaction> transaction_;  ///< Empty if the handler must run again.
+  std::exception_ptr rejection_;
+};
+
+speculation::speculation(const entity_host& host, time_point slice_end,
+                         std::function<void()> look_ahead)
+    : host_(host),
+      outer_(std::exchange(host.current_speculation(), this)),
+      slice_end_(slice_end),
+      look_ahead_(std::move(look_ahead)) {
+  if (outer_ != nullptr) outer_->wave_.clear();  // This object might repeat its serial numbers.
+}
+
+speculation::~speculation() {
+  host_.current_speculation() = outer_;
+}
+
+std::uint64_t speculation::draw_serial(std::uint64_t last) {
+  const std::lock_guard lock{mutex_};
+  return last_serial_ = std::max(last_serial_, last) + 1;
+}
+
+speculation::run_list::iterator speculation::find(const entity_run& entity) {
+  return std::ranges::find_if(wave_, [&](const auto& each) {
+    return &each->entity.type == &entity.type && each->key == entity.key;
+  });
+}
+
+bool speculation::is_worth_a_thread(const entity_run& entity, const handler_input& input) const {
+  return entity.type.is_parallel && input.handler != nullptr &&
+         host_.handler_time(input.handler->label) >= slow_handler_time &&
+         (input.call || (input.pending.hasBody() && !is_answer(input.pending))) &&
+         content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
+}
+
+bool speculation::add(const entity_run& entity, const handler_input& input) {
+  const auto size_max = std::min(host_.node().ports.executor->threads() * wave_handlers_per_thread,
+                                 host_.handler_bytes_max() / budget_share_bytes_min);
+  if (wave_.size() >= size_max || find(entity) != wave_.end() || !is_worth_a_thread(entity, input))
+    return false;
+  detail::check_entity_key(entity.key);
+  wave_.push_back(std::make_unique<early_run>(*this, entity, input));
+  return true;
+}
+
+bool speculation::add(message::Request::Reader request) {
+  if (request.getType() != capnp::typeId<message::Invoke>()) return false;
+  const auto call = request.getBody().getAs<message::Invoke>();
+  const auto* entity = environment_->find_entity(call.getEntity().cStr());
+  return entity != nullptr && !call.hasResume() && !call.getFindsFirstAttempt() &&
+         add({*entity, text_of(call.getKey())}, input_of_call(call, entity->find(call.getType())));
+}
+
+/// Any transaction of an entity uses up that entity's run, whose now_ms() would be too early
+/// afterwards. The runs before it belong to requests that did not need their handlers.
+std::optional<transaction_result> speculation::commit(const entity_run& entity,
+                                                      const handler_input& input, outbox& records,
+                                                      capnp::MessageBuilder& reply) {
+  if (find(entity) == wave_.end()) start_wave(entity, input, records);
+  const auto found = find(entity);
+  if (found == wave_.end()) return std::nullopt;
+  const auto run = std::move(*found);
+  wave_.erase(wave_.begin(), found + 1);
+  return run->commit(input, records, reply);
+}
+
+void speculation::start_wave(const entity_run& first, const handler_input& input, outbox& records) {
+  wave_.clear();
+  try {
+    if (!is_worth_a_thread(first, input) || host_.node().ports.clock->now() >= slice_end_) return;
+    base_ = &records.records();
+    environment_.emplace(host_, *host_.find_service(records.environment().service_name()),
+                         base_->partition().index);
+    if (add(first, input)) look_ahead_();
+  } catch (...) {
+    // The wave ends before a malformed request, which fails at its own turn.
+  }
+  wave_.size() > 1 ? run_wave() : wave_.clear();
+}
+
+/// After the end of the slice, each thread starts only its first handler.
+void speculation::run_wave() {
+  const auto& ports = host_.node().ports;
+  const auto run = [&](std::size_t job) {
+    if (job < ports.executor->threads() || ports.clock->now() < slice_end_)
+      wave_[job]->execute(host_.handler_bytes_max() / wave_.size());
+  };
+  const auto supervise = [&](std::size_t job, const std::function<void()>& block) {
+    const work_scope scope{host_.crashes(), wave_[job]->entity.work, wave_[job]->label()};
+    ports.busy_heartbeat->set_current_handler(wave_[job]->label(), wave_[job]->key);
+    block();
+  };
+  const auto lengths = ports.executor->run_parallel({wave_.size(), run, supervise});
+  for (std::size_t job = 0; job < wave_.size(); ++job)
+    if (wave_[job]->has_started) host_.record_handler_time(wave_[job]->label(), lengths[job]);
+  std::erase_if(wave_, [](const auto& each) { return !each->has_started; });
+  wave_ended_at_ = ports.clock->now();
+}
+
+}  // namespace understudy::entities

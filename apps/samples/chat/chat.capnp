@@ -9,6 +9,8 @@ struct Member {}             # The key of the row is the member's name.
 struct Say { text @0 :Text; }
 struct Since { cursor @0 :Text; }
 struct Posts { posts @0 :List(Post); cursor @1 :Text; hasGap @2 :Bool; }
+struct Search { text @0 :Text; }
+struct Match { post @0 :Post; typos @1 :UInt64 = 32; }
 
 struct Here {}               # Keeps the caller in the room for 15 seconds.
 struct Leave { name @0 :Text; }

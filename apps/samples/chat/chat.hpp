@@ -9,11 +9,24 @@ namespace chat_rooms {
 
 namespace us = understudy;
 
+/// Returns the fewest edits that make `word` a part of `text` (Sellers, 1980).
+inline std::size_t typos(std::string_view word, std::string_view text) {
+  std::vector<std::size_t> row(text.size() + 1), next = row;
+  for (const char letter : word) {
+    next[0] = row[0] + 1;
+    for (std::size_t i = 0; i < text.size(); ++i)
+      next[i + 1] = std::min({row[i] + (letter != text[i]), row[i + 1] + 1, next[i] + 1});
+    row.swap(next);
+  }
+  return std::ranges::min(row);
+}
+
 /// One room. The key is the room's name.
 struct room : us::entity<Room> {
   using tables = us::list<us::table<Post, "posts">, us::table<Member, "members">>;
-  using requests = us::list<Say, Since, Here, Who>;
+  using requests = us::list<Say, Since, Search, Here, Who>;
   using messages = us::list<Leave>;
+  static constexpr bool parallel = true;  // A search can take milliseconds.
 
   void on(Say::Reader say) {
     if (say.getText().size() == 0 || say.getText().size() > 4000)
@@ -30,6 +43,16 @@ struct room : us::entity<Room> {
     page.copy_to(out.initPosts(page.size()));
     out.setCursor(page.cursor());
     out.setHasGap(page.has_gap());
+  }
+  // Replies with the best match among the last 100 posts.
+  void on(Search::Reader search, Match::Builder out) const {
+    if (search.getText().size() > 32) throw us::rejected{"a search has at most 32 bytes"};
+    for (const auto& post : rows<Post>().before("", 100))
+      if (const auto count = typos(search.getText().cStr(), post.value.getText().cStr());
+          count < out.getTypos()) {
+        out.setTypos(count);
+        out.setPost(post.value);
+      }
   }
 
   void on(Here::Reader) {

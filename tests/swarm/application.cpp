@@ -91,6 +91,19 @@ service make_shop(const cluster_config& config, outside_world& outside) {
   return shop;
 }
 
+/// Declares all entities as parallel, and makes each handler just slow enough for another thread.
+void make_parallel(service& target) {
+  for (auto& receiver : detail::service_access::receivers(target)) {
+    if (receiver.kind != detail::receiver_kind::entity) continue;
+    receiver.is_parallel = true;
+    for (auto& handler : receiver.handlers)
+      handler.run = [run = handler.run](detail::invocation& input) {
+        simulate_work(std::chrono::microseconds{100});
+        run(input);
+      };
+  }
+}
+
 service make_echo(outside_world& outside) {
   service echo{"echo"};
   echo.on<Once, Total>([&outside](Once::Reader once, Total::Builder) {
@@ -334,6 +347,7 @@ app make_application(const cluster_config& config, outside_world& outside) {
   if (config.find_service("depot")) made.services.emplace_back("depot").add<inbox>("inbox");
   if (config.find_service("echo")) made.services.push_back(make_echo(outside));
   if (config.find_service("counter")) made.services.push_back(record_counter_service());
+  if (outside.has_parallel_entities) std::ranges::for_each(made.services, make_parallel);
   if (config.find_singleton("desk")) made.actors = {on_one_node<desk>("desk", &outside)};
   if (config.tracing.sample)
     made.on_span = [&outside](const span& finished) { outside.spans.push_back(finished); };

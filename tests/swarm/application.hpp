@@ -31,6 +31,7 @@ struct outside_world {
   std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
   std::vector<span> spans;
   bool has_run_second_version = false;
+  bool has_parallel_entities = false;  ///< Set by the deployment.
   /// Runs an attempt of the effect `carrier`, whose number is the second argument.
   std::function<void(Trip::Reader, unsigned)> on_trip;
 };

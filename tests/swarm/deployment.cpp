@@ -96,6 +96,7 @@ deployment::deployment(const scenario& plan)
       console_(world_, config()) {
   damage.expires_keys = plan.expires_keys;
   outside.now = [this] { return world_.now(); };
+  outside.has_parallel_entities = plan.has_habit("parallel");
   actors.world = &world_;
   actors.has_porters = foreign_actors_.has_porters = plan.actors.has_porters;
   addresses.attach(world_);

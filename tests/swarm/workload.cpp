@@ -143,8 +143,9 @@ names workload::kinds(const cluster_config& config, bool spans_absence) {
 }
 
 names workload::habits() {
-  return {"rejections",   "exceptions", "slow_handlers", "retries", "levels",   "sessions",
-          "large_values", "hot_key",    "read_backs",    "aimed",   "timeouts", "end_users"};
+  return {"rejections", "exceptions",   "slow_handlers", "retries",    "levels",
+          "sessions",   "large_values", "hot_key",       "read_backs", "aimed",
+          "timeouts",   "end_users",    "parallel"};
 }
 
 workload::workload(deployment& cluster, const scenario& plan, client_record& record)

@@ -24,6 +24,7 @@ struct ClusterNode {
   joinedAt @15 :UInt64;
   frontends @16 :List(Frontend);
   directoryId @17 :UInt64;
+  fileHash @18 :UInt64;
 
   struct Frontend {
     key @0 :Text;
@@ -46,6 +47,7 @@ struct ClusterView {
   areMovesPaused @11 :Bool;
   revokedNames @12 :List(RevokedName);
   schemas @13 :Data;
+  fileHash @14 :UInt64;
 
   struct RevokedName {
     name @0 :Text;
@@ -223,6 +225,7 @@ struct ClusterCommand {
     settings @0 :ClusterView.VersionedText;
     users @1 :ClusterView.VersionedText;
     placements @2 :List(ClusterView.Placement);  # The groups that the view may lack.
+    fileHash @3 :UInt64;     # For `run --apply-settings`: the hash of the sender's file. Otherwise 0.
   }
 
   struct AddToken {

@@ -347,6 +347,8 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   parser.add_run_command("Run nodes in this process", cli.run);
   add_process_options(parser.find_command("run"), cli.run);
   add_join_options(parser.find_command("run"), cli.join, application);
+  parser.find_command("run")->add_flag("--apply-settings", cli.applies_settings,
+                                       "Commit the file's shared settings if they have changed");
 
   auto* cluster = parser.add_command(
       "cluster", "Run one process per node on this machine and restart processes that exit");

@@ -13,6 +13,7 @@ namespace understudy {
 /// The parsed command-line options of all subcommands.
 struct cli_options {
   run_options run;
+  bool applies_settings = false;  ///< The option `--apply-settings` of `run`.
   join_options join;
   std::vector<std::string> arguments;  ///< The whole command line.
   token_options token;

@@ -49,7 +49,8 @@ int run_joined_node(const command_parser& parser, cli_options& cli, const app& a
 /// Runs the launcher of `run --processes`, or one of the processes that join process 0.
 int run_in_processes(const command_parser& parser, cli_options& cli, const app& application,
                      const app_factory& make_app) {
-  const auto schema = config_language_of(application);
+  auto schema = config_language_of(application);
+  schema.falls_back_to_file = cli.applies_settings;
   cli.run.log = parser.logging(severity::info);
   if (cli.join.seeds.empty()) {
     cli.join.file = parser.config_file();
@@ -152,6 +153,14 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
     return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);
   if (parser.names_config_file()) cli.join.file = parser.config_file();
+  if (cli.applies_settings) {
+    if (!cli.join.seeds.empty() && cli.join.file.empty())
+      return usage_error("--apply-settings needs a file; pass --config");
+    // The check runs first, because the last call of app::read_config counts.
+    const auto file = load_config(parser.config_file(), config_language_of(application),
+                                  local_nodes{""}, file_purpose::settings);
+    cli.run.file_to_apply = file ? result<std::string>{(*file).file_settings} : file.error();
+  }
   if (cli.run.processes > 1 && cli.run.process != 0)
     return run_in_processes(parser, cli, application, make_app);
   if (!cli.join.seeds.empty()) return run_joined_node(parser, cli, application, make_app);

@@ -2,6 +2,8 @@
 
 #include "runtime/config/common_tables.hpp"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <array>
 #include <map>
@@ -174,6 +176,13 @@ std::vector<settings_difference> compare_settings(const std::string& before,
   return differences;
 }
 
+std::uint64_t hash_settings(const std::string& text) {
+  std::string lines;
+  for (const auto& each : compare_settings("", text))
+    lines += each.key + "=" + (each.key == "cluster.users" ? "" : each.after) + "\n";
+  return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
+}
+
 std::vector<std::string> keys_of(const std::vector<settings_difference>& differences) {
   std::vector<std::string> keys;
   for (const auto& each : differences) keys.push_back(each.key);
@@ -192,6 +201,17 @@ std::string with_missing_tables(const std::string& text, const std::string& sour
     if (auto* tables = merged[kind].as_table()) has_changed |= tables->insert(name, *table).second;
   }
   return has_changed ? settings_text_of(merged) : text;
+}
+
+std::string with_tables_of(const std::string& text, const std::string& source,
+                           const std::vector<std::string>& names) {
+  auto merged = parse_or_empty(text);
+  const auto from = parse_or_empty(source);
+  for (const auto& name : names) {
+    merged.erase(name);
+    if (const auto* table = from.get(name)) merged.insert(name, *table);
+  }
+  return settings_text_of(merged);
 }
 
 std::string with_removed_services(const std::string& next, const std::string& previous) {

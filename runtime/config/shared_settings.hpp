@@ -39,12 +39,20 @@ struct settings_difference {
 std::vector<settings_difference> compare_settings(const std::string& before,
                                                   const std::string& after);
 
+/// Returns a hash of the values that compare_settings() compares, or 0 if `text` has none. Clusters
+/// store the hash, so it must be the same in all releases.
+std::uint64_t hash_settings(const std::string& text);
+
 /// Returns the keys of `differences`.
 std::vector<std::string> keys_of(const std::vector<settings_difference>& differences);
 
 /// Returns `text` with the tables `[KIND.NAME]` of `source` that `text` lacks, for each of `names`.
 std::string with_missing_tables(const std::string& text, const std::string& source,
                                 const char* kind, const std::vector<std::string>& names);
+
+/// Returns `text` with the top-level tables `names` as they are in `source`.
+std::string with_tables_of(const std::string& text, const std::string& source,
+                           const std::vector<std::string>& names);
 
 /// Returns `next` with the services of `previous` that `next` lacks. A node can then start with the
 /// version of the program from before or after the removal of a service.

@@ -166,6 +166,7 @@ void process_cluster::write_config(const std::string& file, const std::string& s
 
 void process_cluster::start(const std::string& node) {
   auto words = arguments_of(node);
+  words.insert(words.end(), run_options_.begin(), run_options_.end());
   std::vector<char*> arguments;
   for (auto& each : words) arguments.push_back(each.data());
   arguments.push_back(nullptr);

@@ -58,6 +58,8 @@ class process_cluster {
   }
   /// Sets the hard limit on open files for the nodes that start from now on.
   void limit_open_files(std::uint64_t count) { open_files_max_ = count; }
+  /// Passes `option` to `run` for the nodes that start from now on.
+  void add_run_option(std::string option) { run_options_.push_back(std::move(option)); }
   void start(const std::string& node);
   void start_all();
   /// Sends a signal to the process of `node`. For SIGSTOP, waits until the process has stopped.
@@ -115,6 +117,7 @@ class process_cluster {
   std::string extra_;
   std::string service_;
   std::string profile_;
+  std::vector<std::string> run_options_;
   bool tls_ = false;
   std::uint64_t open_files_max_ = 0;  ///< 0 keeps the limit of the test process.
   /// Per-node configuration files, where they differ from config_file_.

@@ -4,6 +4,7 @@
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/cluster/metadata/founder.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
@@ -61,6 +62,15 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
   return restarts > 3;
 }
 
+/// Returns true if the node `name` runs with a new file that the cluster's rules refuse.
+bool has_refused_file(deployment& cluster, const std::string& name) {
+  const auto node = cluster.world().node(name).context();
+  if (!node || !node->access.settings->is_file_pending) return false;
+  const auto view = cluster.view();
+  return !metadata::check_shared(
+      *view, {**node->access.settings->file_to_apply, view->settings.version}, {});
+}
+
 /// Returns true if a node cannot leave, because `recover` has left too few others for its replicas.
 bool lacks_successor(const cluster_view& view) {
   const auto active = std::ranges::count(view.nodes, node_membership::active, &peer::membership);
@@ -84,6 +94,7 @@ const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::tab
       {"replace", &self::replace},
       {"pause", &self::pause_moves},
       {"settings", &self::apply_settings},
+      {"rollout", &self::roll_out_file},
       {"users", &self::change_users},
       {"backup", &self::back_up},
       {"recover", &self::recover},
@@ -372,6 +383,32 @@ void cluster_operator::apply_settings() {
   }
 }
 
+/// Restarts the nodes with a new file and `--apply-settings`, as Kubernetes does. Meanwhile, any
+/// node may restart with the file that it has. The rollout may stop halfway, or be rolled back.
+void cluster_operator::roll_out_file() {
+  if (cluster_.view()->is_provisional) return;  // The founders need equal files.
+  const auto before = cluster_.machines;
+  const auto seed = random_.next();
+  names changed;
+  for (const auto& name : cluster_.members()) {
+    auto& host = cluster_.machines.at(name);
+    choices draw{seed};
+    draw_settings(host.file, draw, 0.3);
+    host.applies_settings = true;
+    cluster_.note("operator: " + name + " gets a new file");
+    restart(changed.emplace_back(name));
+    if (random_.bernoulli(0.2)) restart(any_member());
+    await_readiness(name);
+    if (random_.bernoulli(0.2)) break;
+  }
+  for (const auto& name : random_.bernoulli(0.3) ? changed : names{}) {
+    cluster_.machines.at(name).file = before.at(name).file;
+    cluster_.note("operator: " + name + " gets its earlier file");
+    restart(name);
+    await_readiness(name);
+  }
+}
+
 void cluster_operator::change_users() {
   const auto before = cluster_.view()->users;
   auto users = *user_table::parse(before.text, "the users");
@@ -401,6 +438,9 @@ std::string cluster_operator::find_outdated_node() {
       if ((table && table->log_in(user, secret_of(user))) != exists &&
           !cluster_.damage.has_lost_commits)
         return name + " lacks the last change of the user " + user;
+    if (const auto& file = node->access.settings->file_to_apply;
+        file && cluster_.view()->find(node->id)->file_hash != hash_settings(**file))
+      return name + " has not applied its file";
     const auto own = *cluster_.machines.at(name).file.parse()->find_node(name);
     if (cluster_.view()->find(node->id)->weight != own.weight)
       return name + " has not announced its weight";
@@ -596,7 +636,9 @@ std::string cluster_operator::finish() {
       cluster_.machines.at(cluster_.members().front()).file.shared.contains("service.counter");
   for (auto& [name, host] : cluster_.machines) {
     const auto node = cluster_.world().node(name).context();
-    if (host.file.shared.contains("service.counter") == is_second &&
+    const bool is_refused = has_refused_file(cluster_, name);
+    if (is_refused) host.applies_settings = false;
+    if (host.file.shared.contains("service.counter") == is_second && !is_refused &&
         (!node || node->access.settings->current()->restart_keys.empty()))
       continue;
     set_version(host.file, is_second);

@@ -55,6 +55,7 @@ class cluster_operator {
   void replace();
   void pause_moves();
   void apply_settings();
+  void roll_out_file();
   void change_users();
   void back_up();
   void recover();

@@ -190,6 +190,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
   run_options options;
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
+  if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings;
   auto started =
       is_foreign ? listed : configure(*node, listed, node_language_of(application, options));
   const auto valid =
@@ -213,6 +214,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   std::erase_if(outside.fencing_tokens, [&](const auto& each) {
     return each.first.second == node->name && each.first.first > world_.now();
   });
+  prepare_changes(*node->access.settings, applications_[node->name] = application, options);
   node->access.settings->start_again = [this, &host, start = host.start_count()] {
     world_.after({}, [&host, start] {
       if (!host.running() || host.start_count() != start || host.stopping()) return;

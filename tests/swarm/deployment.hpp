@@ -29,6 +29,7 @@ struct machine {
   bool is_witness = false;
   bool is_lost = false;                     ///< True if the machine never starts again.
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
+  bool applies_settings = false;            ///< The option `--apply-settings`.
 
   /// docs/operate/deploy.md: with `auto_init`, an empty node that knows no other node is a new
   /// cluster.
@@ -169,6 +170,7 @@ class deployment {
   bool has_restless_clocks_;
   std::deque<cluster_config> versions_;
   std::vector<process> processes_;
+  std::map<std::string, app> applications_;           ///< By node, at its last start.
   std::map<std::string, std::uint64_t> boot_ids_;     ///< By node, at its last start.
   std::map<std::string, duration> unreadable_until_;  ///< By node: the end of its failing reads.
   duration wakes_at_{};

@@ -1,9 +1,11 @@
 #include "tests/swarm/probes.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "tests/swarm/workload.hpp"
 
 #include "tests/support/record_counter.capnp.h"
@@ -260,6 +262,11 @@ bool is_rightly_unready(deployment& cluster, const std::string& name, const unre
   // The probes cover only the services of the first version.
   if (found.service == "counter" && !serves_counter(cluster)) return true;
   auto& node = cluster.world().node(name);
+  // A node with `--apply-settings` waits until the cluster has accepted its file.
+  if (const auto context = node.context(); context && context->access.settings->file_to_apply)
+    if (const auto* own = context->view()->find(context->id);
+        own && own->file_hash != hash_settings(**context->access.settings->file_to_apply))
+      return true;
   // Such a node could not replace another voter, and cannot store the end of a move either.
   if (node.disk().hanging())
     return found.rule == readiness_rule::node_works || found.rule == readiness_rule::votes_current;

@@ -181,7 +181,7 @@ std::vector<route> work_routes() {
 
 admin_api::admin_api(node_ptr node, std::vector<service> services,
                      std::vector<service_config> service_configs, status_extension extension,
-                     settings_check check_settings, const std::vector<service>& each_node_actors)
+                     const std::vector<service>& each_node_actors)
     : node_(std::move(node)),
       services_(std::move(services)),
       service_configs_(std::move(service_configs)),
@@ -189,8 +189,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
       calls_(node_) {
   for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
   services_.insert(services_.end(), each_node_actors.begin(), each_node_actors.end());
-  for (const auto& part :
-       {client_routes(), status_routes(), cluster_routes(std::move(check_settings)), work_routes()})
+  for (const auto& part : {client_routes(), status_routes(), cluster_routes(), work_routes()})
     routes_.insert(routes_.end(), part.begin(), part.end());
 }
 
@@ -261,15 +260,15 @@ std::vector<route> admin_api::status_routes() const {
   return rows;
 }
 
-std::vector<route> admin_api::cluster_routes(settings_check check) const {
+std::vector<route> admin_api::cluster_routes() const {
   using capnp::Schema;
   constexpr auto operate = user_role::operate;
   constexpr query_parameter partition{"partition", query_parameter::kind::number, 0, UINT32_MAX};
   constexpr auto upgrade = boolean_parameter("new_tables");
   constexpr auto changes_access = route::own_audit | route::changes_rights;
   const auto text = Schema::from<message::SharedText>();
-  const auto apply = [check](const routed_request& call) { replace_settings(call, check, false); };
-  const auto dry_run = [check](const routed_request& call) { replace_settings(call, check, true); };
+  const auto apply = [](const routed_request& call) { replace_settings(call, false); };
+  const auto dry_run = [](const routed_request& call) { replace_settings(call, true); };
   const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
   // clang-format off
   return {

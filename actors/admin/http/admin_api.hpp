@@ -12,7 +12,6 @@
 
 #include "actors/admin/http/call_batcher.hpp"
 #include "actors/admin/http/dashboard_api.hpp"
-#include "actors/admin/http/settings_api.hpp"
 #include "actors/admin/status/node_status.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
@@ -32,7 +31,7 @@ class admin_api {
   /// `each_node_actors` can be called like services, but have no status.
   admin_api(node_ptr node, std::vector<service> services,
             std::vector<service_config> service_configs = {}, status_extension extension = {},
-            settings_check check_settings = {}, const std::vector<service>& each_node_actors = {});
+            const std::vector<service>& each_node_actors = {});
   admin_api(const admin_api&) = delete;
   admin_api& operator=(const admin_api&) = delete;
 
@@ -62,7 +61,7 @@ class admin_api {
   /// Returns the rows that describe the node and the cluster.
   std::vector<route> status_routes() const;
   /// Returns the rows that change the cluster.
-  std::vector<route> cluster_routes(settings_check check) const;
+  std::vector<route> cluster_routes() const;
 
   void send_health(const routed_request& call) const;
   void send_readiness(const routed_request& call) const;

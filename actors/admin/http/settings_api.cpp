@@ -2,7 +2,6 @@
 
 #include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/nodes_api.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -81,7 +80,7 @@ void replace_users(const routed_request& call) {
       /*awaits_nodes=*/true);
 }
 
-void replace_settings(const routed_request& call, const settings_check& check, bool only_checks) {
+void replace_settings(const routed_request& call, bool only_checks) {
   const std::string wanted = call.body<message::SharedText>().getText();
   const auto current = replaced_text(call, parse_shared_settings(wanted));
   if (!current) return;
@@ -89,9 +88,8 @@ void replace_settings(const routed_request& call, const settings_check& check, b
       "POST " + call.request.path + " " + describe_settings_change(current->text, wanted),
       call.reply);
   const versioned_text next{with_removed_services(wanted, current->text), current->version};
-  const auto view = call.node->view();
-  auto valid = metadata::check_shared(*view, next, {});
-  if (valid && check) valid = check(*view, next.text, call.is_true("new_tables"));
+  const auto valid =
+      call.node->access.settings->check(*call.node->view(), next, call.is_true("new_tables"));
   if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
   respond_with_command(

@@ -14,11 +14,6 @@ namespace understudy {
 inline constexpr std::string_view settings_path = "/api/v1/settings";
 inline constexpr std::string_view users_path = "/api/v1/users";
 
-/// Checks that the program could start on each node of the view with the given settings.
-/// `allows_new_tables` accepts tables that only the next version of the program knows.
-using settings_check =
-    std::function<status(const cluster_view&, const std::string& settings, bool allows_new_tables)>;
-
 /// Responds with this node's version of the settings or the users. Needs no majority.
 void send_shared_text(const routed_request& call);
 
@@ -27,6 +22,6 @@ void replace_users(const routed_request& call);
 
 /// Replaces the settings, and responds like respond_with_command(). With `only_checks`, responds
 /// with the same rejection or with status 200, but changes nothing.
-void replace_settings(const routed_request& call, const settings_check& check, bool only_checks);
+void replace_settings(const routed_request& call, bool only_checks);
 
 }  // namespace understudy

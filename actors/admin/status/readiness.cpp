@@ -167,7 +167,7 @@ std::optional<unreadiness> find_unreadiness(const node_context& node, const node
   if (node.departure->has_begun())
     return unreadiness{readiness_rule::node_works, "the node is about to stop"};
   for (const auto& each : node.notices->all(node.ports.clock->now()))
-    if (kind_of(each.code).makes_unready)
+    if (each.makes_unready)
       return unreadiness{readiness_rule::node_works, each.reason + "; " + each.next_step};
   if (auto found = find_unready_partition(view, services)) return found;
   if (awaits_metadata(view, node.timing))

@@ -3,6 +3,7 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "runtime/config/shared_settings.hpp"
 
 #include <algorithm>
 
@@ -33,8 +34,11 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
   base.users = {config.file_users};
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
-  for (auto& each : base.nodes)
+  base.file_hash = hash_settings(config.shared_settings);
+  for (auto& each : base.nodes) {
     if (const auto* settings = config.find_node(each.name)) each = configured_peer(*settings);
+    each.file_hash = base.file_hash;
+  }
   for (const auto& each : config.nodes)
     if (each.priority != raft::rules::default_priority)
       base.priorities[node_id_of(each.name)] = each.priority;

@@ -95,7 +95,8 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::DESCRIBE: return std::string{};
     case kind::JOIN: return join_node(state, command.getJoin(), context);
     case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
-    case kind::UPDATE_SHARED: return update_shared(state.view, command.getUpdateShared());
+    case kind::UPDATE_SHARED:
+      return update_shared(state.view, command.getUpdateShared(), context.sender);
     case kind::UPDATE_MISSING_GROUPS:
       return update_missing_groups(state.view, context.sender,
                                    read_names(command.getUpdateMissingGroups()));

@@ -222,6 +222,7 @@ result<std::string> join_node(cluster_metadata& state,
   node.membership = known != nullptr ? known->membership : node_membership::active;
   node.joined_at = state.view.version;
   node.directory_id = known != nullptr ? known->directory_id : 0;
+  node.file_hash = known != nullptr ? known->file_hash : 0;
   if (known != nullptr && known->name == node.name) {
     const auto attempt = state.join_attempts.find(node.id);
     const bool is_repeated = attempt != state.join_attempts.end() &&
@@ -273,6 +274,7 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   next.is_witness = known->is_witness;
   next.joined_at = known->joined_at;
   next.directory_id = known->directory_id;
+  next.file_hash = known->file_hash;
   next.certified_hosts = known->certified_hosts;
   if (next.is_witness) next.host.clear();
   // The sender's current key is the last one. Its earlier keys stay valid until its removal.

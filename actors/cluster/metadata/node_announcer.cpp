@@ -32,10 +32,18 @@ class node_announcer final : public node_actor {
   node_announcer(caf::actor_config& config, node_ptr context,
                  std::shared_ptr<const cluster_config> cluster)
       : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {
-    if (node().access.settings) local_ = *cluster_->find_node(node().name);
+    if (!node().access.settings) return;
+    local_ = *cluster_->find_node(node().name);
+    if (const auto& file = node().access.settings->file_to_apply; file && *file)
+      file_hash_ = hash_settings(**file);
   }
 
   const char* name() const override { return "node announcer"; }
+
+  void on_exit() override {
+    audit(file_action_, audit_record::outcome::unknown);
+    node_actor::on_exit();
+  }
 
  protected:
   caf::behavior make_behavior() override {
@@ -59,9 +67,12 @@ class node_announcer final : public node_actor {
     if (view->is_provisional || known == nullptr) return;
     // A node that a test has configured without a file has only its groups to announce.
     if (!node().access.settings) return add_groups(*view);
-    if (!std::exchange(has_compared_files_, true)) report_file_differences();
     announce_node(*view, *known);
     submit_repair(*view);
+    auto& settings = *node().access.settings;
+    if (settings.file_to_apply) apply_file(settings, *view, *known);
+    if (!settings.is_file_pending && !std::exchange(has_compared_files_, true))
+      report_file_differences();
     add_groups(*view);
     if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
@@ -119,6 +130,7 @@ class node_announcer final : public node_actor {
     own.file_keys = known.file_keys;
     own.joined_at = known.joined_at;
     own.directory_id = known.directory_id;
+    own.file_hash = known.file_hash;
     if (own.is_witness) own.host.clear();
     const bool has_moved =
         own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);
@@ -209,6 +221,64 @@ class node_announcer final : public node_actor {
         [](const status&) {});
   }
 
+  void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
+    const auto& file = *settings.file_to_apply;
+    if (!file) return refuse_file(file.error().text);
+    if (known.file_hash == file_hash_) return finish_file(settings);
+    settings.is_file_pending = true;
+    if (file_refused_in_ == view.version) return;
+    stay_unready(not_added("settings", "the metadata group has not committed them yet",
+                           "wait, or start a majority of the nodes"));
+    if (is_sending_) return;
+    versioned_text next{{}, view.settings.version};  // Without a text, only the hash is recorded.
+    file_action_.clear();
+    if (view.file_hash != file_hash_) {
+      next.text = with_removed_services(*file, view.settings.text);
+      file_action_ = "apply-settings " + describe_settings_change(view.settings.text, next.text);
+      const auto valid = settings.check(view, next, /*allows_new_tables=*/false);
+      if (!valid) return refuse_file(valid.error().text);
+    }
+    const auto fill = [&](message::ClusterCommand::Builder command) {
+      auto shared = command.initUpdateShared();
+      write_text(next, shared.initSettings());
+      shared.setFileHash(file_hash_);
+    };
+    send(fmt::format("file {}", view.version), fill, [this](const result<std::string>& reply) {
+      if (!reply && reply.error().code != errc::conflict) refuse_file(reply.error().text);
+    });
+  }
+
+  /// The next view may remove the cause, such as too few nodes for a new value of `replicas`.
+  void refuse_file(const std::string& reason) {
+    file_refused_in_ = node().view()->version;
+    const auto problem =
+        not_added("settings", reason, "correct the file, and restart " + node().name);
+    stay_unready(problem);
+    if (std::exchange(file_refusal_, reason) == reason) return;
+    node().ports.log->write(severity::event, problem.reason + "; " + problem.next_step);
+    audit(std::exchange(file_action_, {}), audit_record::outcome::failed);
+  }
+
+  /// The node has not been ready since its start, so a rollout has not stopped another node yet.
+  void finish_file(node_settings& settings) {
+    if (!std::exchange(settings.is_file_pending, false)) return;
+    audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
+    const auto keys = join_names(settings.current()->restart_keys);
+    if (keys.empty()) return node().notices->replace("file", {});
+    stay_unready({finding_code::restart_needed, {node().name}, {keys, ""}});
+    report("starts again for the changed setting " + keys);
+    settings.start_again();
+  }
+
+  finding not_added(const char* what, const std::string& reason, const std::string& advice) const {
+    return {finding_code::services_not_added, {node().name}, {reason, what, advice}};
+  }
+
+  void stay_unready(finding cause) const {
+    cause.makes_unready = true;
+    node().notices->replace("file", {std::move(cause)});
+  }
+
   void add_groups(const cluster_view& view) {
     if (node().access.settings && node().access.settings->current()->needs_new_start) return;
     if (groups_checked_in_ == view.version) return;
@@ -235,7 +305,8 @@ class node_announcer final : public node_actor {
     };
     send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
       if (reply || reply.error().code == errc::conflict) return;
-      const finding problem{finding_code::services_not_added, {node().name}, {reply.error().text}};
+      const auto problem =
+          not_added("services", reply.error().text, "the services then start by themselves");
       node().ports.log->write(severity::event, problem.reason);
       node().notices->replace(name(), {problem});
     });
@@ -305,6 +376,10 @@ class node_announcer final : public node_actor {
   std::string users_repair_action_;  ///< See audit_repair().
   std::string settings_repair_action_;
   bool has_finished_repair_ = false;
+  std::uint64_t file_hash_ = 0;        ///< The hash of the file to apply.
+  std::string file_action_;            ///< The change that the audit trail still lacks.
+  std::string file_refusal_;           ///< The last reason in the log.
+  std::uint64_t file_refused_in_ = 0;  ///< The version of the view at that time.
   bool is_sending_ = false;
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
   cluster_view wanted_;                         ///< The initial placements of the node's groups.

@@ -55,6 +55,8 @@ struct app {
   /// function reports invalid input by throwing `config_error`. See
   /// `<understudy/config_reader.hpp>`. Only the first app of an `app_factory` gets this call, and
   /// each node runs a later one, so store the values outside the factory, as apps/kv/main.cpp does.
+  /// The function may run several times before a node starts. Only the last call has the tables
+  /// that are in effect, so set all values in each call.
   std::function<void(const toml_reader&, const cluster_config&)> read_config = {};
   /// Observes the committed changes of the replicas on each node. See
   /// `<understudy/commit_hook.hpp>`.

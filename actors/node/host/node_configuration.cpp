@@ -1,8 +1,10 @@
 #include "actors/node/host/node_configuration.hpp"
 
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/users/user_table.hpp"
@@ -111,9 +113,21 @@ status check_program_settings(const app& application, const cluster_view& view,
   const auto config = check_nodes_could_start(view, settings, uses_tls, language);
   if (!config) return config.error();
   validate_entities(application, *config);
-  return done{};
+  return validate_build(*config);
 } catch (const std::exception& e) {
   return failure{errc::invalid_config, e.what()};
+}
+
+void prepare_changes(node_settings& settings, const app& application, const run_options& options) {
+  settings.file_to_apply = options.file_to_apply;
+  settings.check = [&application, uses_tls = settings.started().uses_tls()](
+                       const cluster_view& view, const versioned_text& next,
+                       bool allows_new_tables) {
+    auto valid = metadata::check_shared(view, next, {});
+    if (valid && !allows_new_tables)
+      valid = check_added_tables(view.settings.text, next.text, config_language_of(application));
+    return valid ? check_program_settings(application, view, next.text, uses_tls) : valid;
+  };
 }
 
 config_schema node_language_of(const app& application, const run_options& options) {
@@ -123,6 +137,7 @@ config_schema node_language_of(const app& application, const run_options& option
     const auto checked = check_schemas(catalog, own, accepted);
     return checked ? status{done{}} : checked.error();
   };
+  language.falls_back_to_file = options.file_to_apply.has_value();
   return language;
 }
 

@@ -10,6 +10,7 @@
 #include "actors/node/host/run_options.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/received_config.hpp"
 
 namespace understudy {
@@ -23,6 +24,9 @@ config_schema node_language_of(const app& application, const run_options& option
 /// app::read_config, which may change the state of the running program.
 status check_program_settings(const app& application, const cluster_view& view,
                               const std::string& settings, bool uses_tls);
+
+/// Gives `settings` the file to apply, and the check of a change, which refers to `application`.
+void prepare_changes(node_settings& settings, const app& application, const run_options& options);
 
 /// Returns the configuration for the `local` nodes of `file`. With `asks_peers`, a single local
 /// node first asks the other nodes for the newest view, for about 3 s at most.

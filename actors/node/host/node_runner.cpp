@@ -11,7 +11,6 @@
 #include "actors/node/vip_setup.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/node_validator.hpp"
-#include "runtime/config/shared_settings.hpp"
 #include "runtime/core/net/socket.hpp"
 #include "runtime/live/cores.hpp"
 #include "runtime/live/live_node.hpp"
@@ -59,6 +58,8 @@ class app_assembly final : public node_assembly {
   status prepare(const node_ptr& node) override {
     if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
     if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
+    if (const auto& settings = node->access.settings)
+      prepare_changes(*settings, application_, options_);
     for (const auto& service : config_.services) {
       if (!service.addresses) continue;
       auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
@@ -79,18 +80,9 @@ class app_assembly final : public node_assembly {
   }
 
   std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
-    const auto check_settings = [this](const cluster_view& view, const std::string& settings,
-                                       bool allows_new_tables) {
-      if (!allows_new_tables)
-        if (auto known =
-                check_added_tables(view.settings.text, settings, config_language_of(application_));
-            !known)
-          return known;
-      return check_program_settings(application_, view, settings, config_.uses_tls());
-    };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
                                            config_.services, status_extension_of(application_),
-                                           check_settings, each_node_services(application_));
+                                           each_node_services(application_));
     api->add_page(
         std::string{openapi_path},
         {200, openapi_document(application_.name, application_.version,

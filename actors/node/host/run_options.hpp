@@ -2,6 +2,8 @@
 /// The options with which a process runs its nodes, and the codes with which the run ends. This
 /// header does not include CAF, so that the parser of the command line stays cheap to compile.
 
+#include <understudy/error.hpp>
+
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstddef>
@@ -43,6 +45,8 @@ struct run_options {
   unsigned stop_wait_seconds = 0;           ///< See node_owner::stop_wait().
   std::string accepted_schema_change = {};  ///< See cluster_config::accepted_schema_change.
   std::optional<embedding_options> embedding = {};
+  /// With `--apply-settings`: the shared settings of the file, or the reason why it is invalid.
+  std::optional<result<std::string>> file_to_apply = {};
 };
 
 }  // namespace understudy

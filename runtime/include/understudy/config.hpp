@@ -279,6 +279,9 @@ struct config_schema {
   /// Reads the application's own tables from the root table, after the standard tables have been
   /// read. Throws config_error for an invalid value. May be null.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};
+  /// True if the node takes `tables` from its own file when `read_tables` refuses those of the
+  /// cluster. A new version of the program could otherwise never start, and apply its file.
+  bool falls_back_to_file = false;
 };
 
 /// Reads and validates the configuration file at the path `file`.

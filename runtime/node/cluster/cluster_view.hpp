@@ -65,6 +65,8 @@ struct peer {
   std::map<std::string, std::string> frontends = {};
   /// The id of the node's newest data directory (former_member_mark.hpp), or 0 if none is known.
   std::uint64_t directory_id = 0;
+  /// The last file that the node has applied or founded the cluster with (hash_settings()), or 0.
+  std::uint64_t file_hash = 0;
 
   friend bool operator==(const peer&, const peer&) = default;
 };
@@ -229,6 +231,8 @@ struct cluster_view {
   /// The layouts in which the program's versions store data, as written by encode_catalog()
   /// (schema_catalog.hpp). May be empty.
   shared_bytes schemas = {};
+  /// The newest of the nodes' `file_hash`, or 0. The command `settings apply` does not change it.
+  std::uint64_t file_hash = 0;
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;

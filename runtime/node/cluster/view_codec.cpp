@@ -95,7 +95,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .revoked_keys = read_names(from.getRevokedKeys()),
                     .authority_id = from.getAuthorityId(),
                     .are_moves_paused = from.getAreMovesPaused(),
-                    .schemas = shared_bytes{view_string(from.getSchemas())}};
+                    .schemas = shared_bytes{view_string(from.getSchemas())},
+                    .file_hash = from.getFileHash()};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
@@ -147,6 +148,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   write_names(node.certified_hosts, to.initCertifiedHosts(list_size(node.certified_hosts)));
   to.setJoinedAt(node.joined_at);
   to.setDirectoryId(node.directory_id);
+  to.setFileHash(node.file_hash);
   auto frontends = to.initFrontends(static_cast<unsigned>(node.frontends.size()));
   for (unsigned i = 0; const auto& [key, address] : node.frontends) {
     frontends[i].setKey(key);
@@ -175,7 +177,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .certified_hosts = read_names(from.getCertifiedHosts()),
           .joined_at = from.getJoinedAt(),
           .frontends = std::move(frontends),
-          .directory_id = from.getDirectoryId()};
+          .directory_id = from.getDirectoryId(),
+          .file_hash = from.getFileHash()};
 }
 
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {
@@ -258,6 +261,7 @@ std::string encode_view(const cluster_view& view) {
   to.setAuthorityId(view.authority_id);
   to.setAreMovesPaused(view.are_moves_paused);
   to.setSchemas(view_data(view.schemas.get()));
+  to.setFileHash(view.file_hash);
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());

@@ -82,7 +82,8 @@ finding::finding(finding_code kind, std::vector<std::string> names, std::vector<
       values(std::move(texts)),
       level(kind_of(kind).level),
       reason(fill_in(kind_of(kind).sentence, *this)),
-      next_step(fill_in(kind_of(kind).advice, *this)) {}
+      next_step(fill_in(kind_of(kind).advice, *this)),
+      makes_unready(kind_of(kind).makes_unready) {}
 
 std::vector<finding> rank_and_merge(std::vector<finding> found) {
   std::ranges::stable_sort(found, {}, &finding::code);

@@ -56,6 +56,7 @@ struct finding {
   health_level level;
   std::string reason;
   std::string next_step;
+  bool makes_unready;  ///< See finding_kind. The source of a notice may set it for any code.
 };
 
 /// Sorts `found` by rank, and merges the findings that differ only in their nodes.

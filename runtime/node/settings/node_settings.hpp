@@ -18,6 +18,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 namespace understudy {
 
@@ -53,6 +54,10 @@ class node_settings {
 
   /// Makes the process start again. Set before any actor starts. May be null.
   std::function<void()> start_again;
+  /// Checks a change against the view and the program. Set before any actor starts.
+  std::function<status(const cluster_view&, const versioned_text&, bool allows_new_tables)> check;
+  std::optional<result<std::string>> file_to_apply;  ///< See run_options::file_to_apply.
+  bool is_file_pending = false;  ///< True while the view has another hash for the node's file.
 
  private:
   void adopt_settings(snapshot& next);

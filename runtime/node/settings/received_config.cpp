@@ -87,7 +87,11 @@ result<own_settings> complete_from_file(own_settings own, const std::string& fil
     if (const auto cluster = from.table("cluster"); cluster && own.cluster.empty())
       own.cluster = cluster->string_or("name", "");
     own.file = file;
-    own.file_settings = shared_settings_of(from);
+    try {
+      own.file_settings = shared_settings_of(from);
+    } catch (const config_error&) {
+      // An unset variable makes the file invalid, which does not keep a member from starting.
+    }
     for (const auto& node : from.elements_of("node")) {
       if (node.string("name") != own.name) continue;
       for (const auto& key : node.keys())
@@ -142,7 +146,12 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
   } catch (const toml::parse_error&) {
     return failure{errc::corrupted, received_file + " are not valid TOML"};
   } catch (const config_error& error) {
-    return without_position(error);
+    if (!schema.falls_back_to_file) return without_position(error);
+    auto strict = schema;
+    strict.falls_back_to_file = false;
+    auto next = view;
+    next.settings.text = with_tables_of(view.settings.text, own.file_settings, schema.tables);
+    return received_config(next, own, strict);
   }
 }
 

@@ -5,6 +5,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "messages/text.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/core/config/toml_reader.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/links/peer_directory.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -479,6 +480,22 @@ TEST_F(ReceivedConfig, TakesOnlyAnUnknownServiceFromTheNodesFile) {
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->find_service("kv")->partitions, 4u);
   EXPECT_EQ(config->find_service("shop")->partitions, 2u);
+}
+
+TEST_F(ReceivedConfig, FallsBackToTheProgramsTablesInAFileThatTheNodeApplies) {
+  auto with_file = own;
+  with_file.file_settings = "[timing]\nphi_threshold = 3\n[shop]\nlimit = 2\n";
+  config_schema program{.services = {"kv"}, .frontend_keys = {}, .tables = {"shop"}};
+  program.read_tables = [](const toml_reader& file, auto&) {
+    file.table("shop")->allow_only({"limit"});
+  };
+  view.settings.text += "[shop]\nkey_of_another_version = 1\n";
+  EXPECT_FALSE(received_config(view, with_file, program));
+  program.falls_back_to_file = true;
+  auto config = received_config(view, with_file, program);
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_THAT(config->shared_settings, HasSubstr("limit = 2"));
+  EXPECT_EQ(config->timing.phi_threshold, 7.5);
 }
 
 TEST_F(ReceivedConfig, IgnoresTheRemovedKeyExistingOnlyInStoredSettings) {

@@ -19,5 +19,14 @@ TEST(SharedSettings, DoNotDifferInTheCommandsOfChecks) {
               testing::ElementsAre("check.rise"));
 }
 
+// With another hash for the same file, an upgrade would undo a `settings apply`.
+TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
+  const std::string rest = "[timing]\nphi_threshold = 7.5\n[[backend]]\nport = 1\nname = 'a'\n";
+  const auto hash = hash_settings("[cluster]\nname = 'x'\nusers = 'here'\n" + rest);
+  EXPECT_EQ(hash, 16'959'076'288'414'622'270u);
+  EXPECT_EQ(hash_settings(rest + "[cluster] # Note\nusers = 'there'\nname=\"x\"\n[log]"), hash);
+  EXPECT_NE(hash_settings("[cluster]\nname = 'x'\n" + rest), hash);
+}
+
 }  // namespace
 }  // namespace understudy

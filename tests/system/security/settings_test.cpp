@@ -145,6 +145,34 @@ TEST_F(SharedSettings, ChangeAccessRulesAndReplicasWithoutARestart) {
   EXPECT_THAT(refused.output, HasSubstr("partitions = 1, which cannot change"));
 }
 
+TEST_F(SharedSettings, FollowAChangedFileWithApplySettings) {
+  const auto restart = [this](const std::string& node) {
+    stop(node);
+    cluster.start(node);
+  };
+  cluster.add_run_option("--apply-settings");
+  add_to_file("[link]\nmax_inflight = 10000001");
+  restart("c");
+  EXPECT_TRUE(cluster.logs("c starts again for the changed setting link.max_inflight", "c"));
+  EXPECT_THAT(cluster.output("c"), HasSubstr("result=ok action=apply-settings link.max_inflight"));
+  EXPECT_TRUE(prints("status", ": a and b need a restart"));
+
+  // Neither a mistake that only the program finds nor an unset variable ends the node.
+  for (const std::string mistake : {"[kv]\nmisspelled = 1", "[tracing]\nendpoint = '${UNSET}'"}) {
+    edit("[link]", mistake + "\n[link]");
+    restart("c");
+    EXPECT_TRUE(eventually([&] {
+      const auto response = cluster.https("GET /readyz", cluster.bearer("reader"), "", "c");
+      return response.starts_with("503") && response.find("its new settings to the cluster: " +
+                                                          cluster.config_file()) != response.npos;
+    }));
+    edit(mistake, "");
+    EXPECT_TRUE(prints("status --json", "services_not_added"));
+  }
+  restart("c");
+  EXPECT_TRUE(cluster.is_ready("c"));
+}
+
 TEST_F(SharedSettings, OverruleTheOldFileOfANodeWithAnEmptyDisk) {
   ASSERT_EQ(cluster.redis("writer")->run("SET k 1"), "+OK");
   cluster.users("remove reader");

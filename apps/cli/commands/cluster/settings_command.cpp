@@ -107,7 +107,6 @@ result<text_store> offline_store(const app& application, const std::string& dire
 }
 
 int run_settings_command(const settings_options& options, const cluster_config& file,
-
                          const text_store& store) {
   const auto current = store.load();
   if (!current) return report_failure(current.error().text);

@@ -33,7 +33,6 @@ result<text_store> offline_store(const app& application, const std::string& dire
 /// Prints the settings in `store`, or replaces them with the shared settings of `file`. Returns the
 /// exit code.
 int run_settings_command(const settings_options& options, const cluster_config& file,
-
                          const text_store& store);
 
 }  // namespace understudy

@@ -1,9 +1,14 @@
 # The defaults run kv. docs/operate/deploy.md shows the values for another program.
 
+# The name of the cluster and of its objects. Empty selects the name of the release.
+fullnameOverride: ""
+
 image:
   # Name your registry. Without a registry, a node would pull whatever image has this name on Docker Hub.
   repository: localhost/understudy
   tag: "0.1.0"
+  # Pins the image, as in "sha256:...".
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -13,11 +18,15 @@ extraArgs: []
 
 # The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/operate/deploy.md).
 replicas: 3
-# The number of pods that start the cluster. The other pods join. The number cannot change after the installation.
+# The number of pods that start the cluster. The other pods join, so leave this number as it is when you add nodes.
 founders: 3
 
 init:
-  # With true, the installation runs the command `init` in a Job. With false, the pods wait until you run it, or use their old volumes.
+  # With true, a Job runs the command `init`. Set false once the cluster exists, so that pods without their volumes wait.
+  enabled: true
+
+memberCheck:
+  # With true, a hook refuses an upgrade or a rollback that would leave a member of the cluster without a pod.
   enabled: true
 
 # Further keys of [cluster].
@@ -34,10 +43,12 @@ ports:
   nodes: 7101
   # The HTTP API, the probes and the metrics.
   http: 8101
-# The program's other client ports. Each name is a key of [[node]].
+# The program's other client ports. Each name is a key of [[node]], such as the key of an `on_each_connection`.
 frontends:
   - name: redis
     port: 6379
+# With true, the pods listen on IPv6 as well as on IPv4.
+ipv6: false
 
 tls:
   # With true, each pod needs a Secret POD-tls with ca.crt, tls.crt and tls.key.
@@ -49,7 +60,7 @@ tls:
 users:
   # A Secret with the key users.toml: the users of a new cluster. With TLS, set either this value or cluster.anonymous.
   secretName: ""
-  # A Secret with the key `secret`: the secret of a user with the role operate. It creates the cluster, and applies the settings.
+  # A Secret with the key `secret`: the secret of a user with the role operate. It creates the cluster, and lists the members.
   operatorSecretName: ""
 
 service:
@@ -76,13 +87,15 @@ resources:
   limits:
     memory: 1Gi
 
-# For the pods that create the cluster, and that apply the settings before an upgrade.
-hookResources:
+# For the Jobs that create the cluster and check its members.
+jobResources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}
 
 # The time that a node may take to load its records, before Kubernetes restarts the node.
 startupSeconds: 1800
+# The longest time for which a stopping node waits until the others can do without it.
+stopWaitSeconds: 300
 
 podSecurityContext:
   runAsNonRoot: true
@@ -98,8 +111,15 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# Environment variables, which the configuration can use as ${NAME}.
+# Environment variables of the nodes, which the configuration can use as ${NAME}.
 env: []
+# Further volumes of the nodes, such as a Secret of your program, and their mounts.
+extraVolumes: []
+extraVolumeMounts: []
+# An existing service account. Empty runs the nodes without a token.
+serviceAccountName: ""
+priorityClassName: ""
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

@@ -1,3 +1,12 @@
+{{/* The name of the cluster, with which the names of all objects begin. */}}
+{{- define "understudy.name" -}}
+{{ .Values.fullnameOverride | default .Release.Name }}
+{{- end }}
+
+{{- define "understudy.image" -}}
+"{{ .Values.image.repository }}:{{ .Values.image.tag }}{{ with .Values.image.digest }}@{{ . }}{{ end }}"
+{{- end }}
+
 {{/* The labels that select the pods of this release. */}}
 {{- define "understudy.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
@@ -12,8 +21,8 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{/* The names under which clients reach the client Service, as a JSON array. */}}
 {{- define "understudy.hosts" -}}
-{{- $name := printf "%s.%s" .Release.Name .Release.Namespace -}}
-{{- $names := list .Release.Name $name (printf "%s.svc" $name) (printf "%s.svc.%s" $name .Values.clusterDomain) -}}
+{{- $name := printf "%s.%s" (include "understudy.name" .) .Release.Namespace -}}
+{{- $names := list (include "understudy.name" .) $name (printf "%s.svc" $name) (printf "%s.svc.%s" $name .Values.clusterDomain) -}}
 {{ concat $names .Values.service.hosts | toJson }}
 {{- end }}
 
@@ -24,16 +33,17 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 {{- end }}
 
-{{/* The address of a pod for the other nodes. Takes the list (root context, ordinal). */}}
-{{- define "understudy.address" -}}
-{{- $ordinal := last . }}
-{{- with first . }}{{ .Release.Name }}-{{ $ordinal }}.{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.ports.nodes }}{{ end }}
+{{/* The DNS name of a pod. Takes the list (root context, ordinal). */}}
+{{- define "understudy.podHost" -}}
+{{- $root := first . }}
+{{- $name := include "understudy.name" $root -}}
+{{ $name }}-{{ last . }}.{{ $name }}-nodes.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
 {{- end }}
 
 {{/* The configuration file of the founders. The file does not depend on the value `replicas`. */}}
 {{- define "understudy.config" -}}
 [cluster]
-name = {{ .Release.Name | quote }}
+name = "{{ include "understudy.name" . }}"
 http_hosts = {{ include "understudy.hosts" . }}
 {{- if not .Values.tls.enabled }}
 insecure = true
@@ -52,15 +62,16 @@ users = "/etc/understudy/users/users.toml"
 {{/* The table of one node, which has the name of its pod. Takes the list (root context, ordinal). */}}
 {{- define "understudy.node" -}}
 {{- $root := first . }}
-{{- $pod := printf "%s-%d" $root.Release.Name (last .) }}
+{{- $pod := printf "%s-%d" (include "understudy.name" $root) (last .) }}
+{{- $any := ternary "[::]" "0.0.0.0" $root.Values.ipv6 }}
 
 [[node]]
 name = "{{ $pod }}"
-address = "{{ include "understudy.address" . }}"
-listen = "0.0.0.0:{{ $root.Values.ports.nodes }}"
-admin = "0.0.0.0:{{ $root.Values.ports.http }}"
+address = "{{ include "understudy.podHost" . }}:{{ $root.Values.ports.nodes }}"
+listen = "{{ $any }}:{{ $root.Values.ports.nodes }}"
+admin = "{{ $any }}:{{ $root.Values.ports.http }}"
 {{- range $root.Values.frontends }}
-{{ .name }} = "0.0.0.0:{{ .port }}"
+{{ .name }} = "{{ $any }}:{{ .port }}"
 {{- end }}
 data = "/var/lib/understudy/data"
 {{- if $root.Values.tls.enabled }}
@@ -73,7 +84,7 @@ tls = "/etc/understudy/tls/{{ $pod }}"
 {{- define "understudy.start" -}}
 {{- $seeds := list }}
 {{- range until (int .Values.founders) }}
-{{- $seeds = append $seeds (include "understudy.address" (list $ .)) }}
+{{- $seeds = append $seeds (printf "%s:%d" (include "understudy.podHost" (list $ .)) (int $.Values.ports.nodes)) }}
 {{- end -}}
 if [ "${POD_NAME##*-}" -ge {{ int .Values.founders }} ]; then
   set -- --config /etc/understudy/config/all-nodes.toml "$@"
@@ -81,78 +92,82 @@ if [ "${POD_NAME##*-}" -ge {{ int .Values.founders }} ]; then
   [ -e /var/lib/understudy/data/cluster-view ] ||
     set -- --join {{ join "," $seeds }} --replace --join-timeout 300 "$@"
 fi
-exec "$0" run --node "$POD_NAME" "$@"
+exec "$0" run --node "$POD_NAME" --apply-settings --stop-wait {{ int .Values.stopWaitSeconds }} "$@"
 {{- end }}
 
-{{/* The spec of a pod that runs a command as the operator. Takes the list (root context, container name, shell script).
-The script finds the program in $0, and the configuration in $SETTINGS. */}}
+{{/* The pod template of a Job that runs commands as the operator. Takes the list (root context, component, Bash script).
+The script finds the program in $0. */}}
 {{- define "understudy.command" -}}
 {{- $root := first . }}
-{{- $name := index . 1 }}
+{{- $component := index . 1 }}
 {{- $script := last . }}
+{{- /* The check is a hook, which may run before any Secret exists. */}}
+{{- $optional := eq $component "check" }}
 {{- with $root -}}
-restartPolicy: Never
-automountServiceAccountToken: false
-enableServiceLinks: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" }}
-{{- with get $root.Values $key }}
-{{ $key }}: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- end }}
-containers:
-  - name: {{ $name }}
-    image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
-    imagePullPolicy: {{ .Values.image.pullPolicy }}
-    command: [sh, -c, {{ $script | quote }}]
-    args: [{{ .Values.program | quote }}]
-    env:
-      - name: SETTINGS
-        value: | {{- include "understudy.config" . | nindent 10 }}
-      {{- if .Values.tls.enabled }}
-      - {name: UNDERSTUDY_TLS, value: /etc/understudy/tls}
-      {{- end }}
-      {{- if .Values.users.operatorSecretName }}
-      - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/operator/secret}
-      {{- end }}
-      {{- with .Values.env }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
-    resources: {{- toYaml .Values.hookResources | nindent 6 }}
-    securityContext: {{- toYaml .Values.securityContext | nindent 6 }}
-    volumeMounts:
-      {{- if .Values.tls.enabled }}
-      - {name: tls, mountPath: /etc/understudy/tls, readOnly: true}
-      {{- end }}
-      {{- if .Values.users.operatorSecretName }}
-      - {name: operator, mountPath: /etc/understudy/operator, readOnly: true}
-      {{- end }}
-volumes:
-  {{- if .Values.tls.enabled }}
-  - name: tls
-    secret:
-      secretName: {{ .Release.Name }}-0-tls
-      items: [{key: ca.crt, path: ca.crt}]
+metadata:
+  # Without the name label of the nodes, so that no Service selects this pod.
+  labels:
+    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+    app.kubernetes.io/component: {{ $component }}
+spec:
+  restartPolicy: Never
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  securityContext: {{- toYaml .Values.podSecurityContext | nindent 4 }}
+  {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- with get $root.Values $key }}
+  {{ $key }}: {{- toYaml . | nindent 4 }}
   {{- end }}
-  {{- with .Values.users.operatorSecretName }}
-  - name: operator
-    secret:
-      secretName: {{ . }}
-      defaultMode: 0440
   {{- end }}
+  containers:
+    - name: {{ $component }}
+      image: {{ include "understudy.image" . }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      command:
+        - bash
+        - -c
+        - | {{- nindent 10 $script }}
+      args: [{{ .Values.program | quote }}]
+      env:
+        {{- if .Values.tls.enabled }}
+        - {name: UNDERSTUDY_TLS, value: /etc/understudy}
+        {{- end }}
+        {{- if .Values.users.operatorSecretName }}
+        - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
+        {{- end }}
+      resources: {{- toYaml .Values.jobResources | nindent 8 }}
+      securityContext: {{- toYaml .Values.securityContext | nindent 8 }}
+      volumeMounts:
+        - {name: credentials, mountPath: /etc/understudy, readOnly: true}
+  volumes:
+    - name: credentials
+      projected:
+        defaultMode: 0440
+        sources:
+          {{- if .Values.tls.enabled }}
+          - secret: {name: {{ include "understudy.name" . }}-0-tls, optional: {{ $optional }}, items: [{key: ca.crt, path: ca.crt}]}
+          {{- end }}
+          {{- with .Values.users.operatorSecretName }}
+          - secret: {name: {{ . }}, optional: {{ $optional }}, items: [{key: secret, path: secret}]}
+          {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The name of a Job. A Job is immutable, so another template gets another name. Takes the list (root context, component, template). */}}
+{{- define "understudy.jobName" -}}
+{{ include "understudy.name" (first .) | trunc 48 }}-{{ index . 1 }}-{{ last . | sha256sum | trunc 8 }}
 {{- end }}
 
 {{/* Rejects values with which the nodes would not start, or would endanger the data. */}}
 {{- define "understudy.validate" -}}
-{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" .Release.Name) }}
-{{- fail "the release name is also the name of the cluster and of a Service: use at most 52 characters from a-z, 0-9 and -, and begin with a letter" }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" (include "understudy.name" .)) }}
+{{- fail "the release name, or fullnameOverride, is also the name of the cluster and of a Service: use at most 52 characters from a-z, 0-9 and -, and begin with a letter" }}
 {{- end }}
 {{- if and .Values.tls.enabled (not .Values.users.secretName) (not .Values.cluster.anonymous) }}
 {{- fail "no client could log in: set users.secretName, or give anonymous clients a role with cluster.anonymous" }}
 {{- end }}
-{{- if and .Values.users.secretName (not .Values.users.operatorSecretName) (ne (toString .Values.cluster.anonymous) "operate") }}
-{{- fail "an upgrade could not apply the settings: set users.operatorSecretName" }}
+{{- with (include "understudy.config" . | fromToml).Error }}
+{{- fail (printf "the configuration is not valid TOML, so no node could start: %s" .) }}
 {{- end }}
 {{- if lt (int .Values.replicas) (int .Values.founders) }}
 {{- fail (printf "replicas cannot be less than founders (%v): for a new release, set founders to the value of replicas" .Values.founders) }}
@@ -160,21 +175,12 @@ volumes:
 {{- if and .Values.tls.enabled (gt (int .Values.replicas) (int .Values.tls.replicasMax)) }}
 {{- fail "replicas cannot be greater than tls.replicasMax: first raise only tls.replicasMax, which restarts the pods" }}
 {{- end }}
-{{- if and .Release.IsInstall .Values.init.enabled (not .Values.users.secretName) .Values.cluster.anonymous (ne (toString .Values.cluster.anonymous) "operate") }}
+{{- $anonymous := .Values.cluster.anonymous | default (ternary "none" "operate" (not (empty .Values.users.secretName))) }}
+{{- $hasOperator := or (and .Values.users.secretName .Values.users.operatorSecretName) (eq $anonymous "operate") }}
+{{- if and .Values.init.enabled (not $hasOperator) }}
 {{- fail "nobody could create the cluster: set users.secretName and users.operatorSecretName, or cluster.anonymous=operate" }}
 {{- end }}
-{{- with lookup "v1" "ConfigMap" .Release.Namespace .Release.Name }}
-{{- $founders := dig "data" "founders" (toString $.Values.founders) . }}
-{{- if ne $founders (toString $.Values.founders) }}
-{{- fail (printf "founders cannot change from %s to %v: to add nodes, raise only replicas" $founders $.Values.founders) }}
-{{- end }}
-{{- range untilStep (int $.Values.replicas) (int (dig "data" "replicas" 0 .)) 1 }}
-{{- $pod := printf "%s-%d" $.Release.Name . }}
-{{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) }}
-{{- if and (eq .type "Ready") (eq .status "True") }}
-{{- fail (printf "%s is still a member of the cluster: run `%s nodes remove %s`, and wait until the pod is not ready" $pod $.Values.program $pod) }}
-{{- end }}
-{{- end }}
-{{- end }}
+{{- if and .Values.memberCheck.enabled (not $hasOperator) (eq $anonymous "none") }}
+{{- fail "an upgrade could not check the members: set users.operatorSecretName, or memberCheck.enabled=false" }}
 {{- end }}
 {{- end }}

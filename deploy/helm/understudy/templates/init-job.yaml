@@ -1,14 +1,18 @@
-{{- if and .Release.IsInstall .Values.init.enabled }}
-# Creates the cluster, at the installation only. The Job reaches the pods through the headless Service, because no pod is ready yet.
+{{- define "understudy.init" -}}
+trap "exit 1" TERM
+until "$0" init --admin {{ include "understudy.podHost" (list . 0) }}:{{ .Values.ports.http }}; do sleep 2; done
+{{- end }}
+
+{{- if .Values.init.enabled }}
+{{- $template := include "understudy.command" (list . "init" (include "understudy.init" .)) }}
+# Creates the cluster, unless it exists. The Job reaches a pod through the headless Service, because no pod is ready yet.
 # A post-install hook would deadlock: `helm install` would wait for pods that still lack their certificates, and `--wait` would
 # run the hook only after the pods are ready. `auto_init` would create an empty cluster whenever all volumes are missing.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ .Release.Name }}-init
+  name: {{ include "understudy.jobName" (list . "init" $template) }}
   labels: {{- include "understudy.labels" . | nindent 4 }}
 spec:
-  template:
-    # Without the labels of the nodes, so that no Service selects this pod.
-    spec: {{- include "understudy.command" (list . "init" `trap "exit 1" TERM; until printf %s "$SETTINGS" | "$0" init --config /dev/stdin; do sleep 2; done`) | nindent 6 }}
+  template: {{- nindent 4 $template }}
 {{- end }}

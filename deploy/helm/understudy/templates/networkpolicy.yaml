@@ -3,7 +3,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "understudy.name" . }}
   labels: {{- include "understudy.labels" . | nindent 4 }}
 spec:
   podSelector:

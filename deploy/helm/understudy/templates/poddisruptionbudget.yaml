@@ -2,7 +2,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "understudy.name" . }}
   labels: {{- include "understudy.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1

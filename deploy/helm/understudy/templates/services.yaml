@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ include "understudy.name" . }}-nodes
   labels: {{- include "understudy.labels" . | nindent 4 }}
 spec:
   clusterIP: None
@@ -17,7 +17,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "understudy.name" . }}
   labels: {{- include "understudy.labels" . | nindent 4 }}
   {{- with .Values.service.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
@@ -28,5 +28,5 @@ spec:
   ports:
     - {name: http, port: {{ .Values.ports.http }}}
     {{- range .Values.frontends }}
-    - {name: {{ .name }}, port: {{ .port }}}
+    - {name: {{ replace "_" "-" .name }}, port: {{ .port }}}
     {{- end }}

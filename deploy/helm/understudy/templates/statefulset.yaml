@@ -2,11 +2,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "understudy.name" . }}
   labels: {{- include "understudy.labels" . | nindent 4 }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ include "understudy.name" . }}-nodes
   # A node is not ready without its peers, so OrderedReady would wait for the first pod forever.
   podManagementPolicy: Parallel
   updateStrategy:
@@ -15,19 +15,22 @@ spec:
     matchLabels: {{- include "understudy.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "understudy.selector" . | nindent 8 }}
+      labels: {{- merge (include "understudy.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        # Most settings take effect at a start, so a change restarts the pods, after settings-hook.yaml has applied it.
+        # A changed file restarts the pods, and the first of them commits its settings.
         checksum/config: {{ include "understudy.config" . | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- if not .Values.serviceAccountName }}
       automountServiceAccountToken: false
+      {{- end }}
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
+      # The node waits for the others, and then needs some seconds to stop.
+      terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 30 }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "affinity" }}
+      {{- range $key := list "serviceAccountName" "priorityClassName" "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "affinity" }}
       {{- with get $.Values $key }}
       {{ $key }}: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -44,7 +47,7 @@ spec:
       {{- end }}
       containers:
         - name: node
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          image: {{ include "understudy.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command:
             - sh
@@ -66,7 +69,7 @@ spec:
             - {name: nodes-udp, containerPort: {{ .Values.ports.nodes }}, protocol: UDP}
             - {name: http, containerPort: {{ .Values.ports.http }}}
             {{- range .Values.frontends }}
-            - {name: {{ .name }}, containerPort: {{ .port }}}
+            - {containerPort: {{ .port }}}
             {{- end }}
           startupProbe:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
@@ -80,14 +83,10 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
-            periodSeconds: 2
+            # A removed node is unready for only a few seconds before it exits.
+            periodSeconds: 1
             timeoutSeconds: 5
-            failureThreshold: 3
-          lifecycle:
-            # The node serves until the Service has stopped sending new connections.
-            preStop:
-              sleep:
-                seconds: 5
+            failureThreshold: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
@@ -99,10 +98,13 @@ spec:
             {{- if .Values.users.secretName }}
             - {name: users, mountPath: /etc/understudy/users, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: config
           configMap:
-            name: {{ .Release.Name }}
+            name: {{ include "understudy.name" . }}
         {{- if .Values.tls.enabled }}
         # All pods share one template, so each pod mounts the Secrets of all pods. A subPath would hide renewals.
         - name: tls
@@ -110,7 +112,7 @@ spec:
             defaultMode: 0440
             sources:
               {{- range until (int .Values.tls.replicasMax) }}
-              {{- $pod := printf "%s-%d" $.Release.Name . }}
+              {{- $pod := printf "%s-%d" (include "understudy.name" $) . }}
               - secret:
                   name: {{ $pod }}-tls
                   optional: {{ ge . (int $.Values.founders) }}
@@ -125,6 +127,9 @@ spec:
           secret:
             secretName: {{ . }}
             defaultMode: 0440
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   # Kubernetes keeps the claims when the release is uninstalled.
   volumeClaimTemplates:

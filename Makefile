@@ -122,10 +122,12 @@ package:
 	@umask 022 && cpack --config $(RELEASE_BUILD)/CPackConfig.cmake -B $(abspath $(BUILD))/packages
 	@rm -rf $(BUILD)/packages/_CPack_Packages
 
+# See tests/system/deploy/check.py --help.
+OPTIONS =
 check-deploy: package
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target orders
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 nginx-light openssl python3 systemd-container
-	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages
+	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages $(OPTIONS)
 
 # Needs the history of the repository, which a shallow clone lacks.
 FROM = $(shell git log -1 --format=%H --diff-filter=A -- 'tests/data/formats/*/cluster.tar.xz')

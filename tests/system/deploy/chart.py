@@ -1,237 +1,250 @@
-"""Installs the Helm chart into a real control plane, and follows the section "Kubernetes" of docs/operate/deploy.md."""
+"""Follows the section "Kubernetes" of docs/operate/deploy.md on a real cluster, with the sample orders and under load."""
 
-import collections
-import http.client
+import contextlib
 import json
-import random
+import os
 import shlex
-import socket
-import ssl
-import threading
+import shutil
+import subprocess
+from pathlib import Path
 
-from control_plane import ControlPlane
-from kubelet import Kubelet
 from support import SOURCE, attempt, expect, manual, run, step, wait_until
 
+HERE = Path(__file__).resolve().parent
+KUBE_CLUSTER = HERE / "kube-cluster.sh"
 CHART = "deploy/helm/understudy"
-PODS = ("kv-0", "kv-1", "kv-2")
+UPGRADE = f"helm upgrade orders {CHART} -n shop --reuse-values"
+SMALL = "resources: {requests: {cpu: 10m, memory: 128Mi}}\n"
+PARTNERS = "env: [{name: ORDERS_PARTNERS_URL, value: 'https://partners.clients.svc:8443'}]\n"
+USUAL_VALUES = """
+fullnameOverride: kv
+ipv6: true
+podLabels: {team: shop}
+serviceAccountName: default
+priorityClassName: system-cluster-critical
+extraVolumes: [{name: extra, secret: {secretName: orders-operator}}]
+extraVolumeMounts: [{name: extra, mountPath: /extra}]
+users: {secretName: orders-users, operatorSecretName: orders-operator}
+"""
 
 
-class Client:
-    """Sends each command over a new HTTPS connection to a ready endpoint of the Service kv, as kube-proxy would."""
-
-    def __init__(self, kubelet, workstation):
-        self._kubelet = kubelet
-        self._tls = ssl.create_default_context(cafile=workstation / "certs/ca.crt")
-        self._headers = {"Authorization": "Bearer " + (workstation / "ann.secret").read_text().strip()}
-
-    def send(self, *arguments):
-        """Returns the outcome ("ok", "rejected", "unreachable" or "unknown") and the reply or the error."""
-        connection = http.client.HTTPConnection("kv.shop.svc", 8101)
-        try:
-            address = random.choice(self._kubelet.endpoints["kv"])
-            connection.sock = self._tls.wrap_socket(socket.create_connection((address, 8101), 30), server_hostname="kv.shop.svc")
-        except (KeyError, OSError) as error:
-            return "unreachable", repr(error)
-        try:
-            connection.request("POST", "/api/v1/services/kv/Command", json.dumps({"arguments": arguments}), self._headers)
-            response = connection.getresponse()
-            return {200: "ok", 503: "rejected"}.get(response.status, "unknown"), response.read().decode()
-        except (OSError, http.client.HTTPException) as error:
-            return "unknown", repr(error)
-        finally:
-            connection.close()
-
-    def read(self, key):
-        _, reply = wait_until(f"{key} can be read", lambda: (result := self.send("GET", key))[0] == "ok" and result)
-        return json.loads(reply).get("bulk")
+def guide(name):
+    """Returns a block of the guide, with the program and the release orders in place of kv."""
+    return manual(name).replace("kv", "orders")
 
 
-class Release:
-    """The release kv of the manual. Each method checks one section, and relies on the methods before it."""
+def create_certificate(work):
+    """Creates the key and the self-signed certificate of the server in load.py, and returns the path of the certificate."""
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-noenc", "-days", "1", "-subj", "/CN=partners",
+        "-addext", "subjectAltName=DNS:partners.clients.svc", "-keyout", work / "partners.key", "-out", work / "partners.crt")
+    return work / "partners.crt"
 
-    def __init__(self, api, kubelet, workstation):
-        self._api, self._kubelet, self._workstation = api, kubelet, workstation
 
-    def _shell(self, script):
-        return run("sh", "-ec", script, cwd=self._workstation, timeout=300)
+class Scenario:
+    """Each method relies on the methods before it. `prefix` is the command that runs another command with access to the cluster."""
+
+    def __init__(self, prefix, workstation):
+        self._prefix, self._workstation = prefix, workstation
+
+    def _attempt(self, script):
+        return attempt(*self._prefix, "sh", "-ec", script, cwd=self._workstation, timeout=600)
+
+    def shell(self, script):
+        return run(*self._prefix, "sh", "-ec", script, cwd=self._workstation, timeout=600)
 
     def _expect_error(self, script, text):
-        code, output = attempt("sh", "-ec", script, cwd=self._workstation)
+        code, output = self._attempt(script)
         expect(code != 0 and text in output, f"{script}: expected an error with '{text}', but got:\n{output}")
 
-    def _wait_for_ready_pods(self, count):
-        wait_until(f"{count} pods are ready", lambda: len(self._kubelet.endpoints.get("kv", [])) == count)
+    def _command(self, words, namespace="shop"):
+        """Returns the script that runs a command of orders in a pod."""
+        return guide("exec").strip().replace("orders status", f"orders {words}").replace("-n shop", f"-n {namespace}")
+
+    def _pod(self, name):
+        """Returns the pod's uid, and whether the Service sends new connections to the pod."""
+        pod = json.loads(self.shell(f"kubectl -n shop get pod/{name} --ignore-not-found -o json") or '{"metadata": {}, "status": {}}')
+        is_ready = any(each["type"] == "Ready" and each["status"] == "True" for each in pod["status"].get("conditions", []))
+        return pod["metadata"].get("uid"), is_ready and "deletionTimestamp" not in pod["metadata"]
+
+    def _change(self, script):
+        """Runs the script, and waits until the rollout has ended and the cluster is healthy."""
+        self.shell(f"{script}\nkubectl -n shop rollout status statefulset/orders")
+        self._wait_for_finding("ok")
+
+    def _wait_for_finding(self, code):
+        wait_until(f"the status has the finding {code}", lambda: f'"code":"{code}"' in self._attempt(self._command("status --json"))[1],
+                   interval=2)
+
+    def _replace_pod(self, name, script):
+        old, _ = self._pod(name)
+        self.shell(script)
+        wait_until(f"{name} is replaced", lambda: (pod := self._pod(name))[0] != old and pod[1], interval=2)
+        self._wait_for_finding("ok")
+
+    def _expect_setting(self, text, is_set=True):
+        settings = self.shell(self._command("settings show"))
+        expect((text in settings) == is_set, f"the settings must {'' if is_set else 'not '}have {text}:\n{settings}")
 
     def check_values(self):
         step("checking the chart's values")
-        self._shell(f"helm lint --strict {CHART} --set users.secretName=users,users.operatorSecretName=operator")
+        self.shell(f"helm lint --strict {CHART} --set users.secretName=users,users.operatorSecretName=operator")
         self._expect_error(f"helm template kv {CHART}", "users.secretName")
-        self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replica=5", "replica")
-        self._expect_error(f"helm template kv.1 {CHART} --set cluster.anonymous=read", "release name")
-        self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replicas=1", "founders")
         self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read", "nobody could create the cluster")
-        for options, has_job in (("", True), ("--is-upgrade", False), ("--set init.enabled=false", False)):
-            expect(("kind: Job" in self._shell(f"helm template kv {CHART} --set tls.enabled=false {options}")) == has_job,
-                   f"with the options '{options}', the chart must {'' if has_job else 'not '}run init")
+        template = f"helm template kv {CHART} --set tls.enabled=false"
+        self._expect_error(f"{template},replica=5", "replica")
+        self._expect_error(f"{template},fullnameOverride=kv.1", "fullnameOverride")
+        self._expect_error(f"{template},replicas=1", "founders")
+        self._expect_error(f"{template},config=[service", "TOML")
+        expect("kind: Job" not in self.shell(f"{template},init.enabled=false,memberCheck.enabled=false"), "a Job cannot be turned off")
+        expect("0.1.0@sha256:0a" in self.shell(f"{template},image.digest=sha256:0a"), "the image has no digest")
+        expect("chat-port" in self.shell(f"{template},frontends[0].name=chat_port,frontends[0].port=7000"), "a port has no valid name")
 
-    def check_installation(self):
-        step("installing the release kv, with TLS and users")
-        self._shell(manual("install"))
-        self._shell(manual("certificates"))
-        self._wait_for_ready_pods(3)
-        self._shell("kubectl -n shop wait --for=condition=complete --timeout=180s job/kv-init")
-        self._client = Client(self._kubelet, self._workstation)
-        run("unshare", "--mount", "sh", "-ec", f"mount --bind '{self._kubelet.hosts}' /etc/hosts\n{manual('client')}",
-            cwd=self._workstation)
-        status = self._exec(manual("exec"))
-        expect(all(pod in status for pod in PODS) and "leader" in status, f"wrong status:\n{status}")
+    def install(self):
+        step("installing orders, with TLS and users")
+        own_image = manual("own image").replace("shop", "orders")
+        (self._workstation / "values.yaml").write_text(guide("values.yaml") + own_image + SMALL + PARTNERS)
+        restricted = "kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted\n"
+        self._change(guide("install").replace("helm install", restricted + "helm install") + guide("certificates"))
+        self.shell("""kubectl -n shop wait --for=condition=complete --timeout=180s job --all
+            kubectl create namespace clients
+            until kubectl -n clients get serviceaccount/default; do sleep 1; done
+            kubectl -n clients run partners --image localhost/clients:1.0 --port 8443 --expose --grace-period 1 -- sleep infinity
+            kubectl -n clients wait --for=condition=ready --timeout=180s pod/partners
+            tar -c load.py partners.crt partners.key ann.secret certs/ca.crt | kubectl -n clients exec -i partners -- tar -x""")
 
-        step("renewing the certificates")
-        self._shell(manual("certificates"))
-        wait_until("all nodes have loaded the certificates",
-                   lambda: all("has loaded new certificate" in self._kubelet.pod(pod).log.read_text() for pod in PODS))
+    @contextlib.contextmanager
+    def load(self):
+        command = [*self._prefix, *"kubectl -n clients exec -i partners -- python3 load.py".split()]
+        with subprocess.Popen(command, stdin=subprocess.PIPE) as clients:
+            yield
+        expect(clients.returncode == 0, "the clients have noticed a change")
 
-    def _expect_lossless(self, key, change):
-        """Calls `change` while clients increment `key`. Returns the lowest number of ready pods."""
-        results, ready_counts, stop = [], set(), threading.Event()
+    def upgrade_and_roll_back(self):
+        step("upgrading")
+        self._change(guide("upgrade"))
+        self._expect_setting("shop.example.com")
+        step("rolling back")
+        self._change("helm rollback orders -n shop")
+        self._expect_setting("shop.example.com", False)
 
-        def write():
-            while not stop.wait(0.02):
-                results.append(self._client.send("INCR", key))
-                ready_counts.add(len(self._kubelet.endpoints.get("kv", [])))
+    def overlap_rollouts(self):
+        step("rolling back in the middle of a rollout")
+        self.shell(f"{UPGRADE} --set podAnnotations.rollout=first")
+        wait_until("the rollout stops orders-1", lambda: not self._pod("orders-1")[1], interval=1)
+        self._change("helm rollback orders -n shop --no-hooks")
 
-        writers = [threading.Thread(target=write, daemon=True) for _ in range(4)]
-        for writer in writers:
-            writer.start()
-        change()
-        stop.set()
-        for writer in writers:
-            writer.join()
+    def refuse_file(self):
+        step("upgrading with settings that the cluster refuses")
+        others = [self._pod("orders-0"), self._pod("orders-1")]
+        self.shell(f"{UPGRADE} --set 'config=[service.orders]\npartitions = 3'")
+        self._wait_for_finding("services_not_added")
+        self._expect_error("kubectl -n shop rollout status statefulset/orders --timeout=10s", "timed out")
+        expect([self._pod("orders-0"), self._pod("orders-1")] == others, "the rollout has continued")
+        self._change("helm rollback orders -n shop")
 
-        outcomes = collections.Counter(outcome for outcome, _ in results)
-        print(f"  outcomes: {dict(outcomes)}")
-        errors = {result for result in results if result[0] != "ok"}
-        expect(outcomes["ok"] and not outcomes["unknown"] and not outcomes["unreachable"], f"requests have failed: {errors}")
-        expect(self._client.read(key) == str(outcomes["ok"]), "the counter differs from the acknowledged writes")
-        return min(ready_counts)
+    def disrupt(self):
+        step("evicting a pod")
+        evict = """echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "POD"}}' |
+            kubectl create --raw /api/v1/namespaces/shop/pods/POD/eviction -f -"""
+        self._replace_pod("orders-0", f"{evict.replace('POD', 'orders-0')}\nif {evict.replace('POD', 'orders-1')}; then exit 1; fi")
+        step("deleting a claim")
+        self._replace_pod("orders-1", "kubectl -n shop delete pvc/data-orders-1 pod/orders-1")
 
-    def _change(self, script, ready_pods):
-        self._shell(script)
-        self._wait_for_ready_pods(ready_pods)
+    def scale(self):
+        step("growing to five pods")
+        founders = [self._pod(f"orders-{i}") for i in range(3)]
+        self._expect_error(f"{UPGRADE} --set replicas=5,founders=5", "cannot be a founder")
+        self._change(guide("scale up") + guide("certificates").replace("0 1 2", "3 4"))
+        step("restarting the new pods, with and without their volumes")
+        self._replace_pod("orders-3", "kubectl -n shop delete pod/orders-3")
+        self._replace_pod("orders-4", "kubectl -n shop delete pvc/data-orders-4 pod/orders-4")
+        step("shrinking to three pods")
+        self._expect_error("helm rollback orders 1 -n shop", "nodes remove orders-3")
+        self._change("helm rollback orders -n shop\n" + guide("scale down"))
+        expect([self._pod(f"orders-{i}") for i in range(3)] == founders, "the scaling has restarted a founder")
 
-    def _exec(self, line):
-        """Runs a line `kubectl exec -i kv-0 -- COMMAND <FILE` of the manual, and returns the output."""
-        command, secret = line.split(" -- ")[1].split(" <")
-        return self._kubelet.pod("kv-0").execute(shlex.split(command), (self._workstation / secret.strip()).read_text())
+    def grow_volumes(self):
+        if "true" in self.shell("kubectl get storageclass -o 'jsonpath={..allowVolumeExpansion}'"):
+            step("growing the volumes")
+            self._change(guide("grow volumes"))
 
-    def check_rolling_restart(self):
-        step("upgrading the release under load")
-        old_pods = [self._kubelet.pod(pod) for pod in PODS]
-        ready_min = self._expect_lossless("counter", lambda: self._change(manual("upgrade"), 3))
-        expect("shop.example.com" in self._exec(manual("exec").replace("kv status", "kv settings show")), "the hook has not applied the settings")
-        expect(ready_min == 2, f"the number of ready pods fell to {ready_min}")
-        for pod in old_pods:
-            expect(pod.exit_codes == [0], f"{pod.name} must stop once and cleanly, but has the exit codes {pod.exit_codes}")
+    def apply_manifest(self):
+        step("changing a setting that needs a restart, with helm template and kubectl apply")
+        apply = f"helm template orders {CHART} -n shop -f values.yaml --set storage.size=$size,cluster.profile=wan | kubectl -n shop apply -f -"
+        size = "size=$(kubectl -n shop get statefulset/orders -o 'jsonpath={..requests.storage}')"
+        self._change(f"{size}; {apply}; {apply}")
+        self._expect_setting('profile = "wan"')
 
-    def _remove_last_node(self):
-        self._exec(manual("remove"))
-        self._wait_for_ready_pods(3)
-        self._shell(manual("scale down").splitlines()[0])
-        wait_until("kv-3 is gone", lambda: not self._api.get("/api/v1/namespaces/shop/pods/kv-3"))
+    def restore(self):
+        step("restoring a backup in another namespace, which is installed in the order of Argo CD")
+        self.shell(guide("backup") + f"""kubectl create namespace drill
+            helm template orders {CHART} -n drill -f values.yaml -s templates/member-check.yaml | kubectl -n drill apply -f -
+            kubectl -n drill wait --for=condition=complete --timeout=180s job --all
+            kubectl -n drill create secret generic orders-users --from-file=users.toml
+            kubectl -n drill create secret generic orders-operator --from-file=secret=ann.secret
+            helm template orders {CHART} -n drill -f values.yaml --no-hooks | kubectl -n drill apply -f -
+            {guide("certificates").replace("-n shop", "-n drill")}
+            {guide("restore")}""")
+        original, copy = (self.shell(self._command("call product tea", namespace)) for namespace in ("shop", "drill"))
+        expect(copy == original, f"the copy has {copy} instead of {original}")
+        step("stopping all pods")
+        self.shell("""kubectl delete namespace drill --wait=false; helm uninstall orders -n shop
+            kubectl wait --for=delete --timeout=120s --all-namespaces pod -l app.kubernetes.io/instance=orders,app.kubernetes.io/name""")
 
-    def check_scaling(self):
-        step("adding a node under load")
-        founders = [self._kubelet.pod(pod) for pod in PODS]
-        self._expect_lossless("growth", lambda: self._change(manual("scale up"), 4))
-        expect("kv-3" in self._exec(manual("exec")), "kv-3 is missing in the status")
-        self._expect_error(manual("scale down"), "nodes remove kv-3")
-
-        step("restarting the new node, with its volume and with a new volume")
-        for objects in ("pod/kv-3", "pvc/data-kv-3 pod/kv-3"):
-            old_pod = self._kubelet.pod("kv-3")
-            self._shell(f"kubectl -n shop delete {objects}")
-            wait_until("kv-3 is replaced", lambda: self._kubelet.pod("kv-3") is not old_pod)
-            self._wait_for_ready_pods(4)
-
-        step("removing the node, and adding the node again with the old volume and with a new volume")
-        self._remove_last_node()
-        self._shell(manual("scale up").splitlines()[0])
-        wait_until("kv-3 rejects the old volume", lambda: (pod := self._kubelet.pod("kv-3")).exit_codes
-                   and not pod.deleted.is_set() and "was removed from the cluster" in pod.log.read_text())
-        self._shell("kubectl -n shop delete pvc/data-kv-3 pod/kv-3")
-        wait_until("the old key is refused", lambda: (log := self._kubelet.pod("kv-3").log).exists() and "was revoked" in log.read_text())
-        self._change("kubectl -n shop delete secret/kv-3-tls\n" + manual("scale up").split("\n", 1)[1], 4)
-        self._remove_last_node()
-        self._shell(manual("scale down").splitlines()[1])
-        expect("kv-3" not in self._exec(manual("exec")), "kv-3 is still in the status")
-        expect(self._client.read("greeting") == "hello", "a write is missing after the scaling")
-        expect(all(not pod.exit_codes and not pod.deleted.is_set() for pod in founders), "the scaling has restarted a founder")
-
-    def check_disruptions(self):
-        step("evicting two pods, and replacing a volume")
-
-        def evict(pod):
-            return self._api.request("POST", f"/api/v1/namespaces/shop/pods/{pod}/eviction",
-                                     {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}})[0]
-
-        wait_until("kv-0 may be evicted", lambda: evict("kv-0") == 201)
-        expect(evict("kv-1") == 429, "the disruption budget allows the eviction of a second pod")
-        self._wait_for_ready_pods(2)
-        self._wait_for_ready_pods(3)
-        self._shell("kubectl -n shop delete pvc/data-kv-1 pod/kv-1")
-        self._wait_for_ready_pods(3)
-
-    def check_wrong_upgrades(self):
-        step("upgrading with another number of founders, and with an invalid configuration")
-        upgrade = f"helm upgrade kv {CHART} -n shop --reuse-values"
-        self._expect_error(f"{upgrade} --set replicas=5,founders=5", "founders cannot change")
-        self._expect_error(f"{upgrade} --set cluster.profile=lam", "kv-settings")
-        expect("cluster.profile" in self._kubelet.pod("kv-settings").log.read_text(), "the hook has not named the key")
-        expect(self._client.read("greeting") == "hello" and len(self._kubelet.endpoints["kv"]) == 3, "a pod has stopped")
-        self._shell(f"{upgrade} --set cluster.profile=lan")
-
-    def check_reinstallation(self):
-        step("uninstalling the release, and installing the release again")
-        self._shell("helm uninstall kv -n shop")
-        wait_until("the pods are gone", lambda: not self._api.get("/api/v1/pods")["items"])
-        self._shell(f"helm install kv {CHART} -n shop --wait --set users.secretName=kv-users,users.operatorSecretName=kv-operator")
-        self._wait_for_ready_pods(3)
-        expect(self._client.read("greeting") == "hello", "a write is missing after the reinstallation")
-
-    def check_lost_volumes(self):
-        step("losing all volumes, and creating a new cluster by hand")
-        self._shell("kubectl -n shop wait --for=condition=complete --timeout=180s job/kv-init")
-        old_pods = [self._kubelet.pod(pod) for pod in PODS]
-        self._shell("kubectl -n shop delete " + " ".join(f"pvc/data-{pod} pod/{pod}" for pod in PODS))
-        wait_until("the new pods wait", lambda: all((pod := self._kubelet.pod(name)) not in old_pods and pod.log.exists()
-                                                    and "run the command init" in pod.log.read_text() for name in PODS))
-        expect(not self._kubelet.endpoints.get("kv"), "a pod without data is ready")
-        expect("has been created" in self._exec(manual("exec").replace("kv status", "kv init")), "init has found a cluster")
-        self._wait_for_ready_pods(3)
-
-    def check_other_program(self):
-        step("installing the starter with the same chart")
-        (self._workstation / "shop.yaml").write_text(manual("shop.yaml"))
-        self._shell(manual("install shop"))
-        address = wait_until("the Service has an endpoint", lambda: self._kubelet.endpoints.get("tickets"))[0]
-        run("curl", "-fsS", "--resolve", f"tickets.shop.svc:8101:{address}", "-d", '{"customer":"ann"}',
-            "http://tickets.shop.svc:8101/api/v1/services/shop/ticket/a1/Hold")
+    def install_kv(self):
+        step("installing kv with the usual values, after a failed attempt")
+        (self._workstation / "values.yaml").write_text(USUAL_VALUES + SMALL)
+        install = f"helm upgrade --install store {CHART} -n shop -f values.yaml"
+        self._expect_error(f"{install} --set storage.size=large", "StatefulSet")
+        self.shell(f"{install}\n{manual('certificates')}\nkubectl -n shop exec kv-0 -- cat /extra/secret")
+        expect("kv-0" in self.shell("kubectl -n shop get pods -l team=shop"), "the pods lack their label")
+        self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(manual('client'))}")
+        step("installing kv again, with its volumes and another setting")
+        self.shell(f"helm uninstall store -n shop --cascade foreground --wait\n{install} --set cluster.profile=wan --wait")
+        expect('"wan"' in self.shell(manual("exec").replace("kv status", "kv settings show")), "the old settings have stayed")
+        reply = self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(manual('client').replace('set greeting hello', 'get greeting'))}")
+        expect("hello" in reply, "a write is missing")
 
 
-def check_chart(images, network, work):
-    step("starting etcd, kube-apiserver and kube-controller-manager")
+@contextlib.contextmanager
+def cluster(work, context):
+    """Yields the prefix of Scenario. No command can reach another cluster, because KUBECONFIG names only this one."""
+    for name in [name for name in os.environ if name.startswith("HELM_")]:
+        del os.environ[name]
+    if context:
+        (work / "kubeconfig").touch(0o600)
+        (work / "kubeconfig").write_text(run("kubectl", "config", "view", "--minify", "--flatten", "--context", context))
+        yield ["env", f"KUBECONFIG={work}/kubeconfig"]
+        return
+    step("starting Kubernetes")
+    try:
+        run(KUBE_CLUSTER, "up", work / "kubernetes")
+        yield [KUBE_CLUSTER, "exec", work / "kubernetes"]
+    finally:
+        run(KUBE_CLUSTER, "down", work / "kubernetes")
+
+
+def check_chart(archives, work, context, load_image):
+    """Requires create_certificate(). Without a `context`, starts a cluster. `load_image` is the command that loads an archive."""
     workstation = work / "workstation"
-    workstation.mkdir(parents=True)
+    workstation.mkdir()
     (workstation / "deploy").symlink_to(SOURCE / "deploy")
-    api = ControlPlane(work)
-    release = Release(api, Kubelet(api, network, images, work), workstation)
-    release.check_values()
-    release.check_installation()
-    release.check_rolling_restart()
-    release.check_scaling()
-    release.check_disruptions()
-    release.check_wrong_upgrades()
-    release.check_reinstallation()
-    release.check_lost_volumes()
-    release.check_other_program()
+    for file in (HERE / "load.py", work / "partners.crt", work / "partners.key"):
+        shutil.copy(file, workstation)
+    with cluster(work, context) as prefix:
+        scenario = Scenario(prefix, workstation)
+        scenario.check_values()
+        for archive in archives:
+            scenario.shell(f"{load_image or 'ctr -n k8s.io images import'} {shlex.quote(str(archive))}")
+        scenario.install()
+        with scenario.load():
+            scenario.upgrade_and_roll_back()
+            scenario.overlap_rollouts()
+            scenario.refuse_file()
+            scenario.disrupt()
+            scenario.scale()
+            scenario.grow_volumes()
+            scenario.apply_manifest()
+        scenario.restore()
+        scenario.install_kv()
+        scenario.shell("kubectl delete namespace shop clients --wait=false")

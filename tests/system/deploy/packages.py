@@ -77,33 +77,29 @@ class Packages:
         return run("buildah", "--root", storage, "--runroot", storage / "run", "--storage-driver", "vfs", *words)
 
     def _build_image(self, name, *arguments):
-        """Builds an image, and returns its root directory."""
-        self._buildah("build", "--isolation", "chroot", "--pull-never", "-t", name, *arguments)
-        container = self._buildah("from", "--pull-never", name).split()[-1]
-        config = json.loads(self._buildah("inspect", container))["OCIv1"]["config"]
-        expect(config["User"] == "10001:10001", f"the image {name} runs as '{config['User']}'")
-        return self._buildah("mount", container).split()[-1]
+        """Builds an image, and returns the path of its archive."""
+        step(f"building the image {name}")
+        archive = self.work / (name.split(":")[0] + ".tar")
+        self._buildah("build", "--isolation", "chroot", "--pull-never", "-t", f"localhost/{name}", *arguments)
+        self._buildah("push", f"localhost/{name}", f"docker-archive:{archive}:localhost/{name}")
+        return archive
 
-    def build_base_image(self):
-        """Builds the image on which the other images are based. Like them, returns its root directory."""
-        step("building deploy/Dockerfile")
+    def build_images(self, authority):
+        """Builds the images of kv, of orders, which trusts the certificate `authority`, and of their clients. Returns the archives."""
         container = self._buildah("from", "scratch").split()[-1]
         self._buildah("add", container, self.base, "/")
         self._buildah("commit", "--rm", container, "docker.io/library/debian:12-slim")
-        return self._build_image("localhost/understudy:0.1.0", "-f", SOURCE / "deploy/Dockerfile", self.directory)
+        base = self._build_image("understudy:0.1.0", "-f", SOURCE / "deploy/Dockerfile", self.directory)
+        config = json.loads(self._buildah("inspect", "localhost/understudy:0.1.0"))["OCIv1"]["config"]
+        expect(config["User"] == "10001:10001", f"the image runs as '{config['User']}'")
 
-    def build_shop_image(self, shop):
-        step("building an image of the starter")
-        (shop.parent / "Dockerfile").write_text(manual("Dockerfile"))
-        return self._build_image("localhost/shop:1.0", shop.parent)
-
-    def build_orders_image(self, authority):
-        """Builds an image of the sample orders that trusts the certificate `authority`."""
-        step("building an image of the sample orders")
         expect(self.orders.exists(), f"{self.orders} is missing: run make orders")
-        context = self.work / "orders"
+        context = self.work / "context"
         context.mkdir()
         run("strip", "-o", context / "orders", self.orders)  # The storage driver copies each layer.
         shutil.copy(authority, context / "authority.crt")
         (context / "Dockerfile").write_text(manual("Dockerfile").replace("shop", "orders") + manual("authority"))
-        return self._build_image("localhost/orders:1.0", context)
+        orders = self._build_image("orders:1.0", context)
+
+        (context / "Dockerfile").write_text(f"FROM docker.io/library/debian:12-slim\nRUN {APT_INSTALL} python3 redis-tools\nWORKDIR /clients\n")
+        return base, orders, self._build_image("clients:1.0", context)

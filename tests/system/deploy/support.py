@@ -49,12 +49,12 @@ def start(log, *command, **options):
                                 stderr=subprocess.STDOUT, **options)
 
 
-def wait_until(what, condition, seconds=180):
+def wait_until(what, condition, seconds=180, interval=0.3):
     """Polls until `condition` returns a true value, and returns that value."""
     deadline = time.monotonic() + seconds
     while not (value := condition()):
         expect(time.monotonic() < deadline, f"timed out after {seconds} s while waiting until {what}")
-        time.sleep(0.3)
+        time.sleep(interval)
     return value
 
 

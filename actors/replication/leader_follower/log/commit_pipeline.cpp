@@ -14,8 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Group commit spreads this many entries over the time of one commit. A saturated leader thus
-/// writes fewer entries, and a write on a slow link waits for only a part of a round trip.
+/// On a long link, group commit spreads this many entries over the time of one commit, so that a
+/// write waits for only a part of a round trip.
 constexpr int entries_per_commit_time = 4;
 constexpr duration group_commit_delay_min = 2ms;
 /// The minimum interval between two sends of lingering entries. The first entry after an idle
@@ -45,6 +45,18 @@ bool is_leader_disk_busy(leader_actor* self) {
 std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
   const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
   return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, 8));
+}
+
+/// Returns the interval at which entries may follow each other without waiting for a commit, now
+/// that the commit of `index` has taken `time`. Returns 0 if they must wait, because the links to
+/// the followers that stored the entry explain less than half of that time.
+duration pipelining_interval(leader_actor* self, log_index index, duration time) {
+  const auto is_distant = [&](const tracked_follower& each) {
+    return each.progress.match() >= index &&
+           2 * self->node().observed->speeds.of(each.node).round_trip > time;
+  };
+  if (std::ranges::none_of(self->state.followers, is_distant)) return duration{0};
+  return std::max(time / entries_per_commit_time, group_commit_delay_min);
 }
 
 void send_pending_reply(leader_actor* self, const pending_reply& reply) {
@@ -113,16 +125,13 @@ void commit_pipeline::release_entries_if_due() {
 }
 
 /// Returns true if the batch should stay open because clients are waiting for earlier entries to
-/// commit, and starts a timer that bounds the delay. Returns false while async requests are waiting
-/// or some entries are unsent.
+/// commit. On a long link, starts a timer that ends the delay. Returns false while async requests
+/// are waiting or some entries are unsent.
 bool commit_pipeline::defer_for_group_commit() {
   if (backlog_.empty() || !replies_.has_quorum_waiters()) return false;
   if (replies_.has_async_waiters() || released_index() < self_->log().last_index()) return false;
-  // The upper bound keeps one stalled commit from arming a long timer.
-  const auto delay = std::min<duration>(commit_time_ / entries_per_commit_time,
-                                        self_->node().timing.leader_heartbeat);
-  const auto remaining =
-      std::max(delay, group_commit_delay_min) - (self_->now() - flush_.last_append_at);
+  if (pipelining_interval_ == duration{0}) return true;
+  const auto remaining = pipelining_interval_ - (self_->now() - flush_.last_append_at);
   if (remaining <= duration{0}) return false;
   if (!std::exchange(flush_.timer_armed, true))
     self_->after(remaining, [this] {
@@ -172,11 +181,12 @@ void commit_pipeline::advance_commit() {
 void commit_pipeline::shrink_backlog(log_index commit) {
   for (; !backlog_.empty() && backlog_.front().index <= commit; backlog_.pop_front()) {
     const auto& entry = backlog_.front();
-    commit_time_ = self_->now() - entry.appended_at;
-    self_->group().commit_times.observe(commit_time_);
+    const auto time = self_->now() - entry.appended_at;
+    self_->group().commit_times.observe(time);
+    pipelining_interval_ = pipelining_interval(self_, entry.index, time);
     backlog_bytes_ -= entry.bytes;
     backlog_entries_max_ =
-        committable_entries(entry.ahead + 1, commit_time_, self_->node().timing.request_timeout);
+        committable_entries(entry.ahead + 1, time, self_->node().timing.request_timeout);
   }
   count_memory();
   if (backlog_.empty() && !self_->state.batch->empty()) schedule_flush();

@@ -8,8 +8,11 @@
 /// the batch is large. Each entry has a fixed cost on every node, so the leader delays the append
 /// and keeps adding requests to the batch:
 /// - while two entries are waiting for the local disk;
-/// - while clients are waiting for earlier entries to commit, for up to a quarter of the latest
-///   commit time, or 2 ms if that is longer.
+/// - while clients are waiting for earlier entries to commit.
+///
+/// Pipelining several entries hides the time on the links, but not the time on CPUs and disks,
+/// where each further entry only lengthens the queues. The leader therefore pipelines only if the
+/// round trip is most of the commit time. A leader never waits for another partition.
 ///
 /// With acknowledgement `async`, no client waits for replication, so the leader holds entries back
 /// and sends them to the followers together. The leader sends such entries every 2 ms, and the last
@@ -106,7 +109,7 @@ class commit_pipeline {
   linger_state linger_;
   std::deque<uncommitted_entry> backlog_;
   std::size_t backlog_bytes_ = 0;
-  duration commit_time_{0};  ///< How long the latest commit took.
+  duration pipelining_interval_{0};  ///< 0 if a batch waits until all entries are committed.
   memory_claim memory_;
   reply_queue replies_;
   std::uint64_t backlog_entries_max_ = UINT32_MAX;  ///< As many as can be committed in time.

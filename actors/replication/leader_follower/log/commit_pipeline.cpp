@@ -21,9 +21,9 @@ constexpr duration group_commit_delay_min = 2ms;
 /// The minimum interval between two sends of lingering entries. The first entry after an idle
 /// period is sent immediately. Under load, each batch checks the interval, so no timer is needed.
 constexpr duration entry_linger_interval = 2ms;
-/// The delay of the timer that sends the last entries of a burst. Timers are expensive, so the
-/// leader does not set a new timer for each batch.
-constexpr duration entry_linger_max = 4ms;
+/// The delay of the timers that send the last entries of a burst and that hedge a round for reads.
+/// Timers are expensive, so the leader does not set a new timer for each batch or round.
+constexpr duration lazy_timer_delay = 4ms;
 constexpr std::size_t entry_linger_bytes_max = 64u << 10;
 /// The leader holds a write in the log entry and in the uncommitted state.
 constexpr std::size_t uncommitted_copies = 2;
@@ -57,6 +57,15 @@ duration pipelining_interval(leader_actor* self, log_index index, duration time)
   };
   if (std::ranges::none_of(self->state.followers, is_distant)) return duration{0};
   return std::max(time / entries_per_commit_time, group_commit_delay_min);
+}
+
+/// Runs `f` after `delay`, unless the timer that `is_armed` stands for is pending already.
+void after_once(leader_actor* self, bool& is_armed, duration delay, std::function<void()> f) {
+  if (std::exchange(is_armed, true)) return;
+  self->after(delay, [self, &is_armed, f = std::move(f)] {
+    is_armed = false;
+    if (!self->is_ending()) f();
+  });
 }
 
 void send_pending_reply(leader_actor* self, const pending_reply& reply) {
@@ -117,11 +126,7 @@ void commit_pipeline::release_entries_if_due() {
       linger_.bytes > entry_linger_bytes_max ||
       self_->now() - linger_.released_at >= entry_linger_interval)
     return release_entries();
-  if (std::exchange(linger_.timer_armed, true)) return;
-  self_->after(entry_linger_max, [this] {
-    linger_.timer_armed = false;
-    if (!self_->is_ending()) release_entries_if_due();
-  });
+  after_once(self_, linger_.timer_armed, lazy_timer_delay, [this] { release_entries_if_due(); });
 }
 
 /// Returns true if the batch should stay open because clients are waiting for earlier entries to
@@ -133,11 +138,7 @@ bool commit_pipeline::defer_for_group_commit() {
   if (pipelining_interval_ == duration{0}) return true;
   const auto remaining = pipelining_interval_ - (self_->now() - flush_.last_append_at);
   if (remaining <= duration{0}) return false;
-  if (!std::exchange(flush_.timer_armed, true))
-    self_->after(remaining, [this] {
-      flush_.timer_armed = false;
-      if (!self_->is_ending()) flush();
-    });
+  after_once(self_, flush_.timer_armed, remaining, [this] { flush(); });
   return true;
 }
 
@@ -149,8 +150,30 @@ bool commit_pipeline::can_append_batch() {
   return false;
 }
 
+/// Asks only the followers that have acknowledged the confirmed round, and so are a majority. A new
+/// commit index goes to all followers, because their own reads may be waiting for it.
+void commit_pipeline::start_read_round() {
+  const auto commit = self_->store().commit;
+  const bool is_news = std::exchange(announced_commit_, commit) != commit;
+  const auto round_min = is_news ? 0 : self_->state.rounds.confirmed();
+  replicator::broadcast_heartbeat(self_, false, round_min);
+  const auto is_skipped = [&](const auto& each) { return each.contact.round() < round_min; };
+  if (std::ranges::any_of(self_->state.followers, is_skipped)) hedge_read_round();
+}
+
+/// Asks all followers if the newest round is not confirmed soon. A follower that stalls thus delays
+/// the reads only once, because the next rounds skip that follower.
+void commit_pipeline::hedge_read_round() {
+  after_once(
+      self_, hedge_timer_armed_, lazy_timer_delay, [this, round = self_->state.rounds.last_sent()] {
+        const auto& rounds = self_->state.rounds;
+        if (replies_.empty() || rounds.confirmed() == rounds.last_sent()) return;
+        rounds.confirmed() < round ? replicator::broadcast_heartbeat(self_) : hedge_read_round();
+      });
+}
+
 void commit_pipeline::flush() {
-  if (std::exchange(heartbeat_requested_, false)) replicator::broadcast_heartbeat(self_);
+  if (std::exchange(heartbeat_requested_, false)) start_read_round();
   if (!self_->state.batch->empty() && can_append_batch()) append_batch();
   release_entries_if_due();
   advance_commit();

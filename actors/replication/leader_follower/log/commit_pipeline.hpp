@@ -16,8 +16,7 @@
 ///
 /// With acknowledgement `async`, no client waits for replication, so the leader holds entries back
 /// and sends them to the followers together. The leader sends such entries every 2 ms, and the last
-/// entries of a burst after 4 ms. The measured gain is 8 to 16% more writes with 11 to 19% less CPU
-/// time; see "Benchmarks" in docs/internals/testing.md.
+/// entries of a burst after 4 ms. "Benchmarks" in docs/internals/testing.md has the measured gains.
 
 #include "actors/replication/leader_follower/log/commit_rules.hpp"
 #include "actors/replication/leader_follower/requests/request_batch.hpp"
@@ -102,6 +101,8 @@ class commit_pipeline {
   void release_entries_if_due();
   void shrink_backlog(log_index commit);
   void confirm_leadership(pending_reply& reply);
+  void start_read_round();
+  void hedge_read_round();
   reply_watermarks watermarks() const;
 
   leader_actor* self_;
@@ -116,6 +117,8 @@ class commit_pipeline {
   std::uint64_t released_reply_count_ = 0;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
   bool heartbeat_requested_ = false;
+  bool hedge_timer_armed_ = false;
+  log_index announced_commit_;  ///< The commit index at the latest round for reads.
 };
 
 }  // namespace understudy::raft

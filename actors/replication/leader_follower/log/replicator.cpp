@@ -218,7 +218,7 @@ progress_mark send_progress(leader_actor* self) {
   return std::nullopt;
 }
 
-void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
+void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t round_min) {
   auto& s = self->state;
   s.rounds.start_round(self->now());
   // Encode separate heartbeats for witnesses and full replicas. A full replica that received the
@@ -233,6 +233,7 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   };
   const auto first = self->log().first_index();
   for (const auto& follower : s.followers) {
+    if (follower.contact.round() < round_min) continue;
     const auto& progress = follower.progress;
     // Let the heartbeat overtake large in-flight entries, because reads are waiting for this round.
     // Use the match index as the previous index: a rejection would make the leader resend the large

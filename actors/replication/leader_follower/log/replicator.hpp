@@ -25,8 +25,9 @@ progress_mark send_progress(leader_actor* self);
 /// Starts a new heartbeat round by sending an empty append request to every follower. If much data
 /// is in flight to a follower, the heartbeat overtakes that data. With `probe_inflight`, the leader
 /// also sends such a follower an in-order heartbeat, which the follower rejects if the in-flight
-/// entries were lost.
-void broadcast_heartbeat(leader_actor* self, bool probe_inflight = false);
+/// entries were lost. Skips the followers that have not acknowledged `round_min`.
+void broadcast_heartbeat(leader_actor* self, bool probe_inflight = false,
+                         std::uint64_t round_min = 0);
 
 enum class reply_effect { none, newer_epoch, advanced };
 /// Updates a follower's replication progress from `reply`. Returns:

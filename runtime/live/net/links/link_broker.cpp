@@ -13,6 +13,7 @@ namespace {
 
 using caf::io::connection_handle;
 
+constexpr std::size_t read_bytes_min = 4u << 10;
 constexpr std::size_t read_bytes_max = 64u << 10;
 /// The first byte of every TLS connection. No frame begins with this byte, because the size of a
 /// frame is a multiple of 8.
@@ -163,6 +164,9 @@ void link_broker::on_data(const caf::io::new_data_msg& message) {
   if (!connection || message.buf.empty()) return;
   const std::string_view bytes{reinterpret_cast<const char*>(message.buf.data()),
                                message.buf.size()};
+  // CAF zeroes the buffer before each read, so its size follows the size of the last read.
+  const auto next_bytes = std::clamp(4 * bytes.size(), read_bytes_min, read_bytes_max);
+  configure_read(message.handle, caf::io::receive_policy::at_most(next_bytes));
   const bool is_first =
       !std::exchange(connection->has_received, true) && connection->peer == nullptr;
   if (!connection->tls) {

@@ -57,6 +57,7 @@ struct AppendRequest {
   voters @9 :List(UInt64);
   # In heartbeats during a move. A replica with an empty disk cannot tell whether it is a voter.
   cannotCommit @10 :Bool;    # True if too few voters acknowledge the leader's entries.
+  snapshotTurn @11 :UInt64;  # The node whose replica may start a snapshot now, or 0.
 }
 
 struct AppendReply {
@@ -84,6 +85,7 @@ struct AppendReply {
   # Set by a follower that is not a voter: the assignment version that has added the replica.
   backlogged @14 :Bool;
   # True if the follower has no memory for further entries until its disk has caught up.
+  wantsSnapshotTurn @15 :Bool;  # True while the follower's own snapshot is due or in progress.
 }
 
 struct TimeoutNow {

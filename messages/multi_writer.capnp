@@ -69,6 +69,8 @@ struct SyncStatus {
   # all requests that the sender has executed before this time.
   horizons @26 :List(Horizon);
   directoryId @27 :UInt64;  # The id of the sender's data directory. See former_member_mark.hpp.
+  snapshotTicket @28 :UInt64;
+  # Not 0 while the sender's own snapshot is due or in progress. The lowest ticket has the turn.
 
   struct Horizon {
     # Which renewals of another replica the sender may lack. See crdt::peer_horizon.

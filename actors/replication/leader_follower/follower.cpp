@@ -96,6 +96,8 @@ void track_catch_up(follower_actor* self, log_index leader_commit) {
 void record_leader_status(follower_actor* self, message::AppendRequest::Reader request) {
   auto& store = self->store();
   store.leader_cannot_commit = request.getCannotCommit();
+  if (store.snapshots)
+    store.snapshots->set_turn(request.getSnapshotTurn() == self->node().id.value);
   // The group commits without this replica, so it could not spare another voter.
   if (store.log->is_full() && log_index{request.getCommit()} > store.log->last_index())
     store.catch_up.restart();

@@ -65,6 +65,7 @@ struct leader_state {
   request_queue requests;
 
   std::vector<outgoing_snapshot> snapshot_transfers;
+  node_id snapshot_turn;  ///< The replica that may start a snapshot of its own, or none.
   conf_changer conf_changes;
   quorum_loss_detector quorum_loss;
   leadership_transfer transfer;

@@ -460,7 +460,8 @@ void replica_core::handle_entries(const frame& entries, const sender& from) {
 /// Appends the next chunk of a due snapshot, and paces the chunks by limits::snapshot_rate and by
 /// the disk. One chunk at a time passes even a busy disk, because only a snapshot shortens the log.
 void replica_core::write_snapshot() {
-  snapshotting_ = open_->compactor.has_work();
+  auto& compactor = open_->compactor;
+  snapshotting_ = compactor.has_work(open_->replication.take_snapshot_turn(compactor.wants_turn()));
   if (!snapshotting_) return;
   std::chrono::duration<double> pause{1};
   const auto& log = open_->data->log().changes();
@@ -468,7 +469,7 @@ void replica_core::write_snapshot() {
       (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk)) {
     pause = self_.node().timing.leader_heartbeat;
   } else if (!log.is_full()) {
-    pause *= static_cast<double>(open_->compactor.append_chunk()) /
+    pause *= static_cast<double>(compactor.append_chunk()) /
              static_cast<double>(group_.limits.snapshot_rate.get());
     open_->last_chunk = log.last_index();
   }

@@ -59,6 +59,22 @@ duration pipelining_interval(leader_actor* self, log_index index, duration time)
   return std::max(time / entries_per_commit_time, group_commit_delay_min);
 }
 
+/// Passes the turn for a snapshot on once its holder has finished or has fallen silent. The leader
+/// has the turn while no follower wants it.
+void assign_snapshot_turn(leader_actor* self) {
+  auto& s = self->state;
+  auto* snapshots = self->store().snapshots.get();
+  if (snapshots == nullptr) return;
+  const auto wants_turn = [self](const tracked_follower& each) {
+    return each.wants_snapshot_turn && !replicator::is_silent(self, each);
+  };
+  const auto* holder = s.find(s.snapshot_turn);
+  if (holder != nullptr ? wants_turn(*holder) : snapshots->is_in_progress()) return;
+  const auto next = std::ranges::find_if(s.followers, wants_turn);
+  s.snapshot_turn = next != s.followers.end() ? next->node : self->node().id;
+  snapshots->set_turn(next == s.followers.end());
+}
+
 /// Runs `f` after `delay`, unless the timer that `is_armed` stands for is pending already.
 void after_once(leader_actor* self, bool& is_armed, duration delay, std::function<void()> f) {
   if (std::exchange(is_armed, true)) return;
@@ -195,6 +211,7 @@ void commit_pipeline::advance_commit() {
   });
   if (index && !backlog_.empty()) shrink_backlog(*index);
   s.conf_changes.on_commit();
+  assign_snapshot_turn(self_);
   self_->maintain_state();
   s.rounds.confirm(replicator::confirmed_round(self_));
   release_replies();

@@ -16,6 +16,7 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
   const auto& recovery = self->store().recovery;
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
   reply.setBacklogged(self->store().backlog->is_refusing());
+  reply.setWantsSnapshotTurn(self->store().snapshots && self->store().snapshots->wants_turn());
   reply.setDiskId(recovery.disk_id);
   reply.setIncarnation(self->store().incarnation);
   reply.setRecovering(!recovery.counts_for_quorum());

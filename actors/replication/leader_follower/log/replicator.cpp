@@ -86,7 +86,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
   const auto bytes = encoded_size(entries);
   // Size the first segment to fit the whole message. A message with several segments needs an extra
   // copy and is slower to read.
-  constexpr std::size_t head_words = 11;
+  constexpr std::size_t head_words = 12;
   constexpr std::size_t mark_words = 3;
   const auto words = head_words + (entries.empty() ? mark_words * self->state.followers.size() : 0);
   auto copied = bytes;
@@ -107,6 +107,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
         body.setWitness(follower.witness);
         body.setTimeMillis(self->group_time_ms());
         body.setCannotCommit(self->state.quorum_loss.cannot_commit());
+        body.setSnapshotTurn(self->state.snapshot_turn.value);
         entries.empty() ? fill_heartbeat(self, body) : set_entries(body, entries);
       },
       copied / sizeof(capnp::word) + words, std::move(owners));
@@ -365,6 +366,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   record_round(self, *follower, reply);
   const log_index match{reply.getMatch()};
   follower->progress.set_backlogged(reply.getBacklogged());
+  follower->wants_snapshot_turn = reply.getWantsSnapshotTurn();
   if (reply.getRejected()) {
     follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());
     // No valid follower reports a match beyond the leader's log.

@@ -181,7 +181,7 @@ bool snapshot_manager::reserve_space(bool has_records) {
   return reserved_space_ != nullptr;
 }
 
-bool snapshot_manager::is_due() const {
+bool snapshot_manager::is_due(bool has_turn) const {
   const auto* last = newest();
   // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
   // the entries that the snapshot would compact.
@@ -196,7 +196,8 @@ bool snapshot_manager::is_due() const {
   const auto bytes_min = last == nullptr       ? 0
                          : stored() == nullptr ? last->bytes
                                                : store_->sessions.saved_key_bytes();
-  return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
+  const auto bytes = std::max(limits_.snapshot_bytes, bytes_min);
+  return store_->bytes_since_snapshot >= bytes + (has_turn ? 0 : bytes / 2);
 }
 
 /// Returns true if the disk is tight, and a snapshot would free more space than it occupies. The
@@ -222,7 +223,7 @@ void snapshot_manager::advance() {
       store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
   if (phase_ == phase::idle && needs_sendable && can_start && reserve_space(true))
     return start_full();
-  if (phase_ == phase::idle && is_due() && reserve_space(stored() == nullptr))
+  if (phase_ == phase::idle && is_due(has_turn_) && reserve_space(stored() == nullptr))
     return start_periodic();
   if (phase_ == phase::awaiting_log_sync &&
       store_->log->synced_index() >= current_.consistent_index)

@@ -17,6 +17,10 @@
 /// file that references the engine's files. A full snapshot is written only to be sent to a
 /// follower, and is deleted when no longer needed.
 ///
+/// All replicas apply the same entries, so their snapshots would be due together and slow down
+/// every majority. The leader therefore gives one replica at a time the turn. A replica waits for
+/// its turn only until its log has grown by another half, and not at all if its disk is tight.
+///
 /// A role change abandons the snapshot in progress. After a disk error or a full disk, the manager
 /// logs the failure and retries later.
 ///
@@ -53,6 +57,8 @@ class snapshot_manager {
   /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
   /// became durable.
   void advance();
+  bool wants_turn() const { return owner_ && (is_in_progress() || is_due(true)); }
+  void set_turn(bool has_turn) { has_turn_ = has_turn; }
   /// Registers a snapshot that was received from the leader and installed.
   void add(snapshot_info installed);
   /// Protects a snapshot, and the log entries after the snapshot, from deletion until unpin(). Used
@@ -94,7 +100,7 @@ class snapshot_manager {
   std::uint64_t data_bytes() const;
   bool is_disk_tight() const;
   bool reserve_space(bool has_records);
-  bool is_due() const;
+  bool is_due(bool has_turn) const;
   bool would_free_space() const;
   bool is_requested() const;
   /// Returns true if `info` is a snapshot that duplicates the records of a disk-based storage
@@ -127,6 +133,7 @@ class snapshot_manager {
   std::shared_ptr<void> reserved_space_;  ///< Held while a snapshot is in progress.
 
   phase phase_ = phase::idle;
+  bool has_turn_ = false;
   snapshot_info current_;                               ///< The snapshot in progress.
   std::optional<idempotency_table::cursor> next_keys_;  ///< Empty once all keys are written.
   std::uint32_t next_slot_ = 0;

@@ -79,6 +79,23 @@ bool anti_entropy::may_start_work() {
   return !outdated_;
 }
 
+bool anti_entropy::take_snapshot_turn(bool is_wanted) {
+  if (is_wanted != (snapshot_ticket_ != 0)) {
+    std::uint64_t highest = 0;
+    for (const auto& each : peers_.all()) highest = std::max(highest, each.snapshot_ticket);
+    snapshot_ticket_ = is_wanted ? highest + 1 : 0;
+    ticket_heartbeat_ = status_changed_heartbeat_ = history_.number() + 1;
+  }
+  // A peer that has seen this ticket can only draw a higher one.
+  const auto may_be_ahead = [this](const peer_state& each) {
+    const bool is_lower =
+        std::pair{each.snapshot_ticket, each.id} < std::pair{snapshot_ticket_, self_.node().id};
+    return peers_.is_in_touch(each) &&
+           (each.acked_heartbeat < ticket_heartbeat_ || (each.snapshot_ticket != 0 && is_lower));
+  };
+  return is_wanted && std::ranges::none_of(peers_.all(), may_be_ahead);
+}
+
 // -- Heartbeats
 
 void anti_entropy::tick() {
@@ -179,6 +196,7 @@ void anti_entropy::send_status(channel& to) {
     status.setServing(serving_);
     status.setQuiescent(quiescent_);
     status.setOutdated(outdated_);
+    status.setSnapshotTicket(snapshot_ticket_);
     horizons_.fill_status(status, remote.id);
     status.setBacklogged(backlogged_);
     status.setDiskFull(log.is_full());
@@ -192,7 +210,7 @@ void anti_entropy::send_status(channel& to) {
   };
   (void)self_.send_frame<message::SyncStatus>(
       {remote.id, self_.key()}, {}, fill,
-      29 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
+      30 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
 }
 
 void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {

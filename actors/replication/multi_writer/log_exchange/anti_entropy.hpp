@@ -72,6 +72,10 @@ class anti_entropy {
   void await_durability(log_index index) { urgency_.awaited = std::max(urgency_.awaited, index); }
   /// Lets peers with a full disk receive the log up to `last`, which is a delete.
   void allow_on_full_disks(log_index last) { urgency_.last_delete = last; }
+  /// Returns true if no peer is ahead of this replica in the queue for writing a snapshot
+  /// (Lamport's bakery algorithm). The replica stays in the queue until a call with `is_wanted`
+  /// false.
+  bool take_snapshot_turn(bool is_wanted);
   /// Appends the store's pending batch to the log, and replicates the new local entries.
   void flush();
 
@@ -135,6 +139,8 @@ class anti_entropy {
   std::uint64_t status_changed_heartbeat_ = 0;  ///< The first heartbeat with the current status.
   std::uint64_t last_active_heartbeat_ = 0;
   std::uint64_t round_ = 0;
+  std::uint64_t snapshot_ticket_ = 0;   ///< See SyncStatus.snapshotTicket.
+  std::uint64_t ticket_heartbeat_ = 0;  ///< The first heartbeat with that ticket.
 
   crdt::dot flushed_entry_;  ///< The newest local entry at the last flush().
   entry_sender::urgency urgency_;

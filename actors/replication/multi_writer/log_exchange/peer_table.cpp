@@ -116,6 +116,7 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   remote.disk_full = status.getDiskFull();
   remote.reserve_exhausted = status.getReserveExhausted();
   remote.quiescent = status.getQuiescent();
+  remote.snapshot_ticket = status.getSnapshotTicket();
   remote.outdated = status.getOutdated();
   if (!status.getOffersSnapshot())
     remote.snapshot_offered_at.reset();

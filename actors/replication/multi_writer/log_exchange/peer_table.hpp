@@ -46,6 +46,7 @@ struct peer_state {
   crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
   std::uint64_t assignment_version = 0;  ///< The assignment that the peer follows.
   std::uint64_t directory_id = 0;        ///< See cluster_identity::directory_id().
+  std::uint64_t snapshot_ticket = 0;     ///< See SyncStatus.snapshotTicket.
 
   std::uint64_t heartbeat = 0;        ///< The peer's newest heartbeat.
   std::uint64_t acked_heartbeat = 0;  ///< The newest local heartbeat that the peer has received.

@@ -25,20 +25,23 @@ bool log_compactor::would_free_space() const {
                                 store_.log().changes().sealed_bytes() + data_at_snapshot_;
 }
 
-bool log_compactor::has_work() {
+bool log_compactor::is_due(bool has_turn) const {
+  const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
+  const auto bytes = std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes);
+  return !store_.log().is_full() &&
+         (store_.records().usage().new_origins >= new_origins_max ||
+          growth >= bytes + (has_turn ? 0 : bytes / 2) || would_free_space());
+}
+
+bool log_compactor::has_work(bool has_turn) {
   if (store_.is_merging()) return false;
   if (!snapshot_.first.is_none()) return snapshot_.last.is_none();
   if (is_disk_tight()) compact();
-  const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
-  const bool is_due = !store_.log().is_full() &&
-                      (store_.records().usage().new_origins >= new_origins_max ||
-                       growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
-                       would_free_space());
+  if (!is_due(has_turn)) return false;
   // The log grows by whole segments, and allocates the next segment in advance.
-  if (is_due)
-    reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes +
-                                                   2 * limits_.log.segment_bytes);
-  return is_due && reserved_space_;
+  reserved_space_ =
+      space_->reserve_for_snapshot(store_.records().usage().bytes + 2 * limits_.log.segment_bytes);
+  return reserved_space_ != nullptr;
 }
 
 /// Encodes the chunk that starts at `slot`, and sets `slot` to the start of the next chunk.

@@ -17,8 +17,12 @@ class log_compactor {
                 std::shared_ptr<disk_limit> space)
       : store_(local_store), limits_(sizes), clock_(std::move(time)), space_(std::move(space)) {}
 
-  /// Returns true if a snapshot has unwritten chunks, or is due and fits on the disk.
-  bool has_work();
+  /// Returns true if a snapshot is due or in progress. Replicas take turns, because their snapshots
+  /// would otherwise coincide and slow down every quorum.
+  bool wants_turn() const { return !snapshot_.first.is_none() || is_due(true); }
+  /// Returns true if a snapshot has unwritten chunks, or is due and fits on the disk. Without the
+  /// turn, a snapshot is due only once the log has grown by another half, or the disk is tight.
+  bool has_work(bool has_turn);
   /// Appends the next chunk, starting a snapshot if necessary. Returns the chunk's size in bytes.
   std::size_t append_chunk();
   /// Frees space on a full disk: appends a whole snapshot if the snapshot fits into half of the
@@ -40,6 +44,7 @@ class log_compactor {
 
   bool is_disk_tight() const;
   bool would_free_space() const;
+  bool is_due(bool has_turn) const;
   entry_bytes make_chunk(std::uint32_t& slot);
 
   store& store_;

@@ -58,6 +58,7 @@ struct command_context {
   const command& spec;
   std::int64_t now_ms;
   std::uint64_t random_seed;  ///< A seed that differs for each command execution.
+  bool is_sole_read;          ///< True if the command only reads, and is not part of a transaction.
 
   unsigned argument_count() const { return arguments.size(); }
   std::string_view argument(unsigned i) const { return as_text(arguments[i]); }

@@ -174,8 +174,8 @@ const command* resolve_command(argument_list args, Reply::Builder reply, bool re
 }
 
 void run_command(understudy::records<Value>& records, const command& spec, argument_list args,
-                 Reply::Builder reply) {
-  command_context c{records, args, reply, spec, records.now_ms(), next_random_seed()};
+                 Reply::Builder reply, bool is_sole_read) {
+  command_context c{records, args, reply, spec, records.now_ms(), next_random_seed(), is_sole_read};
   spec.run(c);
 }
 
@@ -186,7 +186,7 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
   if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
   if (spec == nullptr) return;
   if ((spec->flags & command::write) != 0) understudy::require_write_access();
-  run_command(records, *spec, args, reply);
+  run_command(records, *spec, args, reply, (spec->flags & command::readonly) != 0);
 }
 
 // Executes a transaction. As in Redis, a failed command does not roll back earlier commands. An
@@ -223,7 +223,7 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
   auto replies = reply.initArray(commands.size());
   std::size_t reply_words = 0;
   for (unsigned i = 0; i < replies.size(); ++i) {
-    run_command(records, *specs[i], commands[i].getArguments(), replies[i]);
+    run_command(records, *specs[i], commands[i].getArguments(), replies[i], false);
     records.close();
     reply_words += replies[i].totalSize().wordCount - capnp::sizeInWords<Reply>();
     // An exception instead of an error reply, so that the earlier commands are undone.

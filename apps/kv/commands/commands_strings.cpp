@@ -26,10 +26,14 @@ void rewrite_value(command_context& c, understudy::record<Value>* old, std::size
 }  // namespace
 
 void get(command_context& c) {
-  if (auto* record = c.find(c.argument(1)))
-    c.bulk(value_of(*record));
-  else
-    c.nil();
+  constexpr std::size_t copied_bytes_max = 4u << 10;  // What fits into a small_message_builder.
+  auto* record = c.find(c.argument(1));
+  if (record == nullptr) return c.nil();
+  const auto value = value_of(*record);
+  if (value.size() <= copied_bytes_max || !c.is_sole_read || !record->is_borrowed())
+    return c.bulk(value);
+  c.reply.adoptBulk(
+      capnp::Orphanage::getForMessageContaining(c.reply).referenceExternalData(as_data(value)));
 }
 
 void getset(command_context& c) {

@@ -26,6 +26,7 @@ void resp_writer::line(char type, std::string_view text) {
 
 void resp_writer::bulk(std::string_view bytes) {
   number('$', static_cast<std::int64_t>(bytes.size()));
+  out_.reserve(out_.size() + bytes.size() + 2);  // Otherwise the CRLF may copy a large value again.
   out_.append(bytes).append("\r\n");
 }
 

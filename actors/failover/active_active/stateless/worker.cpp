@@ -124,7 +124,7 @@ void stateless_worker::execute_slice(request_slice& slice) {
   if (replies.empty()) return;
   for (const auto& chunk :
        track_replies(node(), encode_replies({node().id, key()}, from, {}, {session, {}, {}},
-                                            replies, frame_bytes_ / 4)))
+                                            std::move(replies), frame_bytes_ / 4)))
     (void)node().send(from.node, chunk);
 }
 

@@ -97,9 +97,10 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
                 : execute_read(self, base, request, now_ms, bytes));
     bytes += replies.back().body.size();
   }
-  return track_replies(self->node(), encode_replies({self->node().id, self->group().replica},
-                                                    slice.client(), self->epoch(), header, replies,
-                                                    self->group().limits.entry_bytes));
+  return track_replies(
+      self->node(),
+      encode_replies({self->node().id, self->group().replica}, slice.client(), self->epoch(),
+                     header, std::move(replies), self->group().limits.entry_bytes));
 }
 
 /// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet
@@ -239,7 +240,7 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
     replies.push_back(rejected_read({request.getSequence()}, reason, text));
   send_frames(self, from,
               encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
-                             {{submitted.getSession()}, {}, {}}, replies,
+                             {{submitted.getSession()}, {}, {}}, std::move(replies),
                              self->group().limits.entry_bytes));
 }
 

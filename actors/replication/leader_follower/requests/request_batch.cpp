@@ -171,11 +171,12 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto required_commit =
       observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
   earlier = std::max(earlier, required_commit);
+  const auto reply_mode = reply_mode_of(replies, mode, limits.is_pinned);
   return {required_commit, 0, from.reply_address(),
           track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
-                                              {session, required_commit, {}}, replies,
+                                              {session, required_commit, {}}, std::move(replies),
                                               group_.limits.entry_bytes)),
-          reply_mode_of(replies, mode, limits.is_pinned)};
+          reply_mode};
 }
 
 log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,

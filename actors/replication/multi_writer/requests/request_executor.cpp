@@ -175,9 +175,9 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
                       result.written.number};
   // The epoch tells a coordinating client under which assignment the acknowledgements count.
   result.replies = track_replies(
-      node_,
-      encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
-                     {group_.assignment.version}, header, replies, group_.limits.frame_bytes / 4));
+      node_, encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
+                            {group_.assignment.version}, header, std::move(replies),
+                            group_.limits.frame_bytes / 4));
   for (const auto& each : result.replies) result.bytes += each.size();
   produced_reply_bytes_ += result.bytes;
   return result;

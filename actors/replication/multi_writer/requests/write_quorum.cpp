@@ -76,7 +76,7 @@ void write_quorum::report_unknown(const executed_batch& batch,
                          .is_final = batch.written.none()});
     for (const auto& reply :
          encode_replies(each.head().from, {batch.client, each.head().to, {}}, {},
-                        {{held.getSession()}, {}, {}}, replies, each.size()))
+                        {{held.getSession()}, {}, {}}, std::move(replies), each.size()))
       send_(batch.client, reply);
   }
 }

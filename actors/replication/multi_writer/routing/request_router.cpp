@@ -162,8 +162,8 @@ void request_router::reply_restarted(message::SubmitBatch::Reader batch, const s
                        replica_lost_text,
                        {}});
   for (const auto& each :
-       encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}}, replies,
-                      group_.limits.frame_bytes / 4))
+       encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}},
+                      std::move(replies), group_.limits.frame_bytes / 4))
     (void)node.send(from.node, each);
   watchers_.add(from, notice_);
   if (from.node != node.id) tracker_.on_watch(from.node);

@@ -9,14 +9,28 @@ namespace understudy {
 
 namespace {
 
-void fill_reply(message::Reply::Builder reply, const request_reply& from) {
+/// Returns true if a frame should refer to the body of `reply` instead of copying the body. Each
+/// such body is a segment of the frame, whose number is limited.
+bool has_large_body(const request_reply& reply) {
+  constexpr std::size_t bytes_min = 16u << 10;
+  return reply.outcome == message::Outcome::DONE && reply.body_ref == nullptr &&
+         reply.body.size() >= bytes_min && reply.body.size() % sizeof(capnp::word) == 0;
+}
+
+void fill_reply(message::Reply::Builder reply, request_reply& from,
+                std::vector<std::shared_ptr<const void>>& owners) {
   reply.setSequence(from.sequence.value);
   reply.setOutcome(from.outcome);
   reply.setReason(from.reason);
   if (!from.text.empty()) reply.setText(from.text);
-  if (!from.bytes().empty()) reply.setBody(data_of(from.bytes()));
   reply.setEtag(from.etag);
   reply.setIsFinal(from.is_final);
+  if (from.bytes().empty()) return;
+  if (!has_large_body(from)) return reply.setBody(data_of(from.bytes()));
+  const auto body = std::make_shared<std::string>(std::move(from.body));
+  const auto orphanage = capnp::Orphanage::getForMessageContaining(reply);
+  reply.adoptBody(orphanage.referenceExternalData(data_of(*body)));
+  owners.push_back(body);
 }
 
 /// Replies beyond this size are split into several frames, so that a large reply does not delay
@@ -28,26 +42,27 @@ std::size_t encoded_size(const request_reply& reply) {
 }
 
 frame encode_reply_batch(const address& replica, const sender& to, understudy::epoch epoch,
-                         const reply_batch_header& header,
-                         std::span<const request_reply* const> replies, std::size_t bytes) {
-  return make_frame<message::ReplyBatch>(
-      {0, replica, to.actor, epoch, true},
-      [&](message::ReplyBatch::Builder reply) {
-        reply.setSession(header.session.value);
-        reply.setIndex(header.index.value);
-        if (!header.seen_vector.empty()) reply.setSeenVector(data_of(header.seen_vector));
-        reply.setAcksRequired(static_cast<std::uint16_t>(header.awaited.acks_required));
-        reply.setEntryOrigin(header.awaited.origin);
-        reply.setEntryNumber(header.awaited.number);
-        reply.setStalenessKnown(header.age.has_value());
-        if (header.age)
-          reply.setStalenessMicros(static_cast<std::uint64_t>(
-              std::chrono::ceil<std::chrono::microseconds>(std::max(*header.age, duration{0}))
-                  .count()));
-        auto list = reply.initReplies(static_cast<unsigned>(replies.size()));
-        for (unsigned i = 0; i < replies.size(); ++i) fill_reply(list[i], *replies[i]);
-      },
-      22 + (bytes + header.seen_vector.size()) / 8);
+                         const reply_batch_header& header, std::span<request_reply> replies) {
+  auto bytes = header.seen_vector.size();
+  for (const auto& each : replies)
+    bytes += encoded_size(each) - (has_large_body(each) ? each.body.size() : 0);
+  frame_builder builder{{capnp::typeId<message::ReplyBatch>(), replica, to.actor, epoch, true},
+                        22 + bytes / 8};
+  auto reply = builder.body<message::ReplyBatch>();
+  reply.setSession(header.session.value);
+  reply.setIndex(header.index.value);
+  if (!header.seen_vector.empty()) reply.setSeenVector(data_of(header.seen_vector));
+  reply.setAcksRequired(static_cast<std::uint16_t>(header.awaited.acks_required));
+  reply.setEntryOrigin(header.awaited.origin);
+  reply.setEntryNumber(header.awaited.number);
+  reply.setStalenessKnown(header.age.has_value());
+  if (header.age)
+    reply.setStalenessMicros(static_cast<std::uint64_t>(
+        std::chrono::ceil<std::chrono::microseconds>(std::max(*header.age, duration{0})).count()));
+  auto list = reply.initReplies(static_cast<unsigned>(replies.size()));
+  std::vector<std::shared_ptr<const void>> owners;
+  for (unsigned i = 0; i < replies.size(); ++i) fill_reply(list[i], replies[i], owners);
+  return builder.finish(std::move(owners));
 }
 
 }  // namespace
@@ -58,36 +73,24 @@ std::string replica_acks_text(std::size_t acks, std::size_t needed) {
 
 std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
-                                  const std::vector<request_reply>& replies,
-                                  std::size_t bytes_max) {
+                                  std::vector<request_reply> replies, std::size_t bytes_max) {
   bytes_max = std::min(bytes_max, message_bytes_max);
-  std::vector<const request_reply*> order;
-  order.reserve(replies.size());
+  const auto is_not_done = [](const auto& each) { return each.outcome != message::Outcome::DONE; };
   std::size_t bytes = 0;
-  for (const auto& reply : replies) {
-    order.push_back(&reply);
-    bytes += encoded_size(reply);
-  }
-  if (bytes > bytes_max)
-    std::stable_partition(order.begin(), order.end(), [](const auto* reply) {
-      return reply->outcome != message::Outcome::DONE;
-    });
+  for (const auto& each : replies) bytes += encoded_size(each);
+  if (bytes > bytes_max) std::stable_partition(replies.begin(), replies.end(), is_not_done);
   std::vector<frame> frames;
-  std::size_t begin = 0;
+  auto begin = replies.begin();
   std::size_t frame_bytes = 0;
-  for (std::size_t i = 0; i < order.size(); ++i) {
-    const auto reply_bytes = encoded_size(*order[i]);
-    const bool done = order[i]->outcome == message::Outcome::DONE;
-    if (done && i > begin && frame_bytes + reply_bytes > bytes_max) {
-      frames.push_back(encode_reply_batch(replica, to, epoch, header,
-                                          std::span{order}.subspan(begin, i - begin), frame_bytes));
-      begin = i;
+  for (auto next = begin; next != replies.end(); ++next) {
+    if (!is_not_done(*next) && next != begin && frame_bytes + encoded_size(*next) > bytes_max) {
+      frames.push_back(encode_reply_batch(replica, to, epoch, header, {begin, next}));
+      begin = next;
       frame_bytes = 0;
     }
-    frame_bytes += reply_bytes;
+    frame_bytes += encoded_size(*next);
   }
-  frames.push_back(
-      encode_reply_batch(replica, to, epoch, header, std::span{order}.subspan(begin), frame_bytes));
+  frames.push_back(encode_reply_batch(replica, to, epoch, header, {begin, replies.end()}));
   return frames;
 }
 

@@ -64,9 +64,9 @@ struct reply_batch_header {
 
 /// Encodes `replies` as one ReplyBatch frame from `replica` to `to`, or as several frames of about
 /// `bytes_max` bytes each. The first frame contains all replies whose outcome is not `done`,
-/// because clients count rejections per frame.
+/// because clients count rejections per frame. The frames take over large bodies without a copy.
 std::vector<frame> encode_replies(const address& replica, const sender& to, understudy::epoch epoch,
                                   const reply_batch_header& header,
-                                  const std::vector<request_reply>& replies, std::size_t bytes_max);
+                                  std::vector<request_reply> replies, std::size_t bytes_max);
 
 }  // namespace understudy

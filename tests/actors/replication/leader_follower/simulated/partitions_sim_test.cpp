@@ -1,5 +1,5 @@
-// Tests a partitioned service in a simulated cluster: per-partition loss journals, and the lease of
-// a quiescent leader. sweep_test.cpp covers random faults.
+// Tests a partitioned service in a simulated cluster: per-partition loss journals, group commit,
+// and the lease of a quiescent leader. sweep_test.cpp covers random faults.
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <numeric>
 
 #include "tests/actors/replication/leader_follower/test_schema.capnp.h"
 
@@ -83,6 +84,100 @@ TEST(HotPartition, KeepsTheLogOfTheWholeServiceForALaggingFollower) {
                   run.sim().coverage().count(coverage_point::snapshot_transfer_started), 1),
               snapshots)
         << writes << " writes";
+  }
+}
+
+/// Node a leads all partitions that it stores.
+class GroupCommit : public testing::Test {
+ protected:
+  void start(std::size_t nodes, std::uint32_t count, duration round_trip) {
+    partition_count = count;
+    run.emplace(cluster_options{.nodes = nodes,
+                                .seed = test_seed(),
+                                .timing = *timing::profile("lan"),
+                                .partitions = count,
+                                .replicas = 3,
+                                .priorities = {{"a", 2}}});
+    run->work().stopped = true;
+    run->sim().network().set_delay(round_trip / 2, round_trip / 2);
+    run->sim().run_for(20s);
+  }
+  call_result<Register> append(std::uint32_t partition) {
+    while (partition_of(std::to_string(++last_key), partition_count) != partition) continue;
+    return run->cluster().client_at("a").call<AppendOnce, Register>(
+        [key = std::to_string(last_key)](auto to) { to.setKey(key); });
+  }
+  /// Lets further clients write to `partition` once per millisecond.
+  void start_load(std::uint32_t partition) {
+    run->cluster().run_every(1ms, [this, partition] {
+      (void)append(partition);
+      return true;
+    });
+    run->sim().run_for(300ms);
+  }
+  /// Returns the mean latency of a client that writes to `targets` in turns.
+  duration latency_of(const std::vector<std::uint32_t>& targets) {
+    constexpr std::size_t writes = 24;
+    for (const auto each : targets) EXPECT_TRUE(append(each).wait().done());
+    const auto began = run->sim().now();
+    for (std::size_t i = 0; i < writes; ++i)
+      EXPECT_TRUE(append(targets[i % targets.size()]).wait().done());
+    const duration mean = (run->sim().now() - began) / writes;
+    std::cout << "mean latency: " << mean / 1us << " us\n";
+    return mean;
+  }
+
+  std::uint32_t partition_count = 1;
+  std::uint64_t last_key = 0;
+  std::optional<sim_cluster> run;
+};
+
+TEST_F(GroupCommit, OneClientWaitsForOneRoundTripAndOneSync) {
+  for (const std::uint32_t count : {1u, 12u})
+    for (const duration round_trip : {duration{100us}, duration{80ms}}) {
+      start(3, count, round_trip);
+      std::vector<std::uint32_t> all(count);
+      std::iota(all.begin(), all.end(), 0);
+      EXPECT_LT(latency_of(all), round_trip + 2ms) << count << " partitions";
+    }
+}
+
+TEST_F(GroupCommit, PipelinesEntriesOnALongLink) {
+  start(3, 1, 80ms);
+  start_load(0);
+  EXPECT_LT(latency_of({0}), 105ms);
+}
+
+TEST_F(GroupCommit, WaitsForTheCommitIfTheLinksAreNotTheCause) {
+  start(3, 1, 100us);
+  for (const auto* name : {"b", "c"}) run->sim().node(name).disk().set_slowdown(50);
+  start_load(0);
+  const auto sent = [this] { return run->sim().network().stats("a", "b").sent; };
+  const auto before = sent();
+  run->sim().run_for(1s);
+  EXPECT_LT(sent() - before, 120u);
+}
+
+TEST_F(GroupCommit, PartitionInTroubleDelaysNoOther) {
+  const std::function<void(const std::string&)> faults[] = {
+      [this](const auto& name) { run->sim().node(name).disk().hang(); },
+      [this](const auto& name) { run->sim().node(name).disk().set_slowdown(50); },
+      [this](const auto& name) { run->sim().network().rules_for("a", name).extra_delay = 80ms; }};
+  for (const auto& fault : faults) {
+    start(5, 12, 100us);
+    std::map<std::set<std::string>, std::uint32_t> by_members;
+    for (std::uint32_t i = 0; i < partition_count; ++i)
+      if (const auto members = run->cluster().members(i); run->cluster().leader(i) == "a")
+        by_members[{members.begin(), members.end()}] = i;
+    ASSERT_GE(by_members.size(), 2u);
+    const auto& [members, troubled] = *by_members.begin();
+    const auto other = by_members.rbegin()->second;
+    start_load(troubled);
+    const auto before = latency_of({other});
+    for (const auto& name : members)
+      if (name != "a") fault(name);
+    for (int i = 0; i < 2; ++i, run->sim().run_for(500ms))
+      EXPECT_LT(latency_of({other}), before + 500us);
   }
 }
 

@@ -45,10 +45,45 @@ class Reads : public testing::Test {
   std::size_t length(const call_result<Register>& call) {
     return call.done() ? call.reply().getItems().size() : 0;
   }
+  /// Returns how long the leader takes for `count` linearizable reads in a row.
+  duration time_reads(int count) {
+    const auto began = cluster.sim().now();
+    for (int i = 0; i < count; ++i) EXPECT_TRUE(read(cluster.leader(), {}).wait().done());
+    return cluster.sim().now() - began;
+  }
 
   sim_cluster cluster{{.seed = test_seed()}};
   std::string one, other;  ///< The two followers.
 };
+
+TEST_F(Reads, LeaderAsksOnlyAMajority) {
+  const auto leader = cluster.leader();
+  auto& network = cluster.sim().network();
+  network.rules_for(other, leader).extra_delay = 2ms;
+  expect_appended(leader, 1);
+  const auto sent = network.stats(leader, other).sent;
+  (void)time_reads(100);
+  EXPECT_LT(network.stats(leader, other).sent - sent, 30u);
+
+  // The follower that is not being asked needs the new commit index for its own reads.
+  ASSERT_TRUE(append(leader, 2).wait().done());
+  auto at_follower = read(other, within(0ms));
+  cluster.sim().run_for(6ms);
+  EXPECT_EQ(length(at_follower), 2u);
+}
+
+TEST_F(Reads, StalledFollowerDelaysTheLeadersReadsOnceAndBriefly) {
+  const auto leader = cluster.leader();
+  auto& network = cluster.sim().network();
+  network.rules_for(other, leader).extra_delay = 1ms;
+  expect_appended(leader, 1);
+  for (int i = 0; i < 10; ++i, network.heal_link(one, leader), cluster.sim().run_for(53ms)) {
+    (void)time_reads(10);
+    network.cut(one, leader);
+    EXPECT_LT(time_reads(1), 10ms);
+    EXPECT_LT(time_reads(10), 10 * 2ms);
+  }
+}
 
 // An isolated follower serves bounded reads until its state is older than the bound.
 TEST_F(Reads, IsolatedReplicaServesReadsWithinStalenessBound) {

@@ -1,4 +1,5 @@
-// Tests the window of snapshot transfers, and the catch-up over long links under each pattern.
+// Tests the window of snapshot transfers, and under each pattern the catch-up over long links and
+// the turns for writing snapshots.
 
 #include <understudy/testing.hpp>
 
@@ -102,6 +103,78 @@ TEST_P(DistantReplica, ResumesAfterLostChunksAndARestart) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, DistantReplica,
+                         testing::Values(replication_pattern::leader_follower,
+                                         replication_pattern::leader_leader,
+                                         replication_pattern::leaderless));
+
+/// The records take 1 MiB, and a snapshot takes an eighth of the time between two snapshots.
+class SnapshotTurns : public testing::TestWithParam<replication_pattern> {
+ protected:
+  struct snapshot {
+    std::string node;
+    duration began, ended;
+  };
+
+  /// Writes steadily at node a. Recognizes the chunks of a snapshot by the growth of the disks.
+  void run_load(duration length) {
+    for (const auto end = cluster.now() + length; cluster.now() < end;) {
+      std::map<std::string, std::uint64_t> before;
+      for (const auto& name : cluster.nodes()) before[name] = used_bytes_at(name);
+      const auto key = std::to_string(++writes % 128) + std::string(8192, 'x');
+      (void)cluster.client_at("a").call<counter::Add, counter::Total>(
+          [key](auto request) { request.setName(key); });
+      cluster.advance(64ms);
+      for (const auto& name : cluster.nodes())
+        if (used_bytes_at(name) > before[name] + (200u << 10)) on_chunk(name);
+    }
+  }
+  std::uint64_t used_bytes_at(const std::string& name) {
+    return cluster.node(name).disk().used_bytes();
+  }
+  void on_chunk(const std::string& name) {
+    const auto now = cluster.now();
+    for (auto& each : snapshots)
+      if (each.node == name && now - each.ended < 1s) return void(each.ended = now);
+    snapshots.push_back({name, now, now});
+  }
+  std::size_t overlapping() const {
+    return static_cast<std::size_t>(std::ranges::count_if(snapshots, [this](const snapshot& x) {
+      return std::ranges::any_of(snapshots, [&](const snapshot& y) {
+        return x.node != y.node && x.began < y.ended && y.began < x.ended;
+      });
+    }));
+  }
+
+  std::uint64_t writes = 0;
+  std::vector<snapshot> snapshots;
+  simulated_cluster cluster{{.seed = test_seed(),
+                             .timing = *timing::profile("lan"),
+                             .replication = GetParam(),
+                             .configure =
+                                 [](cluster_config& config) {
+                                   config.log.segment_bytes = 64u << 10;
+                                   config.log.snapshot_bytes = config.log.retain_bytes = 1u << 20;
+                                   config.log.snapshot_rate = 1u << 20;
+                                 }},
+                            record_counter_service};
+};
+
+TEST_P(SnapshotTurns, RarelyOverlapOverManyRoundsAndRestarts) {
+  cluster.advance(5s);
+  run_load(80s);
+  for (const auto* name : {"b", "c", "a"}) {
+    cluster.node(name).kill();
+    if (name != std::string{"a"})
+      run_load(20s);  // The replica returns through a snapshot transfer.
+    cluster.node(name).start();
+    run_load(40s);
+  }
+  std::cout << overlapping() << " of " << snapshots.size() << " snapshots overlap\n";
+  EXPECT_GE(snapshots.size(), 65u);
+  EXPECT_LE(overlapping() * 10, snapshots.size());
+}
+
+INSTANTIATE_TEST_SUITE_P(Patterns, SnapshotTurns,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,
                                          replication_pattern::leaderless));

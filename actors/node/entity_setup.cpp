@@ -157,7 +157,10 @@ bool allows_several_writers(const service& target) {
 
 void validate_entities(const app& application, const cluster_config& config) {
   auto all = plain_actors_of(application);
-  if (const auto error = detail::validate_receivers(all); !error.empty())
+  auto named = all;  // One class may serve several ports, because no ref addresses a connection.
+  for (const auto& each : application.actors)
+    if (each.connection) named.push_back(*each.connection);
+  if (const auto error = detail::validate_receivers(named); !error.empty())
     throw std::invalid_argument{error};
   for (const auto& each : application.services)
     for (const auto& receiver : each.receivers()) {

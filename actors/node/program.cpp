@@ -8,6 +8,7 @@
 #include "actors/application/entity/crash_reporter.hpp"
 #include "actors/application/entity/relay.hpp"
 #include "actors/application/entity/watch_hub.hpp"
+#include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/application/singleton/singleton.hpp"
 #include "actors/client/gateway.hpp"
@@ -144,6 +145,21 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           .must_start = true};
 }
 
+std::vector<child_spec> listener_children(const node_ptr& node, const node_plan& plan) {
+  std::vector<child_spec> children;
+  const auto* local = plan.config->find_node(node->name);
+  auto addresses = local != nullptr ? local->frontends : std::map<std::string, endpoint>{};
+  for (const auto& each : plan.application.actors)
+    // A simulated node listens without an address.
+    if (each.connection && (addresses.contains(each.name) || node->ports.loop == nullptr))
+      children.push_back(
+          {.name = each.name,
+           .start = start_with(detail::spawn_connection_listener, node, each, addresses[each.name]),
+           .restart = restart::isolated,
+           .must_start = true});
+  return children;
+}
+
 child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   dashboard_settings settings{layout_of(*plan->config), plan->config->uses_tls()};
   settings.add_status = status_extension_of(plan->application);
@@ -181,10 +197,12 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       if (auto it = local->frontends.find(frontend->config_key); it != local->frontends.end())
         spec.children.push_back(frontend_child(node, plan, *frontend, it->second));
   for (const auto& actor : application.actors)
-    if (!actor.is_singleton())
+    if (actor.start)
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated});
+  // The connections stop before the actors that they call.
+  for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
   spec.children.push_back(
       {.name = "node announcer",
        .start = start_with(metadata::spawn_node_announcer, node, plan->complete_config)});

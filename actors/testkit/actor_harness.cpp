@@ -2,8 +2,10 @@
 
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/plain/actor_host.hpp"
+#include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
+#include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <caf/send.hpp>
@@ -60,11 +62,32 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   host.spawn([this](caf::actor_system& system, const node_ptr& context) {
     return spawn_actor_proxy(system, context, {{receiver_.name}});
   });
+  if (dynamic_cast<connection*>(object.get()) != nullptr) connect();
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
       return tested_ = spawn_tested_actor(system, context, std::move(object), options);
     });
   });
+}
+
+void actor_harness::connect() {
+  auto& host = simulation_->node(node_);
+  server_ = std::move(*socket_server::open(host.context(), {}, {{"alone"}, /*idle_bytes=*/1}));
+  server_->start(host.root(), [this](std::shared_ptr<accepted_socket> accepted) {
+    socket_ = std::move(accepted);
+    socket_->on_change = [] {};
+  });
+  client_.emplace(host, "alone", /*is_exact=*/true);
+  simulation_->run_for({});
+}
+
+const simulated_connection& actor_harness::client() const {
+  if (!client_) throw std::logic_error{receiver_.name + " is not the actor of a connection"};
+  return *client_;
+}
+
+void actor_harness::run_client(const std::function<void(const simulated_connection&)>& f) {
+  is_running_ ? f(client()) : run_simulation([&] { f(client()); });
 }
 
 caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
@@ -73,11 +96,12 @@ caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const no
   const auto context = std::make_shared<node_context>(*node);
   context->ports.log = std::make_shared<log_line_recorder>(node->ports.log, log_lines_);
   call_transport* transport = this;
-  auto spawned = options.is_singleton
-                     ? system.spawn<lone_singleton_host>(context, receiver_, std::move(object),
-                                                         options.start, transport)
-                     : spawn_plain_actor(system, context, receiver_, std::move(object), transport,
-                                         options.start);
+  auto spawned =
+      socket_ ? spawn_connection(system, context, receiver_, std::move(object), socket_, transport)
+      : options.is_singleton ? system.spawn<lone_singleton_host>(
+                                   context, receiver_, std::move(object), options.start, transport)
+                             : spawn_plain_actor(system, context, receiver_, std::move(object),
+                                                 transport, options.start);
   spawned->attach_functor([this, &system](const caf::error& reason) {
     if (reason != caf::exit_reason::user_shutdown && reason != caf::exit_reason::kill)
       failure_ = exit_reason_text(system, reason);

@@ -4,6 +4,7 @@
 /// real job runner, and scripted_nodes in place of the heartbeat monitor.
 
 #include <understudy/plain_actor.hpp>
+#include <understudy/simulated_connection.hpp>
 
 #include "actors/testkit/alone_options.hpp"
 #include "actors/testkit/probe_state.hpp"
@@ -14,8 +15,10 @@
 #include <vector>
 
 namespace understudy {
+class accepted_socket;
 class simulation;
-}
+class socket_server;
+}  // namespace understudy
 
 namespace understudy::detail {
 
@@ -34,12 +37,17 @@ class actor_harness final : private call_transport {
   void set_job_duration(duration length);
   void set_reachable(const std::string& name, bool is_reachable);
   void stop();
+  /// Returns the client's end. Throws std::logic_error unless the actor is a `connection`.
+  const simulated_connection& client() const;
+  /// Calls `f` with client(), and runs the actor until it is idle.
+  void run_client(const std::function<void(const simulated_connection&)>& f);
   probe_table& probes() { return probes_; }
   const std::vector<std::string>& log_lines() const { return *log_lines_; }
 
  private:
   std::shared_ptr<call_state> start_call(call_request request) override;
   void start_watch(std::shared_ptr<watch_state> watch) override;
+  void connect();
   caf::actor spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                 std::shared_ptr<actor> object, const alone_options& options);
   /// Ends `call` after the timeout of `options`, unless the probe has responded by then.
@@ -58,6 +66,10 @@ class actor_harness final : private call_transport {
   std::optional<std::string> failure_;  ///< The failure that the test has not been told yet.
   bool is_running_ = false;             ///< True while the simulation is running actors.
   std::unique_ptr<simulation> simulation_;
+  // Only for a connection.
+  std::unique_ptr<socket_server> server_;
+  std::shared_ptr<accepted_socket> socket_;
+  std::optional<simulated_connection> client_;
   caf::actor tested_;
 };
 

@@ -315,6 +315,11 @@ simulated_client& simulated_cluster::client_for(std::string_view name, std::stri
   return *client;
 }
 
+simulated_connection simulated_cluster::connect(std::string_view node, const std::string& key) {
+  require_actor(actors_, key);
+  return {sim_.node(node), key};
+}
+
 std::shared_ptr<detail::probe_state> simulated_cluster::probe_at(
     const detail::call_address& address) {
   if (!instruments_)

@@ -1,6 +1,6 @@
 #include "apps/cli/command_table.hpp"
 
-#include "actors/node/frontend.hpp"
+#include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 
 #include <algorithm>
@@ -40,8 +40,9 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   add_key("address", "The address at which the other nodes reach this node, HOST:PORT");
   add_key("data", "The data directory");
   add_key("admin", "The address of the HTTP API, HOST:PORT");
-  for (const auto& each : application.frontends)
-    add_key(each->config_key, "The address of this frontend, HOST:PORT");
+  const auto language = config_language_of(application);
+  for (const auto& key : language.frontend_keys)
+    add_key(key, "The address for the clients of this protocol, HOST:PORT");
   add_key("listen", "The local address for the other nodes, if it differs from --address");
   add_key("zone", "The node's failure domain, such as a rack");
   add_key("host", "The name of a machine that several nodes share");

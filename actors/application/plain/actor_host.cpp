@@ -47,21 +47,39 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   object_->lifetime_ = &scope_.lifetime();
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
-  object_->gate_ =
-      &gate_.emplace(scope_, *object_->transport_, std::bind_front(&actor_host::admit, this));
+  replace_transport(*object_->transport_);
   set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
+}
+
+call_transport& actor_host::replace_transport(call_transport& outer) {
+  object_->gate_ = &gate_.emplace(scope_, outer, std::bind_front(&actor_host::admit, this));
+  return *std::exchange(object_->transport_, &outer);
 }
 
 // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
-  const handler_scope scope{*node().ports.busy_heartbeat, label_};
+  const handler_scope labeled{*node().ports.busy_heartbeat, label_};
   const auto running = scope_.enter();
-  may_run() ? handle_message() : queue_.clear();  // The message may be the scheduler's turn.
+  if (!may_run()) return queue_.clear();  // The message may be the scheduler's turn.
+  handle_message();
+  after_message();
 }
 
 // CAF handles a kill without this function.
 void actor_host::on_exit_request(caf::exit_msg& exit) {
   if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
+  stop_object();
+}
+
+void actor_host::start_object() {
+  const handler_scope labeled{*node().ports.busy_heartbeat, label_};
+  const auto running = scope_.enter();
+  auto* const transport = std::exchange(object_->transport_, &*gate_);
+  object_->start();
+  object_->transport_ = transport;
+}
+
+void actor_host::stop_object() {
   if (std::exchange(is_object_stopped_, true)) return;
   announce(false);
   queue_.clear();
@@ -92,11 +110,7 @@ caf::behavior actor_host::make_behavior() {
   inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
   if (may_run()) {
     register_as(plain_actor_key(receiver_.name));
-    const handler_scope scope{*node().ports.busy_heartbeat, label_};
-    const auto running = scope_.enter();
-    auto* const transport = std::exchange(object_->transport_, &*gate_);
-    object_->start();
-    object_->transport_ = transport;
+    start_object();
     announce(true);
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.

@@ -41,11 +41,26 @@ class actor_host : public node_actor, public answering_actor {
  protected:
   caf::behavior make_behavior() override;
   /// Tells all nodes whether this instance takes requests.
-  void announce(bool is_live);
+  virtual void announce(bool is_live);
   /// Returns true once the object's stop() has run.
   bool is_object_stopped() const { return is_object_stopped_; }
+  /// Runs the object's start().
+  void start_object();
+  /// Runs the object's stop(), unless it has run, and then ends this actor.
+  void stop_object();
+  /// Passes the object's calls and watches to `outer`. Returns their previous receiver.
+  call_transport& replace_transport(call_transport& outer);
+  /// See actor_transport::hold_watches().
+  void hold_watches(bool is_held) {
+    if (transport_) transport_->hold_watches(is_held);
+  }
+  /// Returns true once the watches and reads of the object's start() have delivered.
+  bool is_ready() const { return gate_->is_open(); }
+  actor_scope& scope() { return scope_; }
 
  private:
+  /// Runs after each message, as a part of its handler.
+  virtual void after_message() {}
   /// Returns false if the actor must drop its next message, unless that is a kill.
   virtual bool may_run() const { return true; }
   /// Returns true if a stopped instance runs on until its open requests have ended.

@@ -25,12 +25,18 @@ shared_function<void()> actor_scope::after(duration delay, task work) {
 /// The node's clock cannot cancel a timer, so an idle timeout that each request moves would leave
 /// an entry there for each request. The clock therefore gets only wake-ups that precede all pending
 /// ones. Each runs at most one timer, so that the host checks its lease in between.
+///
+/// An entry also keeps the memory of an ended actor. No wake-up is therefore further away than the
+/// actor's age, or short connections with a long idle timeout would fill the node's memory.
 void actor_scope::request_wake_up() {
   if (timers_.empty()) return;
-  const auto due = timers_.begin()->first.first;
-  if (!wake_ups_.empty() && *wake_ups_.begin() <= due) return;
+  const auto first = timers_.begin()->first.first;
+  if (!wake_ups_.empty() && *wake_ups_.begin() <= first) return;
+  const auto now = host_.now();
+  const auto due =
+      std::min(first, now + std::max<duration>(now - created_at_, std::chrono::seconds{1}));
   wake_ups_.insert(due);
-  host_.after(due - host_.now(), [this, due] {
+  host_.after(due - now, [this, due] {
     wake_ups_.erase(due);
     if (!timers_.empty() && timers_.begin()->first.first <= due)
       timers_.extract(timers_.begin()).mapped()();
@@ -42,7 +48,7 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
                           job_callback on_end) {
   if (is_closed()) return;
   const auto request = request_scope::current();
-  const auto user = request ? request->user() : 0;
+  const auto user = request ? request->user() : default_user;
   auto& own_count = job_counts_[user];
   // A full queue still admits a user below an equal share, so that a flood keeps nobody out.
   if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max &&

@@ -44,6 +44,8 @@ class actor_scope {
   const std::stop_source& lifetime() const { return stop_; }
   node_actor& host() const { return host_; }
   const node_context& node() const { return host_.node(); }
+  /// Returns the number of running and waiting jobs.
+  std::size_t job_count() const { return jobs_.size(); }
 
   // These implement the members of `actor` with the same names.
   /// Returns the function that cancels the timer.
@@ -60,6 +62,8 @@ class actor_scope {
   /// when the actor ends. Nothing starts afterwards.
   void close();
 
+  std::uint32_t default_user = 0;  ///< In whose turn a job starts that belongs to no request.
+
  private:
   bool is_closed() const { return stop_.stop_requested(); }
   void request_wake_up();
@@ -70,6 +74,7 @@ class actor_scope {
   const receiver_info& receiver_;
   std::function<bool()> may_act_;
   std::stop_source stop_;
+  time_point created_at_ = host_.now();
   std::optional<time_point> stopping_since_;
   std::map<std::pair<time_point, std::uint64_t>, task> timers_;  ///< By due time and id.
   std::set<time_point> wake_ups_;  ///< The pending timers of the node's clock.

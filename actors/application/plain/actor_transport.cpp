@@ -16,6 +16,11 @@
 
 namespace understudy {
 
+struct held_watches {
+  bool is_held = false;
+  std::vector<std::weak_ptr<subscription>> refused;  ///< These wait for a `resume_watch`.
+};
+
 namespace {
 
 /// Passes the states of an entity to an actor. The actor shares the hub's thread, so the actor's
@@ -23,14 +28,18 @@ namespace {
 class actor_subscription final : public subscription {
  public:
   actor_subscription(node_actor& host, std::shared_ptr<detail::watch_state> watch,
-                     std::weak_ptr<const bool> lifetime)
+                     std::weak_ptr<held_watches> all)
       : host_(host.address()),
         log_(host.node().ports.log),
         watch_(std::move(watch)),
-        lifetime_(std::move(lifetime)) {}
+        all_(std::move(all)) {}
 
   /// The watch of a state shows the last known state while it is stale.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (const auto all = all_.lock(); all && all->is_held) {
+      all->refused.push_back(weak_from_this());
+      return false;
+    }
     if (!value->is_stale && !watch_->read.body) last_state_ = value;
     post(caf::actor_cast<caf::actor>(host_),
          task{[watch = watch_, shown = last_state_ ? last_state_ : value,
@@ -44,13 +53,13 @@ class actor_subscription final : public subscription {
            });
          }});
   }
-  bool is_closed() const override { return watch_->is_cancelled || lifetime_.expired(); }
+  bool is_closed() const override { return watch_->is_cancelled || all_.expired(); }
 
  private:
   caf::actor_addr host_;
   std::shared_ptr<log_sink> log_;
   std::shared_ptr<detail::watch_state> watch_;
-  std::weak_ptr<const bool> lifetime_;
+  std::weak_ptr<held_watches> all_;
   std::shared_ptr<const watched_value> last_state_;
 };
 
@@ -151,7 +160,8 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
 actor_transport::actor_transport(node_actor& host, bool keeps_order)
     : host_(host),
       order_(keeps_order ? host.id() : 0),
-      gateways_(std::make_unique<gateway_client>(host)) {}
+      gateways_(std::make_unique<gateway_client>(host)),
+      watches_(std::make_shared<held_watches>()) {}
 
 actor_transport::~actor_transport() = default;
 
@@ -233,7 +243,14 @@ void actor_transport::route(detail::call_request& request,
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, lifetime_));
+  subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
+}
+
+void actor_transport::hold_watches(bool is_held) {
+  watches_->is_held = is_held;
+  if (is_held) return;
+  for (const auto& each : std::exchange(watches_->refused, {}))
+    post(host_.node().registry->find(watch_hub_key()), resume_watch{each});
 }
 
 void actor_transport::subscribe(detail::call_request read,

@@ -13,6 +13,7 @@ namespace understudy {
 class gateway_client;
 class node_actor;
 class subscription;
+struct held_watches;
 
 class actor_transport final : public detail::call_transport {
  public:
@@ -29,6 +30,9 @@ class actor_transport final : public detail::call_transport {
   void submit(detail::call_request&& request, std::function<void(call_outcome)> callback);
   /// Like start_watch(), but passes the results of `read` to `watcher`.
   void subscribe(detail::call_request read, std::shared_ptr<subscription> watcher);
+  /// While `is_held` is true, the watches of start_watch() deliver nothing. Afterwards, each
+  /// continues with its newest value, or with the next page of its stream.
+  void hold_watches(bool is_held);
 
  private:
   /// Takes `callback`, unless it throws `rejected`.
@@ -40,7 +44,7 @@ class actor_transport final : public detail::call_transport {
   std::uint64_t order_;  ///< See execute_request::order.
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
-  std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();
+  std::shared_ptr<held_watches> watches_;
   std::multiset<std::uint64_t> failed_lanes_;  ///< Of the invalid calls that have no outcome yet.
 };
 

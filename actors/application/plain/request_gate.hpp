@@ -46,6 +46,7 @@ class request_gate final : public call_transport {
     watch->on_settled = await("watch", watch->read.to);
   }
 
+  bool is_open() const { return awaited_.empty(); }
   /// Handles `request` now or in its turn, or rejects it at its start_limit().
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);

@@ -11,8 +11,8 @@
 ///   EXPECT_EQ(lot.read().getPhase(), Phase::UNSOLD);
 /// @endcode
 
+#include <understudy/connection.hpp>
 #include <understudy/entity.hpp>
-#include <understudy/plain_actor.hpp>
 #include <understudy/probe.hpp>
 
 #include "actors/testkit/actor_harness.hpp"
@@ -139,6 +139,18 @@ class alone<T, detail::receiver_kind::actor> {
     return call_result<detail::reply_of<T, Request>>{
         harness_.call(capnp::typeId<Request>(), body, options.timeout)};
   }
+  /// Passes `bytes` to the actor of a connection, in one piece if they are at most 512.
+  void send(std::string_view bytes) {
+    harness_.run_client([&](const auto& client) { client.send(bytes); });
+  }
+  /// Ends the input of a connection. written() still grows.
+  void end_input() {
+    harness_.run_client([](const auto& client) { client.close(true); });
+  }
+  /// Returns all bytes that the actor of a connection has written so far.
+  const std::string& written() const { return harness_.client().received(); }
+  /// Returns false once the connection is closed.
+  bool is_open() const { return harness_.client().is_open(); }
   /// Advances virtual time by `length`, and runs the timers, jobs and timeouts that become due.
   void advance(duration length) { harness_.advance(length); }
   /// Makes each job that starts from now on take `length`. By default, a job ends before the

@@ -10,6 +10,7 @@
 
 #include <understudy/commit_hook.hpp>
 #include <understudy/config.hpp>
+#include <understudy/connection.hpp>
 #include <understudy/entity.hpp>
 #include <understudy/plain_actor.hpp>
 #include <understudy/service.hpp>
@@ -42,7 +43,7 @@ struct app {
   std::vector<service> services = {};
   /// @internal The protocol frontends of the bundled programs.
   std::vector<std::shared_ptr<const frontend>> frontends = {};
-  /// The actors that run on every node or on one node. See `<understudy/plain_actor.hpp>`.
+  /// The plain actors, from on_each_node(), on_one_node() and on_each_connection().
   std::vector<app_actor> actors = {};
   /// The files that each node serves on its admin address to clients with the role `read`, keyed by
   /// path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters, digits,

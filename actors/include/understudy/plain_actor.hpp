@@ -2,7 +2,7 @@
 /// Plain actors: objects with ordinary data members and no replicated state. The program chooses
 /// where a class runs. on_each_node() runs one object on every node, which `ref<T>{NODE}`
 /// addresses. on_one_node() runs one object in the whole cluster, a singleton, which `ref<T>{}`
-/// addresses.
+/// addresses. `<understudy/connection.hpp>` runs one object for each TCP connection.
 ///
 /// @code
 ///   struct greeter : understudy::actor {
@@ -51,8 +51,10 @@ struct app_actor {
   actor_spawner start;
   /// @internal The handlers of a plain actor.
   std::optional<detail::receiver_info> receiver = {};
-  /// @internal Constructs the object of a singleton, which has no `start` function.
+  /// @internal Constructs the object of a singleton or a connection, which has no `start` function.
   std::function<std::shared_ptr<actor>()> make_instance = {};
+  /// @internal Replaces `receiver` for on_each_connection(), whose actors nobody can call.
+  std::optional<detail::receiver_info> connection = {};
 
   /// Returns true if the actor runs on one node of the cluster, and false if on every node.
   bool is_singleton() const { return receiver && receiver->is_singleton; }
@@ -88,6 +90,7 @@ namespace detail {
 class actor_host;
 class actor_scope;
 class caf_host;
+class connection_host;
 class request_gate;
 
 /// @internal Calls `job`, with `stop` if it takes a token. Returns its result, or std::monostate.
@@ -229,6 +232,7 @@ class actor : public caller {
   shared_function<void(shared_function<void()>)> poster() const;
 
  private:
+  friend class connection;
   friend class detail::actor_host;
   friend class detail::caf_host;
   /// Throws std::logic_error, which names `member`, unless this thread is running this actor.

@@ -25,6 +25,7 @@
 #include <understudy/app.hpp>
 #include <understudy/http.hpp>
 #include <understudy/probe.hpp>
+#include <understudy/simulated_connection.hpp>  // IWYU pragma: export
 
 #include "actors/testkit/simulated_client.hpp"       // IWYU pragma: export
 #include "runtime/simulation/faults/fault_plan.hpp"  // IWYU pragma: export
@@ -188,6 +189,9 @@ class simulated_cluster : public simulated_membership {
   /// @throws std::invalid_argument if the application has no such service.
   simulated_client& client_for(std::string_view name, std::string_view node,
                                unsigned client_index = 0);
+  /// Opens a TCP connection to the actors of `on_each_connection(key)` on `node`.
+  /// @throws std::invalid_argument if the program has no such actors.
+  simulated_connection connect(std::string_view node, const std::string& key);
 
   /// Replaces the effect `of` by a probe on all nodes, from now on. The probe receives every
   /// attempt, including the deliberate repeats, and accepts each attempt unless probe::on()

@@ -99,6 +99,8 @@ config_schema config_language_of(const app& application) {
     language.frontend_keys.push_back(frontend->config_key);
     if (frontend->is_public) language.public_frontend_keys.push_back(frontend->config_key);
   }
+  for (const auto& each : application.actors)
+    if (each.connection) language.frontend_keys.push_back(each.name);
   for (const auto& singleton : singletons_of(application))
     language.singletons.push_back(singleton.name);
   language.tables = application.config_tables;

@@ -131,7 +131,8 @@ ports make_process_ports(const std::shared_ptr<incarnation>& process,
           .executor = process->executor,
           .network = std::make_shared<network_port>(process),
           .log = std::make_shared<log_port>(process),
-          .busy_heartbeat = std::make_shared<busy_heartbeat_port>(process)};
+          .busy_heartbeat = std::make_shared<busy_heartbeat_port>(process),
+          .sockets = make_sockets_port(process)};
 }
 
 }  // namespace understudy::sim

@@ -13,4 +13,7 @@ namespace understudy::sim {
 ports make_process_ports(const std::shared_ptr<incarnation>& process,
                          std::shared_ptr<random_source> random);
 
+/// Creates the port that accepts the connections of simulated_connection.
+std::shared_ptr<sockets> make_sockets_port(const std::shared_ptr<incarnation>& process);
+
 }  // namespace understudy::sim

@@ -1,0 +1,229 @@
+// Tests on_each_connection() in the simulator and in alone<T>.
+#include "tests/actors/application/plain/puppet.hpp"
+#include "tests/support/simulated_console.hpp"
+
+namespace plain {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+
+struct tank : us::entity<Add> {
+  using requests = us::list<Add>;
+  void on(Add::Reader add) { edit().setAmount(read().getAmount() + add.getAmount()); }
+};
+const us::ref<tank> shared_tank{"shared"};
+
+/// What the tellers of one test have done.
+struct teller_log {
+  int objects = 0, stops = 0, calls = 0, calls_max = 0, jobs = 0, notifications = 0;
+  bool throws_in_constructor = false;
+  bool watches_in_start = false;
+};
+
+/// Takes each byte as a command, and echoes the bytes that are none.
+struct teller : us::connection {
+  explicit teller(teller_log* shared) : seen(*shared) {
+    if (seen.throws_in_constructor) throw std::runtime_error{"on purpose"};
+    ++seen.objects;
+  }
+  ~teller() override { --seen.objects; }
+
+  void start() override {
+    if (seen.watches_in_start) watch(shared_tank, [this](Add::Reader) { write("ready"); });
+  }
+  void stop() override {
+    ++seen.stops;
+    write("bye");
+  }
+  void on_bytes(std::string_view bytes) override {
+    for (const char command : bytes) switch (command) {
+        case 'C': add(); break;
+        case 'J':
+          run_job([&jobs = seen.jobs] { ++jobs; }).then([this](auto) { write("j"); });
+          break;
+        case 'W': watch(shared_tank, [this](Add::Reader state) { show(state); }); break;
+        case 'P': pause_reading(), after(1s, [this] { resume_reading(); }); break;
+        case 'T': after(1h, [] {}); break;
+        case 'B': write(std::string(8 << 10, '.')); break;
+        case 'Q': close(); break;
+        case 'X': throw std::runtime_error{"on purpose"};
+        default: write({&command, 1});
+      }
+  }
+  us::coroutine add() {
+    seen.calls_max = std::max(seen.calls_max, ++seen.calls);
+    const auto added = call<Add>(shared_tank, [](auto out) { out.setAmount(1); });
+    co_await added;
+    --seen.calls;
+    write(added.done() ? "c" : "!");
+  }
+  void show(Add::Reader state) {
+    ++seen.notifications;
+    write("=" + std::to_string(state.getAmount()));
+  }
+
+  teller_log& seen;
+};
+
+struct Connections : testing::Test {
+  Connections() { EXPECT_TRUE(cluster.wait_for_leader()); }
+
+  us::simulated_connection send(std::string_view bytes) {
+    auto client = cluster.connect("b", "teller");
+    client.send(bytes);
+    return client;
+  }
+  bool receives(const us::simulated_connection& client, std::string_view end) {
+    return cluster.advance_until([&] { return client.received().ends_with(end); }, 10s);
+  }
+
+  teller_log seen;
+  us::simulated_cluster cluster{{.seed = us::test_seed()}, us::app_factory{[this] {
+                                  return us::app{
+                                      .name = "tellers",
+                                      .services = {us::service{"tanks"}.add<tank>("tank")},
+                                      .actors = {us::on_each_connection<teller>("teller", &seen)}};
+                                }}};
+};
+
+TEST_F(Connections, HaveAnActorEachWhichEndsWithThem) {
+  const auto ending = send("one"), broken = send("two"), closed = send("threeQ-"), kept = send("k");
+  cluster.advance(1s);
+  ending.close(/*still_reads=*/true);
+  broken.send("PW");
+  broken.close();
+  cluster.advance(1s);
+  EXPECT_EQ(ending.received() + broken.received() + closed.received(), "onetwothree");
+  EXPECT_FALSE(ending.is_open() || closed.is_open());
+  EXPECT_EQ(seen.objects, 1);
+  EXPECT_EQ(seen.stops, 3);
+  cluster.node("b").kill();
+  EXPECT_FALSE(kept.is_open());
+  EXPECT_EQ(kept.received(), "k");
+  EXPECT_EQ(seen.objects, 0);
+  EXPECT_FALSE(send("refused").is_open());
+}
+
+TEST_F(Connections, FinishTheirCallsAndJobsAfterTheInputHasEnded) {
+  cluster.world().set_job_duration(20s);
+  const auto client = send("CCJ");
+  client.close(/*still_reads=*/true);
+  ASSERT_TRUE(cluster.advance_until([&] { return !client.is_open(); }, 30s));
+  EXPECT_EQ(client.received(), "ccj");
+}
+
+TEST_F(Connections, FailAloneAndAppearInTheStatus) {
+  cluster.allow_failure("on purpose");
+  us::simulated_console console{cluster.world(), us::simulated_config("tanks")};
+  const auto bystander = send("a"), failing = send("bX");
+  cluster.advance(1s);
+  EXPECT_EQ(failing.received(), "b");
+  EXPECT_FALSE(failing.is_open() || console.finds(us::finding_code::actor_failing));
+  send("X");
+  cluster.advance(1s);
+  seen.throws_in_constructor = true;
+  const auto unborn = send("");
+  cluster.advance(1s);
+  EXPECT_FALSE(unborn.is_open());
+  EXPECT_THAT(console.status(), HasSubstr("teller on b keeps failing: on purpose"));
+  EXPECT_EQ(seen.stops, 0);
+  bystander.send("C");
+  EXPECT_TRUE(receives(bystander, "ac"));
+  cluster.advance(11s);
+  EXPECT_FALSE(console.finds(us::finding_code::actor_failing));
+}
+
+TEST_F(Connections, FailTheRunByAnException) {
+  send("X");
+  EXPECT_THROW(cluster.advance(1s), us::simulation_failure);
+}
+
+TEST_F(Connections, HoldBackWatchesAndInputBehindASlowClient) {
+  const auto slow = send("W");
+  ASSERT_TRUE(receives(slow, "=0"));
+  slow.set_reading(false);
+  slow.send("B");
+  cluster.advance(1s);
+  slow.send("J");
+  const auto other = send("");
+  for (int i = 0; i < 20; ++i) {
+    other.send("C");
+    cluster.advance(100ms);
+  }
+  EXPECT_EQ(seen.notifications + seen.jobs, 1);
+  slow.set_reading(true);
+  cluster.advance(1s);
+  EXPECT_THAT(slow.received(), HasSubstr("=20"));
+  EXPECT_EQ(seen.notifications + seen.jobs, 3);
+}
+
+TEST_F(Connections, BoundTheCallsOfAFlood) {
+  const auto flood = send(std::string(12'000, 'C') + "-");
+  cluster.advance(20ms);
+  EXPECT_TRUE(receives(send("C"), "c"));
+  EXPECT_LT(flood.received().size(), 6000u);
+  ASSERT_TRUE(cluster.advance_until([&] { return flood.received().size() > 12'000; }, 60s));
+  EXPECT_EQ(std::ranges::count(flood.received(), 'c'), 12'000);
+  EXPECT_LE(seen.calls_max, 128 + 512 + 1);
+}
+
+TEST_F(Connections, TakeTurnsAtTheJobs) {
+  cluster.world().set_job_duration(1s);
+  const auto flood = send(std::string(5000, 'J'));
+  cluster.advance(100ms);
+  EXPECT_TRUE(receives(send("J"), "j"));
+  EXPECT_LE(seen.jobs, 8);
+}
+
+TEST_F(Connections, ReplyAndSayGoodbyeWhenTheNodeStops) {
+  const auto idle = send(""), busy = send("C");
+  ASSERT_TRUE(cluster.advance_until([&] { return seen.calls == 1 && seen.objects == 2; }, 1s));
+  ASSERT_TRUE(cluster.node("b").stop());
+  EXPECT_EQ(idle.received(), "bye");
+  EXPECT_EQ(busy.received(), "cbye");
+}
+
+TEST_F(Connections, LeaveNothingBehindForALongTimer) {
+  const auto client = send("TQ");
+  cluster.advance(2s);
+  for (const auto& each : cluster.node("b").context()->ports.inspector->backlogs())
+    EXPECT_FALSE(!each.expired() && each.lock()->name == "ended actor teller");
+}
+
+TEST(LoneConnection, PausesItsInput) {
+  teller_log seen;
+  us::alone<teller> it{"a", &seen};
+  it.send("aP");
+  it.send("b");
+  it.end_input();
+  it.advance(1s - 1ns);
+  EXPECT_EQ(it.written(), "a");
+  EXPECT_TRUE(it.is_open());
+  it.advance(1ns);
+  EXPECT_EQ(it.written(), "ab");
+  EXPECT_FALSE(it.is_open());
+}
+
+TEST(LoneConnection, GetsNoInputBeforeTheWatchesOfItsStart) {
+  teller_log seen{.watches_in_start = true};
+  us::alone<teller> it{"a", &seen};
+  it.send("a");
+  it.probe(shared_tank).publish([](auto) {});
+  EXPECT_EQ(it.written(), "readya");
+}
+
+TEST(LoneConnection, StopsAndFailsAsInACluster) {
+  teller_log seen;
+  us::alone<teller> stopped{"a", &seen};
+  stopped.send("C");
+  stopped.stop();
+  stopped.advance(1s);
+  EXPECT_EQ(stopped.written(), "bye") << "a call without a result delays the stop only briefly";
+  us::alone<teller> failing{"a", &seen};
+  EXPECT_THROW(failing.send("X"), us::actor_failure);
+  EXPECT_FALSE(failing.is_open());
+}
+
+}  // namespace
+}  // namespace plain

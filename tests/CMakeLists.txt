@@ -21,7 +21,7 @@ understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover ac
 understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/node actors/testkit
                 LINK understudy::client understudy::compare orders_schemas)
 understudy_test(apps_test LABEL sim FOLDERS apps SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
-                LINK understudy::balance_parts understudy::guard_parts auction_schemas counter_schemas orders_schemas
+                LINK understudy::balance_parts understudy::guard_parts auction_schemas chat_schemas counter_schemas orders_schemas
                      serials_schemas throttle_schemas workers_schemas)
 understudy_test(swarm_test LABEL sim FOLDERS swarm OPTIMIZED)
 

@@ -1,7 +1,10 @@
 #pragma once
 /// Chat rooms with their last 10,000 posts, and with presence that expires.
 
-#include <understudy/entity.hpp>
+#include <understudy/app.hpp>
+
+#include <algorithm>
+#include <sstream>
 
 #include "apps/samples/chat/chat.capnp.h"
 
@@ -66,6 +69,41 @@ struct room : us::entity<Room> {
     const auto page = rows<Member>().after("", 1000);
     auto names = out.initNames(page.size());
     for (unsigned i = 0; i < page.size(); ++i) names.set(i, page[i].key);
+  }
+};
+
+/// Serves one client such as `nc`. The first line names a room and a user, and the others are
+/// posts.
+struct guest : us::connection {
+  std::string line, place, name;
+
+  void start() override { write("Enter a room and your name, such as: hall ann\n"); }
+  void stop() override { write("This node stops. Connect to another.\n"); }
+  void on_bytes(std::string_view bytes) override {
+    for (const unsigned char c : bytes) {
+      if (c == '\n') name.empty() ? enter(std::exchange(line, {})) : say(std::exchange(line, {}));
+      if (c >= ' ' && line.size() <= 4000) line += static_cast<char>(c);
+    }
+  }
+  void enter(const std::string& words) {
+    const auto is_plain = [](unsigned char c) { return c == ' ' || std::isalnum(c) != 0; };
+    if (words.size() > 64 || !std::ranges::all_of(words, is_plain) ||
+        !(std::istringstream{words} >> place >> name))
+      return write("Use two short words of letters and digits.\n");
+    watch<Since>(us::ref<room>{place}, Since::Reader{}, [this](Posts::Reader page) {
+      for (const auto post : page.getPosts()) {
+        auto text = post.getAuthor().cStr() + std::string{": "} + post.getText().cStr();
+        std::erase_if(text, [](unsigned char c) { return c < ' '; });  // HTTP allows any text.
+        write(text + "\n");
+      }
+    });
+  }
+  void say(const std::string& text) {
+    const auto fill = [&](Say::Builder out) { out.setText(text); };
+    call<Say>(us::ref<room>{place}, fill, {.on_behalf_of = us::principal{name}})
+        .then([this](auto said) {
+          if (!said.done()) write("Not confirmed: " + said.error_message() + "\n");
+        });
   }
 };
 

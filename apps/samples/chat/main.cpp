@@ -6,6 +6,7 @@
 understudy::app chat_app() {
   return {.name = "chat",
           .services = {understudy::service{"chat"}.add<chat_rooms::room>("room")},
+          .actors = {understudy::on_each_connection<chat_rooms::guest>("lines")},
           .pages = {{"/chat", {"text/html", std::string{embedded_file("chat.html")}}}}};
 }
 

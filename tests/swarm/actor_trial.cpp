@@ -33,7 +33,8 @@ actor_trial::actor_trial(deployment& cluster, const scenario& plan)
       storm_length_(plan.length),
       ledger_(cluster.actors),
       random_(choices{plan.seed}.stream("chores")),
-      burst_random_(choices{plan.seed}.stream("bursts")) {
+      burst_random_(choices{plan.seed}.stream("bursts")),
+      connections_(cluster, plan) {
   if (!cluster_.config().find_singleton("chief")) return;
   ledger_.on_start = std::bind_front(&actor_trial::check_start, this);
   world().add_check("actors", [this]() -> std::optional<std::string> {
@@ -78,6 +79,7 @@ void actor_trial::schedule_work(duration length, int calls) {
   const auto any_actor = [this] { return random_.bernoulli(0.5) ? "worker" : "chief"; };
   schedule(plan_.acts.empty() ? 0 : calls, [this] { send_random_chore(); });
   schedule(plan_.bursts, [this] { start_call_bursts(cluster_, burst_random_); });
+  schedule(plan_.connections, [this] { connections_.start_client(); });
   schedule(plan_.crashes, [this, any_actor] {
     world().play({{{.at = {},
                     .lasts = {},
@@ -286,6 +288,7 @@ void actor_trial::check_chores() {
   if (!world().run_until([&] { return std::ranges::none_of(*sent_, is_open); }, limit))
     require_of_actors("a call has no outcome");
   require_of_actors(find_disorder(cluster_));
+  require_of_actors(connections_.finish(limit));
   for (std::uint64_t id = 0; const auto& sent : *sent_) {
     auto violation = find_wrong_outcome(id, sent);
     if (violation.empty() && sent.is_calm) violation = find_untimely_outcome(id, sent);

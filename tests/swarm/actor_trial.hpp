@@ -8,6 +8,7 @@
 ///
 /// The checks throw std::runtime_error. All functions do nothing if the program has no such actors.
 
+#include "tests/swarm/connection_trial.hpp"
 #include "tests/swarm/deployment.hpp"
 
 namespace understudy::swarm {
@@ -89,6 +90,7 @@ class actor_trial {
   actor_ledger& ledger_;
   sim::random_stream random_;
   sim::random_stream burst_random_;
+  connection_trial connections_;
   /// Shared with the callbacks of calls, which the end of the cluster may still complete.
   std::shared_ptr<std::deque<sent_chore>> sent_ = std::make_shared<std::deque<sent_chore>>();
   std::map<std::string, disturbance> disturbances_;

@@ -4,6 +4,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
 #include "tests/swarm/application.hpp"
+#include "tests/swarm/connection_trial.hpp"
 #include "tests/swarm/porter.hpp"
 
 #include <fmt/format.h>
@@ -220,6 +221,7 @@ void add_plain_actors(app& application, const cluster_config& config, actor_ledg
   application.actors.push_back(on_each_node<clerk>("clerk", "clerk", &ledger));
   application.actors.push_back(on_each_node<worker>("worker", "worker", &ledger));
   application.actors.push_back(on_one_node<chief>("chief", "chief", &ledger));
+  if (ledger.has_connections) application.actors.push_back(make_line_actors());
   if (ledger.has_porters)
     application.actors.push_back(
         on_each_node<porter>("porter", relay_chores, caf_context{}, &ledger));

@@ -85,6 +85,7 @@ struct actor_ledger {
   std::deque<actor_life> lives;
   std::map<std::uint64_t, chore_trace> chores;
   bool has_porters = false;
+  bool has_connections = false;
   std::map<std::uint64_t, chore_route> routes;
   std::deque<burst_call> burst_calls;
   /// By the clerk's life and the receiver: the ids of the calls, in the order of sending.

@@ -4,21 +4,6 @@
 
 namespace understudy::supervision {
 
-bool should_restart(restart kind, bool clean_exit) {
-  switch (kind) {
-    case restart::permanent:
-    case restart::managed:
-    case restart::isolated: return true;
-    case restart::transient: return !clean_exit;
-    case restart::temporary: return false;
-  }
-  return false;
-}
-
-std::size_t first_affected(strategy kind, std::size_t failed) {
-  return kind == strategy::one_for_all ? 0 : failed;
-}
-
 duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random) {
   auto full = std::max(duration{0}, std::min(policy.backoff_min, policy.backoff_max));
   for (std::size_t i = 1; i < attempt && full < policy.backoff_max; ++i)

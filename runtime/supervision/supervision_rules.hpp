@@ -1,7 +1,6 @@
 #pragma once
-/// The restart rules of a supervisor: which children to restart, after what delay, and when to give
-/// up. The rules use no actors, clocks or I/O, so any actor that restarts other actors can use the
-/// rules.
+/// The restart rules of a supervisor: after what delay to restart a child, and when to give up.
+/// The rules use no actors, clocks or I/O, so any actor that restarts other actors can use them.
 ///
 /// Source: the supervisor behaviour of Erlang/OTP (restart types, strategies and restart
 /// intensity). The backoff is exponential with equal jitter, so that a delay is never close to
@@ -17,24 +16,20 @@
 
 namespace understudy {
 
-/// Determines whether a terminated child is restarted.
+/// Determines how the exit of a child counts. Every child is restarted.
 enum class restart : unsigned char {
-  permanent,  ///< Always restart the child.
-  transient,  ///< Restart the child only after an error.
-  temporary,  ///< Never restart the child.
-  /// Always restart the child. A clean exit is a request for an immediate restart, and does not
-  /// count as a failure.
+  permanent,  ///< Every exit is a failure.
+  /// A clean exit is a request for an immediate restart, and does not count as a failure.
   managed,
-  /// Always restart the child, and never give up. Its failures do not count toward the policy's
-  /// limit, so they affect no other actor. For the application's code, which may fail on every
-  /// request. Requires the strategy one_for_one.
+  /// The child's failures do not count toward the policy's limit, so they affect no other actor.
+  /// For the application's code, which may fail on every request. Requires the strategy
+  /// one_for_one.
   isolated,
 };
 
 /// Determines which siblings are restarted together with a failed child.
 enum class strategy : unsigned char {
   one_for_one,   ///< Restart only the failed child.
-  one_for_all,   ///< Restart all children.
   rest_for_one,  ///< Restart the failed child and the children that were started later.
 };
 
@@ -48,13 +43,6 @@ struct restart_policy {
 };
 
 namespace supervision {
-
-/// Returns true if a terminated child of type `kind` must be restarted. `clean_exit` is true if the
-/// child terminated normally or was shut down on purpose.
-bool should_restart(restart kind, bool clean_exit);
-
-/// Returns the index of the first child that is restarted when the child at index `failed` fails.
-std::size_t first_affected(strategy kind, std::size_t failed);
 
 /// Returns how long to wait before restarting a child actor that has failed `attempt` times in a
 /// row (at least 1). The upper bound is min(backoff_min * 2^(attempt-1), backoff_max). `random`

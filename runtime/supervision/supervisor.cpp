@@ -147,8 +147,7 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   // A long run ends the streak of failures, even if the run does not end with a failure.
   if (!delay && now() - entry.started_at >= policy_.window) entry.streak = {};
   if (index >= stop_from_) {  // The supervisor was stopping this child anyway.
-    entry.state =
-        shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
+    entry.state = phase::waiting;
     return stop_next();
   }
   const bool restarts_on_request = entry.spec.restart == restart::managed && is_clean_exit(reason);
@@ -156,13 +155,7 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
     entry.state = phase::waiting;
     return delay ? restart_one(index, *delay) : (void)start(index);
   }
-  if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason)))
-    return on_child_failed(index, reason);
-  entry.state = phase::ended;
-  node().ports.log->write(severity::info, "child_ended",
-                          {{"supervisor", name_},
-                           {"child", entry.spec.name},
-                           {"reason", exit_reason_text(system(), reason)}});
+  on_child_failed(index, reason);
 }
 
 void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
@@ -188,7 +181,7 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else
-    restart_group(supervision::first_affected(strategy_, index), delay);
+    restart_group(index, delay);
 }
 
 bool supervisor::is_isolated(const child& entry) const {
@@ -208,11 +201,6 @@ void supervisor::restart_group(std::size_t first, duration delay) {
   stop_from_ = std::min(stop_from_, first);
   restart_delay_ = delay;
   ++group_generation_;
-  for (auto index = first; index < children_.size(); ++index) {
-    auto& entry = children_[index];
-    if (entry.state == phase::ended && entry.spec.restart != restart::temporary)
-      entry.state = phase::waiting;
-  }
   stop_next();
 }
 
@@ -227,8 +215,6 @@ void supervisor::stop_all(caf::error reason) {
   shutting_down_ = true;
   exit_reason_ = std::move(reason);
   ++group_generation_;
-  for (auto& entry : children_)
-    if (entry.state == phase::waiting) entry.state = phase::ended;
   stop_from_ = 0;
   stop_next();
 }

@@ -97,7 +97,7 @@ class supervisor : public node_actor, public parent_actor {
   const caf::actor& child_actor(std::size_t index) const { return children_[index].actor; }
 
  private:
-  enum class phase : unsigned char { ended, waiting, running, stopping };
+  enum class phase : unsigned char { waiting, running, stopping };
   struct child {
     child_spec spec;
     phase state = phase::waiting;

@@ -19,27 +19,6 @@ restart_policy policy() {
           .backoff_max = milliseconds{1000}};
 }
 
-TEST(RestartRules, PermanentChildrenAlwaysRestart) {
-  EXPECT_TRUE(should_restart(restart::permanent, true));
-  EXPECT_TRUE(should_restart(restart::permanent, false));
-}
-
-TEST(RestartRules, TransientChildrenRestartOnlyAfterError) {
-  EXPECT_FALSE(should_restart(restart::transient, true));
-  EXPECT_TRUE(should_restart(restart::transient, false));
-}
-
-TEST(RestartRules, TemporaryChildrenNeverRestart) {
-  EXPECT_FALSE(should_restart(restart::temporary, true));
-  EXPECT_FALSE(should_restart(restart::temporary, false));
-}
-
-TEST(StrategyRules, DetermineFirstAffectedChild) {
-  EXPECT_EQ(first_affected(strategy::one_for_one, 2), 2u);
-  EXPECT_EQ(first_affected(strategy::one_for_all, 2), 0u);
-  EXPECT_EQ(first_affected(strategy::rest_for_one, 2), 2u);
-}
-
 TEST(BackoffRules, DoubleUntilTheMaximum) {
   const std::vector<int> expected_half_ms{50, 100, 200, 400, 500, 500};
   for (std::size_t i = 0; i < expected_half_ms.size(); ++i)

@@ -97,48 +97,11 @@ TEST_F(SupervisorRestart, ForgetsOldFailuresOfAChildThatRestartsWithItsSibling) 
   EXPECT_EQ(world.log().matching("child_restarts").back().fields.at("attempt"), "1");
 }
 
-TEST_F(SupervisorRestart, DoesNotRestartTransientChildAfterNormalExit) {
-  auto spec = make_spec(world.node(), script, "");
-  spec.children = {make_child(world.node(), script, "a", restart::transient),
-                   make_child(world.node(), script, "b", restart::transient)};
-  start(std::move(spec));
-  finish(child("a"));
-  crash(child("b"));
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a+b-a-b+b");
-  EXPECT_EQ(world.log().matching("child_ended").size(), 1u);
-}
-
-TEST_F(SupervisorRestart, TreatsShutdownOfTransientChildAsNormalExit) {
-  auto spec = make_spec(world.node(), script, "");
-  spec.children = {make_child(world.node(), script, "a", restart::transient)};
-  start(std::move(spec));
-  caf::anon_send_exit(child("a"), caf::exit_reason::user_shutdown);
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a~a-a");
-}
-
-TEST_F(SupervisorRestart, NeverReplacesTemporaryChildren) {
-  auto spec = make_spec(world.node(), script, "");
-  spec.children = {make_child(world.node(), script, "a", restart::temporary)};
-  start(std::move(spec));
-  crash(child("a"));
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a-a");
-}
-
 TEST_F(SupervisorRestart, ReplacesPermanentChildrenThatFinish) {
   start("a");
   finish(child("a"));
   world.advance(seconds{1});
   EXPECT_EQ(take_trace(), "+a-a+a");
-}
-
-TEST_F(SupervisorRestart, OneForAllStopsSiblingsInReverseAndStartsInOrder) {
-  start("abc", strategy::one_for_all);
-  crash(child("b"));
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a+b+c-b~c-c~a-a+a+b+c");
 }
 
 TEST_F(SupervisorRestart, RestForOneSparesTheEarlierSiblings) {
@@ -162,22 +125,12 @@ TEST_F(SupervisorRestart, RestForOneWidensWhenAnEarlierChildFailsMeanwhile) {
   EXPECT_EQ(take_trace(), "");
 }
 
-TEST_F(SupervisorRestart, OneForAllCountsOneFailureWhenAllCrashTogether) {
-  start("abc", strategy::one_for_all);
+TEST_F(SupervisorRestart, RestForOneCountsOneFailureWhenAllCrashTogether) {
+  start("abc", strategy::rest_for_one);
   for (const auto* name : {"a", "b", "c"}) crash(child(name));
   world.advance(seconds{1});
   EXPECT_TRUE(child("a") && child("b") && child("c"));
   EXPECT_EQ(world.log().matching("child_restarts").size(), 1u);
-}
-
-TEST_F(SupervisorRestart, OneForAllDoesNotRestartTemporarySiblings) {
-  auto spec = make_spec(world.node(), script, "a", strategy::one_for_all);
-  spec.children.push_back(make_child(world.node(), script, "t", restart::temporary));
-  spec.children.push_back(make_child(world.node(), script, "z", restart::transient));
-  start(std::move(spec));
-  crash(child("a"));
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a+t+z-a~z-z~t-t+a+z");
 }
 
 TEST_F(SupervisorRestart, CountsAFactoryThatThrowsAsARestart) {
@@ -204,14 +157,6 @@ TEST_F(SupervisorRestart, RestForOneDelaysLaterChildrenUntilEarlierOneStarts) {
   EXPECT_EQ(take_trace(), "+a!b");
   world.advance(seconds{1});
   EXPECT_EQ(take_trace(), "+b+c");
-}
-
-TEST_F(SupervisorRestart, OneForAllStartsOverWhenAFactoryThrows) {
-  script->failing_starts["b"] = 1;
-  start("abc", strategy::one_for_all);
-  EXPECT_EQ(take_trace(), "+a!b~a-a");
-  world.advance(seconds{1});
-  EXPECT_EQ(take_trace(), "+a+b+c");
 }
 
 TEST_F(SupervisorRestart, IgnoresDownMessagesOfFormerChildrenAndOtherActors) {

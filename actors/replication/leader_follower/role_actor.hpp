@@ -173,7 +173,6 @@ class role_base : public supervised_role, public inspectable {
   group_ptr group_;
   std::unique_ptr<replica_store> store_;
   std::optional<role_ended> transition_;
-  log_index published_conf_index_;
   unsigned store_holds_ = 0;
 };
 

@@ -79,17 +79,15 @@ constexpr rejected_key leaderless_rejects[]{
      "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
 
 constexpr pattern_labels stateless_labels{
-    "active", "serves", "serves", "LEADER",
-    "is not replicated: every node serves requests, and there is no leader"};
+    "active", "serves", "is not replicated: every node serves requests, and there is no leader"};
 
-constexpr pattern_labels leader_follower_labels{"follower", "leads", "follows", "LEADER", ""};
+constexpr pattern_labels leader_follower_labels{"follower", "leads", ""};
 
 constexpr pattern_labels leader_leader_labels{
-    "leader", "leads", "leads", "LEADER",
-    "is led by every node: there is no single leader to select"};
+    "leader", "leads", "is led by every node: there is no single leader to select"};
 
 constexpr pattern_labels leaderless_labels{
-    "replica", "serves", "serves", "LEADER",
+    "replica", "serves",
     "is leaderless: every replica accepts requests, and there is no leader to select"};
 
 constexpr std::array<pattern_traits, 4> patterns{{

@@ -29,11 +29,6 @@ struct pattern_labels {
   std::string_view follower_role;
   /// The verb for a replica that executes requests, as in "a leads".
   std::string_view leader_verb;
-  /// The verb that messages use for a replica that does not execute client requests, as in "b
-  /// follows".
-  std::string_view follower_verb;
-  /// The heading of the status column that names the executing replica.
-  std::string_view leader_column;
   /// The error text, printed after the service name, that explains why the `lead` command
   /// (leadership transfer) does not apply to this replication pattern. Empty if the pattern
   /// supports the command.

@@ -37,7 +37,7 @@ namespace understudy {
 /// The untyped key-value interface below `record<T>` and `records<T>`.
 ///
 /// Each replication pattern implements this interface. A view shows the committed state with the
-/// uncommitted changes on top. Handlers use a view directly only with service::on_raw().
+/// uncommitted changes on top.
 class record_view {
  public:
   virtual ~record_view() = default;

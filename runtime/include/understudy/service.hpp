@@ -205,15 +205,6 @@ class service {
     return *this;
   }
 
-  /// Registers a handler that accesses the untyped bytes of the records. Intended for a service
-  /// that wraps another service.
-  /// @param run a function `run(record_view&, Request::Reader, Reply::Builder)`.
-  template <class Request, class Reply, class Run>
-  service& on_raw(Run run) {
-    has_captures_ |= detail::has_captures<Run>;
-    return add_request<Request, Reply>(run);
-  }
-
   /// Gives the records of type `T` their own key namespace, so that records of different types can
   /// use the same key. If a service stores several record types, all types except one need a
   /// namespace. `name` becomes part of the stored keys and must never change.

@@ -27,9 +27,4 @@ void retry_budget::force_withdraw(time_point now) {
   tokens_ = std::max(-tokens_max, tokens_ - 1);
 }
 
-double retry_budget::tokens(time_point now) {
-  refill(now);
-  return tokens_;
-}
-
 }  // namespace understudy

@@ -29,8 +29,6 @@ class retry_budget {
   /// Withdraws a token for a mandatory retry, even if the balance becomes negative.
   void force_withdraw(time_point now);
 
-  double tokens(time_point now);
-
  private:
   void refill(time_point now);
 

@@ -227,17 +227,6 @@ void print_addresses(cluster_status::Reader cluster) {
     }
 }
 
-/// Returns the heading of the leader column, which combines the labels of the configured
-/// replication patterns.
-std::string leader_column_title(const cluster_config& config) {
-  std::set<std::string_view> titles;
-  for (const auto& service : config.services)
-    titles.insert(traits_of(service.replication).labels.leader_column);
-  std::string text;
-  for (const auto title : titles) text.append(text.empty() ? "" : "/").append(title);
-  return text.empty() ? "LEADER" : text;
-}
-
 /// Prints the findings after the first, which the verdict states. A next step that has been printed
 /// is not repeated.
 void print_further_findings(cluster_status::Reader cluster) {
@@ -251,8 +240,8 @@ void print_further_findings(cluster_status::Reader cluster) {
 }
 
 void print_table(const cluster_config& config, cluster_status::Reader cluster, bool partitions) {
-  table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", leader_column_title(config), "COMMITTED",
-              "APPLIED", "RECORDS", "LAG"}};
+  table rows{{"NODE", "STATE", "SERVICE", "ROLE", "EPOCH", "LEADER", "COMMITTED", "APPLIED",
+              "RECORDS", "LAG"}};
   for (auto node : cluster.getNodes()) add_rows(rows, config, cluster, node, partitions);
   const auto verdict = cluster.getVerdict();
   print_line("cluster {}", cluster.getCluster().cStr());

@@ -124,10 +124,10 @@ TEST(RetryBudget, AllowsTenRetriesPerSecondWithoutRequests) {
 TEST(RetryBudget, CapsSavingsAndDebtAtMaximumTokens) {
   retry_budget budget{started};
   for (int i = 0; i < 1000; ++i) budget.deposit();
-  EXPECT_DOUBLE_EQ(budget.tokens(started), retry_budget::tokens_max);
+  EXPECT_EQ(withdraw_all(budget, started), 100);
   for (int i = 0; i < 1000; ++i) budget.force_withdraw(started);
-  EXPECT_DOUBLE_EQ(budget.tokens(started), -retry_budget::tokens_max);
-  EXPECT_FALSE(budget.try_withdraw(started));
+  EXPECT_FALSE(budget.try_withdraw(started + 10s));
+  EXPECT_EQ(withdraw_all(budget, started + 11s), 10);
 }
 
 TEST(Latencies, HaveNoEstimateBeforeEnoughSamples) {

@@ -28,7 +28,7 @@ def wait_for(what, condition, limit_s=PATIENCE_S, interval_s=0.05):
 
 
 def free_port():
-    """Claims a port below the ephemeral range, in the same way as runtime/live/net/free_ports.cpp."""
+    """Claims a port below the ephemeral range, in the same way as tests/support/free_ports.cpp."""
     for i in range(20000):
         port = 12000 + (os.getpid() * 997 + i) % 20000
         claim = socket.socket(socket.AF_UNIX)

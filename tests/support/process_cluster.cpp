@@ -1,7 +1,7 @@
 #include "tests/support/process_cluster.hpp"
 
-#include "runtime/live/net/free_ports.hpp"
 #include "tests/support/client_socket.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>

@@ -1,6 +1,7 @@
 #include "tests/swarm/audit.hpp"
 
 #include "messages/text.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <fmt/ranges.h>
 
@@ -467,7 +468,7 @@ std::string audit_leases(deployment& cluster) {
     return fmt::format("a replaced singleton has run a handler\n  epoch {} at {:.6f}",
                        older->second, older->first.first / 1.0s);
   for (const auto& service : cluster.config().services)
-    if (const auto overlaps = cluster.addresses.overlaps();
+    if (const auto overlaps = vip_overlaps(cluster.addresses);
         service.addresses && is_safe(*service.addresses) && !overlaps.empty())
       return fmt::format("two nodes have held the address\n  {} and {}, for {} us",
                          overlaps[0].first, overlaps[0].second, overlaps[0].length / 1us);

@@ -155,38 +155,4 @@ std::vector<std::string> vip_tracker::holders() const {
   return found;
 }
 
-std::optional<std::string> vip_tracker::check_single_holder() const {
-  const auto found = holders();
-  if (found.size() < 2) return std::nullopt;
-  return found[0] + " and " + found[1] + " hold the address at once";
-}
-
-std::vector<vip_tracker::overlap> vip_tracker::overlaps() const {
-  std::map<std::pair<std::string, std::string>, duration> sums;
-  for (const auto& first : holds_)
-    for (const auto& second : holds_) {
-      if (first.node >= second.node) continue;
-      const auto length =
-          std::min({first.to, second.to, now()}) - std::max(first.from, second.from);
-      if (length > duration{0}) sums[{first.node, second.node}] += length;
-    }
-  std::vector<overlap> found;
-  for (const auto& [pair, length] : sums) found.push_back({pair.first, pair.second, length});
-  return found;
-}
-
-duration vip_tracker::longest_gap(duration from, duration to) const {
-  auto sorted = holds_;
-  std::sort(sorted.begin(), sorted.end(),
-            [](const hold_interval& x, const hold_interval& y) { return x.from < y.from; });
-  duration longest{0};
-  auto covered = from;
-  for (const auto& each : sorted) {
-    if (each.from >= to) break;
-    if (each.from > covered) longest = std::max(longest, each.from - covered);
-    covered = std::max(covered, each.to);
-  }
-  return std::max(longest, to - std::min(covered, to));
-}
-
 }  // namespace understudy

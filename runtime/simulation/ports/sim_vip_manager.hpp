@@ -37,13 +37,6 @@ class vip_tracker {
     /// addresses' lifetime are then ignored.
     bool releasing = false;
   };
-  /// Two nodes that held the virtual IP addresses at the same time, and the total length of the
-  /// overlap.
-  struct overlap {
-    std::string first;
-    std::string second;
-    duration length{};
-  };
 
   /// Connects the tracker to `sim`. After `sim` is destroyed, the tracker may only be destroyed.
   void attach(simulation& sim) { sim_ = &sim; }
@@ -62,22 +55,16 @@ class vip_tracker {
 
   /// Returns the sorted names of the nodes that currently hold the virtual IP addresses.
   std::vector<std::string> holders() const;
-  /// Returns an error message if several nodes hold the virtual IP addresses, or nullopt otherwise.
-  /// Intended for simulation::add_check().
-  std::optional<std::string> check_single_holder() const;
-  /// Returns the total time for which each pair of nodes has held the virtual IP addresses
-  /// simultaneously. Omits pairs without an overlap.
-  std::vector<overlap> overlaps() const;
-  /// Returns the longest time between `from` and `to` during which no node held the virtual IP
-  /// addresses.
-  duration longest_gap(duration from, duration to) const;
+  /// Returns the time spans of all holders so far.
+  const std::vector<hold_interval>& holds() const { return holds_; }
+  duration now() const { return sim_->now(); }
+
   /// If set, the MAC address of a simulated host outside the cluster that also uses the virtual IP
   /// addresses. ARP probes report that host as an address conflict.
   std::optional<hardware_address> conflicting_host;
 
  private:
   friend class sim_vip_manager;
-  duration now() const { return sim_->now(); }
 
   simulation* sim_ = nullptr;
   std::vector<hold_interval> holds_;

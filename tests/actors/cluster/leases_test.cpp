@@ -16,6 +16,7 @@
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/support/record_counter.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <caf/actor_system.hpp>
 #include <gtest/gtest.h>
@@ -410,7 +411,7 @@ class leased_cluster {
       : cluster(options_of(nodes, seed), make_node_program(nodes), "counter") {
     instances.attach(cluster.world());
     addresses.attach(cluster.world());
-    cluster.world().add_check("one address", [this] { return addresses.check_single_holder(); });
+    cluster.world().add_check("one address", [this] { return check_single_holder(addresses); });
     EXPECT_TRUE(is_served());
   }
 
@@ -518,7 +519,7 @@ TEST(ElasticLeases, SingletonAndAddressSurviveTheRemovalOfAllGranters) {
   EXPECT_EQ(run.granters(leader_address_name("counter")), (node_names{"d", "e", "f"}));
   for (const auto& each : run.instances.all) EXPECT_NE(each.reason, start_reason::failover);
   EXPECT_TRUE(run.replies_at("f"));
-  EXPECT_LT(run.addresses.longest_gap(3s, run.cluster.now()), 500ms);
+  EXPECT_LT(longest_vip_gap(run.addresses, 3s, run.cluster.now()), 500ms);
 }
 
 TEST(ElasticLeasesSweep, RemovingAllGrantersUnderFaultsNeverGivesTwoHolders) {

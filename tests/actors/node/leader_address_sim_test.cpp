@@ -7,6 +7,7 @@
 #include "tests/actors/node/vip_cluster.hpp"
 #include "tests/support/corrupt_file.hpp"
 #include "tests/support/soak.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <caf/send.hpp>
 #include <gmock/gmock.h>
@@ -50,7 +51,7 @@ TEST_P(LeaderAddress, MovesImmediatelyOnLeadershipTransfer) {
     EXPECT_EQ(cluster.holder(), next);
     // The gap is shorter than one heartbeat interval (100 ms), so the move did not wait for a
     // timeout.
-    EXPECT_LT(cluster.tracker().longest_gap(requested_at, cluster.nodes().now()), 60ms);
+    EXPECT_LT(longest_vip_gap(cluster.tracker(), requested_at, cluster.nodes().now()), 60ms);
     EXPECT_EQ(cluster.log_count(former + " is no longer active"), 1u);
   });
 }
@@ -190,7 +191,7 @@ TEST_P(UnfitNode, GivesWayWhenItsLinkIsDown) {
   cluster.tracker().set_link_up(first, false);
   const auto second = steady_holder(cluster);
   ASSERT_THAT(second, testing::Not(testing::AnyOf("", first)));
-  EXPECT_LT(cluster.tracker().longest_gap(pulled_at, cluster.nodes().now()), 500ms);
+  EXPECT_LT(longest_vip_gap(cluster.tracker(), pulled_at, cluster.nodes().now()), 500ms);
   EXPECT_THAT(
       notices_of(cluster, first),
       "warning: " + first + " cannot hold the address of counter: the network link is down\n");
@@ -239,7 +240,7 @@ TEST_P(UnfitNode, IsNotReadyAfterARestartUntilItCanTakeOver) {
       ASSERT_EQ(await_ready(nodes, name, {group}), "");
   }
   ASSERT_NE(steady_holder(cluster), "");
-  EXPECT_LT(cluster.tracker().longest_gap(began_at, nodes.now()), 60ms);
+  EXPECT_LT(longest_vip_gap(cluster.tracker(), began_at, nodes.now()), 60ms);
 }
 
 TEST_P(UnfitNode, IsAvoidedAfterARestartWithoutItsLink) {

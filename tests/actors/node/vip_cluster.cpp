@@ -2,6 +2,7 @@
 
 #include "actors/node/program.hpp"
 #include "tests/support/record_counter.hpp"
+#include "tests/support/vip_checks.hpp"
 
 namespace understudy::test {
 
@@ -28,7 +29,7 @@ vip_cluster::vip_cluster(cluster_options options, bool lease)
     : nodes_(options, make_vip_program(options, lease, tracker_), "counter") {
   tracker_.attach(nodes_.world());
   if (lease)
-    nodes_.world().add_check("one holder", [this] { return tracker_.check_single_holder(); });
+    nodes_.world().add_check("one holder", [this] { return check_single_holder(tracker_); });
 }
 
 std::string vip_cluster::holder() const {

@@ -1,8 +1,8 @@
 // Tests heartbeats over UDP between two nodes in this process. Datagrams from another cluster or
 // from an unknown address must be rejected.
 #include "apps/guard/datagram_network.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "tests/runtime/live/live_cluster.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 #include "tests/runtime/live/live_cluster.hpp"
 
 #include "runtime/core/net/socket.hpp"
-#include "runtime/live/net/free_ports.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include <caf/actor_system.hpp>
 

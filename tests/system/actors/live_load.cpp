@@ -2,9 +2,9 @@
 
 #include "actors/failover/active_active/router/router.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "tests/actors/failover/active_active/router/echo_service.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>

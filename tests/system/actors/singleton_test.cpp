@@ -3,9 +3,9 @@
 #include <understudy/client.hpp>
 
 #include "runtime/caf/post.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "tests/actors/application/singleton/desk_service.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

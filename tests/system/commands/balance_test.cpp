@@ -1,6 +1,6 @@
 // Tests the DNS load balancer `balance` with real processes, queried with dig: health checks,
 // authoritative answers over UDP and TCP, truncation and the SOA serial.
-#include "runtime/live/net/free_ports.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/program.hpp"
 #include "tests/support/skewed_clock.hpp"
 #include "tests/support/waiting.hpp"

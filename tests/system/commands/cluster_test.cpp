@@ -1,7 +1,7 @@
 // Tests the command line of an application (the counter example) with real processes on loopback:
 // launching and stopping nodes, signals, operator commands, error messages and exit codes.
-#include "runtime/live/net/free_ports.hpp"
 #include "runtime/live/net/http/http_client.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

@@ -1,6 +1,6 @@
 // Tests the command line of the guard program by running real processes. An invalid node name or
 // file name must produce an error message and a nonzero exit code.
-#include "runtime/live/net/free_ports.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

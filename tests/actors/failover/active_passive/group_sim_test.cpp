@@ -3,6 +3,7 @@
 // The ActivePassive suite uses heartbeat safety, and the ActivePassiveLease suite uses lease
 // safety.
 #include "tests/actors/failover/active_passive/sim_group.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <gtest/gtest.h>
 
@@ -17,7 +18,7 @@ const std::map<std::string, unsigned> a_preferred{{"a", 150}};
 TEST(ActivePassive, ElectsOneActiveNodeWhenTwoStartTogether) {
   sim_group group{{.seed = test_seed(), .priorities = a_preferred}};
   ASSERT_TRUE(group.settles("a"));
-  EXPECT_TRUE(group.tracker().overlaps().empty());
+  EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
 }
 
 // The active node a loses power. The takeover time is bounded by three heartbeat intervals (20 ms
@@ -52,7 +53,7 @@ TEST(ActivePassive, PreferredNodePreemptsByHandoverAfterDelay) {
   group.sim().node("a").start();
   ASSERT_TRUE(group.held_by("a", 5s));
   EXPECT_GE(group.sim().now() - before, group.timing().preempt_delay);
-  EXPECT_EQ(group.tracker().longest_gap(before, group.sim().now()), 0ns)
+  EXPECT_EQ(longest_vip_gap(group.tracker(), before, group.sim().now()), 0ns)
       << "the address must always have a holder";
   EXPECT_EQ(group.log_count("a is preferred"), 2u) << "one log line of the role and one event";
 }
@@ -64,7 +65,7 @@ TEST(ActivePassive, ActiveHandsOverInOneRoundTripOnShutdown) {
   ASSERT_TRUE(group.sim().node("a").stop());
   EXPECT_EQ(group.holder(), "b");
   EXPECT_LT(group.sim().now() - before, 10ms);
-  EXPECT_EQ(group.tracker().longest_gap(before, group.sim().now()), 0ns)
+  EXPECT_EQ(longest_vip_gap(group.tracker(), before, group.sim().now()), 0ns)
       << "the address must always have a holder";
   EXPECT_EQ(group.log_count("both active"), 0u)
       << "a planned handover must not be reported as an overlap";
@@ -112,7 +113,7 @@ TEST(ActivePassive, PausedActiveReleasesAddressBeforeResuming) {
   ASSERT_TRUE(group.held_by("b", 1s));
   group.sim().add_check("paused node releases the address", [&]() -> std::optional<std::string> {
     if (group.sim().now() < 3s) return std::nullopt;
-    return group.tracker().check_single_holder();
+    return check_single_holder(group.tracker());
   });
   group.sim().run_for(2s);
   group.sim().node("a").resume();
@@ -130,7 +131,7 @@ TEST(ActivePassive, ResolvesSplitBrainAfterPartitionAndReportsOverlap) {
   ASSERT_EQ(group.tracker().holders().size(), 2u);
   group.sim().network().heal();
   ASSERT_TRUE(group.settles("b"));  // b has the newer epoch.
-  const auto seen = group.tracker().overlaps();
+  const auto seen = vip_overlaps(group.tracker());
   ASSERT_EQ(seen.size(), 1u);
   EXPECT_GT(seen.front().length, 2800ms);
   EXPECT_EQ(group.log_count("were both active for"), 1u);
@@ -148,7 +149,7 @@ TEST(ActivePassive, ActiveStepsDownWhenOnlyItsOwnHeartbeatsAreLost) {
   ASSERT_TRUE(group.settles("a"));
   group.sim().network().cut("a", "b");
   ASSERT_TRUE(group.held_by("b", 1s));
-  for (const auto& seen : group.tracker().overlaps()) EXPECT_LT(seen.length, 50ms);
+  for (const auto& seen : vip_overlaps(group.tracker())) EXPECT_LT(seen.length, 50ms);
 }
 
 TEST(ActivePassive, AllNodesAreIneligibleWhileForeignHostHasAddress) {
@@ -223,7 +224,7 @@ TEST(ActivePassive, NextNodeByPriorityTakesOver) {
   ASSERT_TRUE(group.settles("a"));
   group.sim().node("a").crash();
   ASSERT_TRUE(group.settles("c"));
-  EXPECT_TRUE(group.tracker().overlaps().empty());
+  EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
 }
 
 TEST(ActivePassiveLease, TwoNodesAndWitnessTolerateOneFailure) {
@@ -235,7 +236,7 @@ TEST(ActivePassiveLease, TwoNodesAndWitnessTolerateOneFailure) {
   ASSERT_TRUE(group.settles("a"));
   group.sim().node("a").crash();
   ASSERT_TRUE(group.settles("b"));
-  EXPECT_TRUE(group.tracker().overlaps().empty());
+  EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
 }
 
 // A network partition separates the active node a from b and c. The lease of a expires by a's own
@@ -248,7 +249,7 @@ TEST(ActivePassiveLease, MinorityActiveStepsDownBeforeMajorityTakesOver) {
   ASSERT_TRUE(group.settles("a"));
   group.sim().network().split({"a"}, {"b", "c"});
   ASSERT_TRUE(group.held_by("b", 2s));
-  EXPECT_TRUE(group.tracker().overlaps().empty());
+  EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
   group.sim().network().heal();
   EXPECT_TRUE(group.settles("b"));
 }
@@ -274,7 +275,7 @@ TEST(ActivePassiveLease, HandoverIsFastAndHasNoOverlap) {
   group.send("a", active_passive::handover_command{});
   ASSERT_TRUE(group.held_by("b", 1s));
   EXPECT_LT(group.sim().now() - before, 10ms);
-  EXPECT_TRUE(group.tracker().overlaps().empty());
+  EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
 }
 
 }  // namespace

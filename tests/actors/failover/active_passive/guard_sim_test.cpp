@@ -2,6 +2,7 @@
 // status says about them. sim_guard.hpp lists the checks that run in every test.
 #include "tests/actors/failover/active_passive/sim_guard.hpp"
 #include "tests/support/corrupt_file.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -445,7 +446,7 @@ TEST(GuardHooks, FailingNodesGiveWayEverMoreRarelyAndFenceNobody) {
   for (const auto* node : {"a", "b"}) group[node].hooks[hook_kind::active] = conduct::fails;
   group.sim().run_for(30s);
   EXPECT_THAT(group["a"].activations, testing::AllOf(testing::Ge(3u), testing::Le(7u)));
-  EXPECT_LT(group.tracker().longest_gap(1s, group.sim().now()), 10ms);
+  EXPECT_LT(longest_vip_gap(group.tracker(), 1s, group.sim().now()), 10ms);
   group["b"].hooks.clear();
   EXPECT_TRUE(group.serves("b", 20s));
   EXPECT_THAT(group.fenced(), IsEmpty());

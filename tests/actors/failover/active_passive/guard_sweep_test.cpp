@@ -11,6 +11,7 @@
 #include "runtime/live/posix/live_random.hpp"
 #include "tests/actors/failover/active_passive/sim_guard.hpp"
 #include "tests/support/soak.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <gtest/gtest.h>
 
@@ -282,7 +283,8 @@ class guard_trial {
     // The backoffs of 0.5, 1 and 2 s fit into that time. A node also stands in while it backs off.
     for (const auto& node : nodes())
       if (group_[node].activations - before[node] > 5) fail(node + " flaps");
-    if (was_active && !has_slow_disk() && group_.tracker().longest_gap(from, sim().now()) > 300ms)
+    if (was_active && !has_slow_disk() &&
+        longest_vip_gap(group_.tracker(), from, sim().now()) > 300ms)
       fail("a node gave way, but no node took over");
   }
 

@@ -2,6 +2,7 @@
 // the old role actor has exited and the new role actor has not started yet. Each test runs
 // repeatedly and injects the event one actor step later in each run.
 #include "tests/actors/failover/active_passive/sim_group.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <gtest/gtest.h>
 
@@ -160,7 +161,7 @@ TEST(RoleTransition, ShutdownDuringTakeoverDoesNotBlockOtherNodes) {
                      [&group, claims] { return group.log_count("role=candidate") > claims; });
                  group.sim().node("a").crash();
                  EXPECT_TRUE(group.settles());
-                 EXPECT_TRUE(group.tracker().overlaps().empty());
+                 EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
                });
 }
 

@@ -3,6 +3,7 @@
 #include "actors/admin/status/node_status.hpp"
 #include "actors/admin/status/readiness.hpp"
 #include "actors/failover/active_passive/role_supervisor.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <caf/actor_system.hpp>
 #include <capnp/message.h>
@@ -119,7 +120,7 @@ sim_guard::sim_guard(sim_guard_options options)
   for (const auto& name : options_.nodes) machines_[name];
   sim_.add_check("guard", [this] { return violation_; });
   if (options_.safety == active_passive::safety::lease)
-    sim_.add_check("one holder", [this] { return tracker_.check_single_holder(); });
+    sim_.add_check("one holder", [this] { return check_single_holder(tracker_); });
   if (options_.auto_start)
     for (const auto& name : options_.nodes) boot(name);
 }

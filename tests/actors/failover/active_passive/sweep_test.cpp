@@ -7,6 +7,7 @@
 //   test prints the total time with two holders.
 #include "tests/actors/failover/active_passive/sim_group.hpp"
 #include "tests/support/soak.hpp"
+#include "tests/support/vip_checks.hpp"
 
 #include <gtest/gtest.h>
 
@@ -85,7 +86,7 @@ TEST_P(ActivePassiveSweep, IsSafeUnderFaultsAndLiveAfterHealing) {
                      .timing = drifting()}};
     if (params.safety == safety::lease)
       group.sim().add_check("one active",
-                            [&group] { return group.tracker().check_single_holder(); });
+                            [&group] { return check_single_holder(group.tracker()); });
     schedule_handovers(group);
     inject_brief_failures(group);
     group.sim().run_with_faults(params.fault_intensity, 5s);
@@ -93,7 +94,7 @@ TEST_P(ActivePassiveSweep, IsSafeUnderFaultsAndLiveAfterHealing) {
       group.sim().fail("no node stays active after the faults have healed");
     group.sim().node(group.holder()).crash();
     if (!group.settles("", 20s)) group.sim().fail("no node took over after the faults have healed");
-    for (const auto& seen : group.tracker().overlaps()) total_overlap += seen.length;
+    for (const auto& seen : vip_overlaps(group.tracker())) total_overlap += seen.length;
     ++runs;
   });
   std::printf("%s: %llu runs, two active for %.3f s in sum\n", params.name,

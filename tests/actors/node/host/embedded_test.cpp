@@ -2,8 +2,8 @@
 #include <understudy/embedded.hpp>
 
 #include "runtime/caf/systems.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "tests/actors/application/entity/flows.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/soak.hpp"
 #include "tests/support/temporary_directory.hpp"

@@ -5,9 +5,9 @@
 
 #include "messages/text.hpp"
 #include "runtime/core/net/message.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "tests/actors/application/entity/flows.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/waiting.hpp"
 

@@ -1,6 +1,6 @@
 #include "tests/apps/kv/frontend/redis_process.hpp"
 
-#include "runtime/live/net/free_ports.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include <spawn.h>
 

@@ -4,9 +4,9 @@
 #include "runtime/core/net/socket.hpp"
 #include "runtime/core/net/tls_channel.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
-#include "runtime/live/net/free_ports.hpp"
 #include "runtime/live/net/http/curl_transport.hpp"
 #include "runtime/live/net/http/http_server.hpp"
+#include "tests/support/free_ports.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/test_authority.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-/// Chooses loopback ports for servers that start later, as in tests.
+/// Chooses loopback ports for servers that start later.
 
 #include <cstddef>
 #include <cstdint>

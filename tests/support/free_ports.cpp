@@ -1,4 +1,4 @@
-#include "runtime/live/net/free_ports.hpp"
+#include "tests/support/free_ports.hpp"
 
 #include "runtime/core/net/socket.hpp"
 

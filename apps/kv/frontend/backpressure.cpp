@@ -22,7 +22,7 @@ bool has_large_input(const redis_client& client) {
 
 }  // namespace
 
-backpressure::backpressure(broker_context& context, client_table& clients,
+backpressure::backpressure(understudy::node_actor& context, client_table& clients,
                            const request_batcher& batcher, const understudy::socket_server& sockets,
                            server_info& server, const redis_options& options,
                            std::uint32_t partitions)
@@ -56,7 +56,7 @@ bool backpressure::exceeds_input_budget(const redis_client& client) const {
 /// usually brief. After the grace period, clients get the LOADING error as from Redis, and retry.
 bool backpressure::poll_loading() {
   const auto is_loading = [this](std::uint32_t partition) {
-    return understudy::is_loading(*context_.local_node(),
+    return understudy::is_loading(context_.node(),
                                   understudy::replica_key("kv", {partition, partitions_}));
   };
   while (loaded_partitions_ < partitions_ && !is_loading(loaded_partitions_)) ++loaded_partitions_;

@@ -18,9 +18,9 @@ class backpressure {
   /// Creates the flow control for `clients`. The object sets the flag `server.loading` while the
   /// node is still loading its data more than one second after the frontend's start. During that
   /// first second, commands wait instead.
-  backpressure(broker_context& context, client_table& clients, const request_batcher& batcher,
-               const understudy::socket_server& sockets, server_info& server,
-               const redis_options& options, std::uint32_t partitions);
+  backpressure(understudy::node_actor& context, client_table& clients,
+               const request_batcher& batcher, const understudy::socket_server& sockets,
+               server_info& server, const redis_options& options, std::uint32_t partitions);
 
   /// Returns true if the client's commands may be executed now. Otherwise the client's input stays
   /// unparsed and is scheduled again later. If `draining` is true (the frontend is shutting down),
@@ -51,7 +51,7 @@ class backpressure {
   void throttle(redis_client& client);
   void schedule_poll();
 
-  broker_context& context_;
+  understudy::node_actor& context_;
   client_table& clients_;
   const request_batcher& batcher_;
   const understudy::socket_server& sockets_;

@@ -21,11 +21,11 @@ bool is_finished(const redis_client& client) {
 
 }  // namespace
 
-client_io::client_io(broker_context& context, client_table& clients, backpressure& flow_control,
-                     scan_scheduler& scans, understudy::socket_server& sockets, server_info& server,
+client_io::client_io(understudy::node_actor& context, client_table& clients,
+                     backpressure& flow_control, scan_scheduler& scans,
+                     understudy::socket_server& sockets, server_info& server,
                      const redis_options& options)
     : context_(context),
-      node_(*context.local_node()),
       clients_(clients),
       backpressure_(flow_control),
       scans_(scans),
@@ -33,8 +33,8 @@ client_io::client_io(broker_context& context, client_table& clients, backpressur
       server_(server),
       options_(options),
       shares_(options.clients_max, "connections"),
-      clients_gauge_(node_.metrics->make_gauge("kv_clients", "Connected Redis clients")),
-      evictions_(node_.metrics->make_counter(
+      clients_gauge_(context_.node().metrics->make_gauge("kv_clients", "Connected Redis clients")),
+      evictions_(context_.node().metrics->make_counter(
           "kv_clients_evicted_total", "Clients disconnected for a protocol error or at a limit")) {
   server_.claim_share = std::bind_front(&client_io::claim_share, this);
 }
@@ -59,12 +59,12 @@ void client_io::start(std::function<void(client_id)> on_input_ended) {
   sockets_.rules.evict = [this](understudy::accepted_socket& socket, const std::string& reason) {
     evict_for_memory(*clients_.find(socket.id), reason);
   };
-  sockets_.start(caf::actor_cast<caf::actor>(&context_), std::bind_front(&client_io::add, this));
+  sockets_.start(context_.handle(), std::bind_front(&client_io::add, this));
 }
 
 void client_io::refresh_users() {
-  server_.awaits_cluster = node_.view()->is_provisional;
-  server_.users = node_.access.users->current();
+  server_.awaits_cluster = context_.node().view()->is_provisional;
+  server_.users = context_.node().access.users->current();
 }
 
 // -- Accepting and reading
@@ -92,7 +92,7 @@ void client_io::add(std::shared_ptr<understudy::accepted_socket> socket) {
   initial.id = socket->id;
   initial.peer = socket->peer;
   initial.reads = server_.default_reads;
-  initial.connected_at = node_.ports.clock->now();
+  initial.connected_at = context_.now();
   initial.login = initial.certificate_login = socket->certificate_login;
   auto& client = clients_.add(std::move(socket), std::move(initial));
   auto& state = client.protocol.client_session();
@@ -266,7 +266,7 @@ void client_io::drain() {
     clients_.mark_dirty(client);
   });
   // After this timeout, every request in flight has an outcome.
-  const auto timeout = node_.timing.request_timeout + std::chrono::seconds{1};
+  const auto timeout = context_.node().timing.request_timeout + std::chrono::seconds{1};
   context_.after(timeout, [this] { context_.quit(caf::exit_reason::user_shutdown); });
   flush();
   quit_if_drained();

@@ -25,7 +25,7 @@ class client_io {
  public:
   /// Creates the component that does the socket I/O of `clients`. The component keeps the client
   /// counts in `server` up to date.
-  client_io(broker_context& context, client_table& clients, backpressure& flow_control,
+  client_io(understudy::node_actor& context, client_table& clients, backpressure& flow_control,
             scan_scheduler& scans, understudy::socket_server& sockets, server_info& server,
             const redis_options& options);
   ~client_io();
@@ -66,8 +66,7 @@ class client_io {
   void update_statistics();
   void tick(redis_client& client);
 
-  broker_context& context_;
-  const understudy::node_context& node_;
+  understudy::node_actor& context_;
   client_table& clients_;
   backpressure& backpressure_;
   scan_scheduler& scans_;

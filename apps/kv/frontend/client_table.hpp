@@ -7,9 +7,9 @@
 /// clients when it finishes handling its current message. Timers and requests refer to a client by
 /// `client_id`, because the client may disconnect at any time.
 
-#include "apps/kv/frontend/broker_context.hpp"
 #include "apps/kv/frontend/protocol/connection.hpp"
 #include "apps/kv/scans/key_scan.hpp"
+#include "runtime/node/node_actor.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 
 #include <cstdint>
@@ -60,7 +60,7 @@ class client_table {
  public:
   /// Creates an empty client table. After request_iteration(), the table calls `run_iteration` in
   /// the broker's context to process the clients' input.
-  client_table(broker_context& context, std::function<void()> run_iteration)
+  client_table(understudy::node_actor& context, std::function<void()> run_iteration)
       : context_(context), run_iteration_(std::move(run_iteration)) {}
 
   redis_client& add(std::shared_ptr<understudy::accepted_socket> socket, session initial);
@@ -126,7 +126,7 @@ class client_table {
     list = std::move(ids);
   }
 
-  broker_context& context_;
+  understudy::node_actor& context_;
   std::function<void()> run_iteration_;
   std::unordered_map<client_id, std::unique_ptr<redis_client>> clients_;
   std::vector<client_id> ready_;

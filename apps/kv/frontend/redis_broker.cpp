@@ -35,7 +35,7 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
                            redis_options options, understudy::endpoint address,
                            std::uint32_t partitions,
                            std::unique_ptr<understudy::socket_server> sockets)
-    : broker_context(config, node),
+    : node_actor(config, node),
       options_(options),
       partitions_(partitions),
       sockets_(std::move(sockets)),
@@ -59,28 +59,25 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.default_reads = options_.reads;
   server_.replication = options_.replication;
   server_.started_at = node->ports.clock->now();
-  server_.now = [this] { return local_node()->ports.clock->now(); };
+  server_.now = [this] { return now(); };
   if (node->memory->is_limited())
     server_.memory = [memory = node->memory] { return memory->status().sample; };
   server_.for_each_session = [this](const std::function<void(const session&)>& visit) {
     clients_.for_each([&](redis_client& client) { visit(client.protocol.client_session()); });
   };
   server_.report_denial = [this](understudy::denial reason, const session& client) {
-    local_node()->access.users->report(reason, "redis", client.peer, client.login.user);
+    shared_node()->access.users->report(reason, "redis", client.peer, client.login.user);
   };
   server_.report_refusal = [this](const command* spec, understudy::request_result result) {
     meter_.record(spec, result);
   };
   server_.audit = [this](const session& client, std::string action) {
-    return std::make_unique<understudy::audit_record>(*local_node(), client.login.user, client.peer,
-                                                      std::move(action));
+    return std::make_unique<understudy::audit_record>(*shared_node(), client.login.user,
+                                                      client.peer, std::move(action));
   };
 }
 
-redis_broker::~redis_broker() = default;
-
 caf::behavior redis_broker::make_behavior() {
-  connect_to_service();
   set_exit_handler([this](caf::exit_msg& m) {
     if (m.reason == caf::exit_reason::user_shutdown)
       io_.drain();
@@ -88,38 +85,28 @@ caf::behavior redis_broker::make_behavior() {
       quit(m.reason);
   });
   io_.start([this](client_id id) { schedule_cancel(id); });
-  return {
-      [this](const understudy::frame& f) { on_frame(f); },
-      [this](const understudy::task& work) {
-        work();
-        io_.flush();
-      },
-  };
-}
-
-/// Creates the service client and registers this actor as the receiver of the client's replies.
-void redis_broker::connect_to_service() {
-  const auto self = caf::actor_cast<caf::actor>(this);
   const auto key = understudy::actor_key_of("kv/redis");
+  register_as(key);
   auto service = understudy::partitioned_client::make(
-      local_node(), self, key,
+      shared_node(), handle(), key,
       {.service = "kv", .pending_max = options_.in_flight_max + connection::batch_commands_max},
       partitions_,
       [this](understudy::request_sequence sequence, const understudy::outcome& outcome) {
         on_outcome(sequence, outcome);
       });
-  frame_handlers_ = understudy::dispatch_table{service->handlers()};
+  understudy::dispatch_table handlers{service->handlers()};
   batcher_.set_service(std::move(service));
-  local_node()->registry->add(key, self);
-  attach_functor([node = local_node(), key, address = self.address()] {
-    const auto registered = node->registry->find(key);
-    if (registered && registered.address() == address) node->registry->remove(key, registered);
-  });
+  return serve(std::move(handlers));
+}
+
+void redis_broker::intercept(kj::FunctionParam<void()> handle_message) {
+  handle_message();
+  io_.flush();
 }
 
 /// Breaks the reference cycle between this actor and the service client.
 void redis_broker::on_exit() {
-  frame_handlers_ = {};
+  node_actor::on_exit();
   batcher_.set_service(nullptr);
   clients_.clear();
   sockets_.reset();
@@ -224,12 +211,6 @@ void redis_broker::schedule_cancel(client_id id) {
     if (client == nullptr || client->protocol.busy()) batcher_.cancel(id);
     if (client != nullptr && client->protocol.has_input()) schedule_cancel(id);
   });
-}
-
-void redis_broker::on_frame(const understudy::frame& received) {
-  if (!frame_handlers_.dispatch(received))
-    understudy::report_dropped(*local_node(), received, "unknown_type");
-  io_.flush();
 }
 
 void redis_broker::on_outcome(understudy::request_sequence sequence,

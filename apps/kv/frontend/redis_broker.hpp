@@ -16,7 +16,6 @@
 /// quits.
 
 #include "apps/kv/frontend/backpressure.hpp"
-#include "apps/kv/frontend/broker_context.hpp"
 #include "apps/kv/frontend/client_io.hpp"
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/command_meter.hpp"
@@ -29,20 +28,20 @@
 
 namespace kv {
 
-class redis_broker final : public broker_context {
+class redis_broker final : public understudy::node_actor {
  public:
   redis_broker(caf::actor_config& config, understudy::node_ptr node, redis_options options,
                understudy::endpoint address, std::uint32_t partitions,
                std::unique_ptr<understudy::socket_server> sockets);
-  ~redis_broker() override;
 
+  const char* name() const override { return "redis"; }
   void on_exit() override;
 
  protected:
   caf::behavior make_behavior() override;
 
  private:
-  void connect_to_service();
+  void intercept(kj::FunctionParam<void()> handle_message) override;
   void run_iteration();
   void process_clients(std::span<const client_id> ready);
   void process_client(redis_client& client);
@@ -52,7 +51,6 @@ class redis_broker final : public broker_context {
   void request_keyspace(redis_client& client, std::uint32_t slot);
   void complete_info(request_origin origin, const understudy::outcome* outcome);
   void schedule_cancel(client_id id);
-  void on_frame(const understudy::frame& received);
   void on_outcome(understudy::request_sequence sequence, const understudy::outcome& outcome);
 
   redis_options options_;
@@ -65,7 +63,6 @@ class redis_broker final : public broker_context {
   scan_scheduler scans_;
   backpressure backpressure_;
   client_io io_;
-  understudy::dispatch_table frame_handlers_;
   understudy::metrics::counter commands_counter_;
 };
 

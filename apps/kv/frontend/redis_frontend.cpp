@@ -5,6 +5,7 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
+#include <functional>
 
 namespace kv {
 
@@ -41,12 +42,7 @@ understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_
 }  // namespace
 
 understudy::frontend redis_frontend(redis_options options) {
-  return {
-      "redis", "kv",
-      [options](caf::actor_system& system, const understudy::node_ptr& node,
-                const understudy::endpoint& address, const understudy::service_config& service) {
-        return start_frontend(options, system, node, address, service);
-      }};
+  return {"redis", "kv", std::bind_front(start_frontend, options)};
 }
 
 }  // namespace kv

@@ -25,7 +25,7 @@ void record_scan_outcome(redis_client& client, const understudy::outcome& outcom
 
 }  // namespace
 
-scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
+scan_scheduler::scan_scheduler(understudy::node_actor& context, client_table& clients,
                                request_batcher& batcher, command_meter& meter,
                                const redis_options& options, std::uint32_t partitions)
     : context_(context),
@@ -37,12 +37,12 @@ scan_scheduler::scan_scheduler(broker_context& context, client_table& clients,
 
 void scan_scheduler::create(redis_client& client, std::uint32_t slot,
                             std::span<const std::string_view> arguments) {
-  const auto random = context_.local_node()->ports.random->next();
+  const auto random = context_.node().ports.random->next();
   client.scan = std::make_unique<key_scan>(
       arguments, key_scan::options{partitions_, random, reply_bytes_max_});
   client.scan_slot = slot;
   client.scan_command = &client.protocol.current_command();
-  client.scan_started_at = context_.local_node()->ports.clock->now();
+  client.scan_started_at = context_.now();
   client.scan_result = understudy::request_result::done;
 }
 
@@ -76,7 +76,7 @@ void scan_scheduler::on_outcome(client_id id, const understudy::outcome& outcome
   clients_.mark_dirty(*client);  // The keys count against the budget for buffers.
   if (!client->scan->is_done()) return enqueue(*client);
   meter_.record(client->scan_command, client->scan_result,
-                context_.local_node()->ports.clock->now() - client->scan_started_at);
+                context_.now() - client->scan_started_at);
   write_chunk(*client);
 }
 

@@ -17,7 +17,7 @@ namespace kv {
 
 class scan_scheduler {
  public:
-  scan_scheduler(broker_context& context, client_table& clients, request_batcher& batcher,
+  scan_scheduler(understudy::node_actor& context, client_table& clients, request_batcher& batcher,
                  command_meter& meter, const redis_options& options, std::uint32_t partitions);
 
   /// Creates the key scan for a client's KEYS or RANDOMKEY command. `slot` is the position of the
@@ -52,7 +52,7 @@ class scan_scheduler {
   void enqueue(redis_client& client);
   void write_chunk(redis_client& client);
 
-  broker_context& context_;
+  understudy::node_actor& context_;
   client_table& clients_;
   request_batcher& batcher_;
   command_meter& meter_;

@@ -258,9 +258,8 @@ class raw_record {
   void read_only() { view_.read_only(); }
   /// Returns true if the record is stored, or if this request has started to write the record.
   bool exists();
-  /// Returns true if the bytes that have been read belong to the store, and not to this object. In
-  /// a request that changes no record, a reply may then refer to these bytes instead of copying
-  /// them (capnp::Orphanage::referenceExternalData()).
+  /// Returns true if the value from read() lies in the store. A request that changes no record may
+  /// then let its reply refer to these bytes, with capnp::Orphanage::referenceExternalData().
   bool is_borrowed() const { return !builder_ && !stored_.is_copy(); }
   /// Deletes the record. Invalidates all Readers and Builders of the record.
   void erase();

@@ -109,7 +109,8 @@ std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
 
 /// Passes the changes of one log entry to the service's work index, relay and watch hub.
 void observe_commit(const commit_event& event) {
-  const auto* owner = event.node.entity_host->find_service(event.service);
+  const auto& node = context_of(event.node);
+  const auto* owner = node.entity_host->find_service(event.service);
   if (owner == nullptr || !owner->has_entities()) return;
   const auto partition = event.partition.index;
   if (event.is_reset) {
@@ -134,15 +135,14 @@ void observe_commit(const commit_event& event) {
     else
       owner->index.update_entity(partition, change.key, change.value.has_value());
     if (hidden && hidden->section == entities::section::log && change.value)
-      entities::publish_committed_reports(*event.node.entity_host, *owner, hidden->name,
-                                          *change.value);
+      entities::publish_committed_reports(*node.entity_host, *owner, hidden->name, *change.value);
     if (!is_watched) continue;
     if (const auto hash = watched_hash(change.key, hidden)) changed.push_back(*hash);
   }
   if (has_work && !owner->is_relay_waking.exchange(true))
-    post(event.node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
+    post(node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
   if (is_watched && (event.is_reset || !changed.empty()))
-    post(event.node.registry->find(watch_hub_key()),
+    post(node.registry->find(watch_hub_key()),
          entities::entities_changed{owner->name(), std::move(changed)});
 }
 

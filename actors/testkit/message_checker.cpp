@@ -68,7 +68,7 @@ void message_checker::check_open_requests(const commit_event& event) {
 }
 
 void message_checker::observe(const commit_event& event) {
-  const auto& owner = *event.node.entity_host->find_service(event.service);
+  const auto& owner = *context_of(event.node).entity_host->find_service(event.service);
   if (owner.is_multi_writer || !owner.has_entities()) return;
   for (const auto& change : event.changes)
     if (change.value) observe_record(event, change.key, *change.value);
@@ -97,7 +97,7 @@ void message_checker::observe_record(const commit_event& event, std::string_view
       violation_ = "the entity " + quote_key(hidden->name) + " " + *wrong;
   if (part != section::tail && part != section::head && part != section::inbox) return;
   const auto other = entities::channel_name::parse(hidden->name);
-  const auto* other_service = event.node.entity_host->find_service(other.service);
+  const auto* other_service = context_of(event.node).entity_host->find_service(other.service);
   if (other_service == nullptr || other_service->is_multi_writer) return;
 
   auto from = fmt::format("{}/{}", event.service, event.partition.index);

@@ -162,4 +162,9 @@ struct node_context final : node_info {
   errc send(node_id to, const frame& f) const;
 };
 
+/// Returns the context behind `node`. No other class derives from node_info.
+inline const node_context& context_of(const node_info& node) {
+  return static_cast<const node_context&>(node);
+}
+
 }  // namespace understudy

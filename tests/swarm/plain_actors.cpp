@@ -16,10 +16,6 @@ namespace {
   throw std::runtime_error{planned_exception};
 }
 
-const node_context& context_of(const node_info& node) {
-  return static_cast<const node_context&>(node);
-}
-
 unsigned own_priority(const node_context& node) {
   return raft::rules::priority_of(node.id, node.view()->priorities);
 }

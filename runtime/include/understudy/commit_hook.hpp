@@ -12,6 +12,8 @@
 /// change. With leader-leader and leaderless replication, a replica applies a change before the
 /// change is durable. If a crash then loses the change, the restarted replica reports a reset.
 
+#include <understudy/node_info.hpp>  // IWYU pragma: export
+
 #include "runtime/core/records/partition.hpp"
 #include "runtime/core/records/record_bytes.hpp"
 #include "runtime/core/records/scan_budget.hpp"
@@ -23,8 +25,6 @@
 #include <string_view>
 
 namespace understudy {
-
-struct node_context;
 
 /// Read access to the committed records of one replica. Concurrent versions of a record appear as
 /// the single value that a request handler would read.
@@ -52,7 +52,7 @@ struct record_change {
 /// The argument of the commit hook. All members are valid only during the call.
 struct commit_event {
   /// The node that runs the replica.
-  const node_context& node;
+  const node_info& node;
   /// The name of the service.
   std::string_view service;
   /// The partition that the replica stores.

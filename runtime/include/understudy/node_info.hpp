@@ -1,5 +1,5 @@
 #pragma once
-/// What a plain actor can learn from its node. See actor::node().
+/// What a program's code can learn from its node. See actor::node() and commit_event::node.
 
 #include "messages/ids.hpp"          // IWYU pragma: export
 #include "runtime/ports/random.hpp"  // IWYU pragma: export

@@ -207,9 +207,7 @@ TEST(Application, MayExitOnlyInTheProcessThatMeetsADiskFault) {
 struct id_maker : actor {
   using id = std::tuple<std::string, std::uint64_t, std::uint64_t>;
   explicit id_maker(std::multiset<id>* made) : ids(made) {}
-  void start() override {
-    ids->emplace(node().name, static_cast<const node_context&>(node()).incarnation, 1);
-  }
+  void start() override { ids->emplace(node().name, context_of(node()).incarnation, 1); }
   std::multiset<id>* ids;
 };
 

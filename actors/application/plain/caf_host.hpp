@@ -14,6 +14,9 @@
 
 #include "runtime/caf/callback_actor.hpp"
 
+#include <caf/actor_addr.hpp>
+#include <caf/actor_cast.hpp>
+
 namespace understudy {
 struct caf_context;
 }

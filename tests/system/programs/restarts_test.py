@@ -6,11 +6,14 @@ After each step, the program must accept a write, and every node must give the a
 programs share can break just one of them, so every program in apps/ needs a row in ROWS.
 
 A program with an address or a singleton also gets a rolling restart that only /readyz paces. No handover may wait for a lease to expire.
+The nodes of kv also get SIGTERM with `--stop-wait`.
 """
 
 import collections
 import concurrent.futures
+import contextlib
 import hmac
+import http.client
 import json
 import os
 import pathlib
@@ -23,7 +26,7 @@ import urllib.request
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests" / "support"))
-from cluster import PATIENCE_S, Cluster, free_port, request
+from cluster import PATIENCE_S, Cluster, free_port, request, wait_for
 
 PROFILE = 'profile = "lan"\n'
 LONG_LEASE_S = 16  # Far longer than any handover. A new group waits for one lease, while the other rows run.
@@ -322,10 +325,42 @@ def restart_in_turn(program):
             row.start(node)
 
 
+def stop_when_dispensable(program):
+    with ROWS[program.name](program) as row:
+        def exited():
+            return [node for node, process in row.processes.items() if process.poll() is not None]
+
+        def start(nodes):
+            row.start(nodes, "--stop-wait", "3600")
+
+        def await_waiting(node):
+            wait_for(f"node {node} to wait", lambda: f"{node} waits for a caught-up quorum" in row.output(node))
+
+        start("abc")
+        row.wait_until_ready()
+        row.wait_until_healthy("c")
+        row.processes["b"].terminate()
+        wait_for("node b to be unready", lambda: row.request("b", "GET", "/readyz")[0] == 503)
+        row.processes["a"].terminate()
+        await_waiting("a")
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", row.ports["a"])) as client:
+            client.request("GET", "/healthz")
+            assert client.getresponse().getheader("Connection") == "close"
+        assert wait_for("a node to stop", exited) == ["b"]
+        wait_for("a write through the waiting node", lambda: row.write("a", 1))
+        start("b")
+        assert wait_for("the second node to stop", exited) == ["a"]
+        row.processes["c"].terminate()
+        await_waiting("c")
+        row.processes["b"].terminate()  # No node stays.
+        assert not any(process.wait(PATIENCE_S) for process in row.processes.values())
+
+
 folders = {each.name for each in [*ROOT.glob("apps/*"), *ROOT.glob("apps/samples/*")] if each.is_dir()} - WITHOUT_NODES
 assert folders == set(ROWS), f"these programs need a row, or no longer exist: {folders ^ set(ROWS)}"
 programs = [path for each in sys.argv[1:] if (path := pathlib.Path(each)).name not in WITHOUT_NODES]
 jobs = [(walk, each) for each in programs] + [(restart_in_turn, each) for each in programs if each.name in LEASES]
+jobs += [(stop_when_dispensable, each) for each in programs if each.name == "kv"]
 with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:  # The rows mostly wait for elections and leases.
     walks = [pool.submit(*each) for each in jobs]
 failures = [f"{program.name}: {each.exception()!r}" for (_, program), each in zip(jobs, walks) if each.exception()]

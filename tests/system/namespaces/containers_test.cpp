@@ -83,8 +83,10 @@ TEST_F(Containers, PodsShareOneFileAndMaySwapTheirIpAddresses) {
   stop("c", SIGKILL);
   start_node("a", "c");
   start_node("c", "a");
-  // DNS still has the previous addresses, so each name leads to the wrong node.
-  EXPECT_TRUE(prints("b", "curl -s b.kv.test:8101/api/v1/status", "this is node 'a', not 'c'"));
+  // DNS still has the previous addresses, so each name leads to the wrong node. Node b is linked
+  // nevertheless, because the other two have dialed it.
+  EXPECT_TRUE(prints("b", "curl -s 10.77.0.3:8101/api/v1/status", "both nodes are named 'a'"));
+  EXPECT_TRUE(prints("b", "curl -s b.kv.test:8101/metrics | grep -c 'link_up{.* 1$'", "2"));
   set_hosts("10.77.0.3 a.kv.test\n10.77.0.2 b.kv.test\n10.77.0.1 c.kv.test\n");
   for (const std::string node : {"a", "c"})
     EXPECT_TRUE(prints("b", "redis-cli -h " + node + ".kv.test GET x", "kept"));

@@ -101,21 +101,23 @@ using node_names = std::vector<std::string>;
 
 TEST_P(StopWait, LetsOneOfTwoNodesGoUntilItHasCaughtUpAgain) {
   operated_cluster run{options_for(GetParam(), 3, 3)};
-  for (const auto* name : {"a", "b"}) run.console.signal(name);
+  run.console.signal("b");
+  run.world.run_for(10ms);
+  run.console.signal("c");
   EXPECT_EQ(run.console.may_stop(), node_names{});
-  EXPECT_EQ(run.console.unready_reason("a"), "the node is about to stop");
+  EXPECT_EQ(run.console.unready_reason("b"), "the node is about to stop");
   run.world.run_for(node_departure::notice_time);
-  ASSERT_EQ(run.console.may_stop(), node_names{"a"});
-  ASSERT_TRUE(run.node("a").stop());
+  ASSERT_EQ(run.console.may_stop(), node_names{"b"});
+  ASSERT_TRUE(run.node("b").stop());
   run.fill(60);
   EXPECT_EQ(run.console.may_stop(), node_names{});
   run.world.network().start_burst(fault_kind::hold_large, 16'000, 5s);  // Delays the catch-up.
-  run.node("a").start();
+  run.node("b").start();
   run.world.run_for(2s);
   EXPECT_EQ(run.console.may_stop(), node_names{});
-  ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+  ASSERT_EQ(run.await([&] { return run.console.unready_reason("b"); }), "");
   run.world.run_for(1s);
-  EXPECT_EQ(run.console.may_stop(), node_names{"b"});
+  EXPECT_EQ(run.console.may_stop(), node_names{"c"});
 }
 
 TEST(StopWaits, EndAtOnceIfNoRunningNodeStays) {
@@ -146,7 +148,7 @@ TEST(StopWaits, DelayTheRemovalOfANodeUntilItsClientsHaveLeft) {
   run.operations.set_membership("d", node_membership::leaving);
   run.world.run_for(node_departure::notice_time - 1s);
   EXPECT_EQ(run.console.unready_reason("d"), "the node is about to stop");
-  EXPECT_EQ(run.increment("d", 1), counters);
+  EXPECT_EQ(run.increment("d", 2), counters);
   EXPECT_TRUE(run.world.run_until([&] { return !run.node("d").running(); }, 30s));
 }
 

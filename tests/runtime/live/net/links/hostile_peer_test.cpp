@@ -357,15 +357,19 @@ TEST_F(HostilePeer, ThatDialsAfterARestartReplacesItsLink) {
 TEST_F(HostilePeer, WithALargerNameLosesIfTheDialsCross) {
   cluster = test::make_cluster({"b", "c"}, home.path());
   b = test::start_node(system, cluster, "b");
+  const auto hello = test::make_hello({.node = "c",
+                                       .expects = "b",
+                                       .incarnation = 1,
+                                       .address = to_string(cluster.nodes[1].address)});
   const auto is_accepted = [&] {
     raw_peer crossing{cluster.nodes[0].address.port};
-    crossing.send(test::make_hello({.node = "c", .expects = "b", .incarnation = 1}));
+    crossing.send(hello);
     return crossing.receive().has_value();
   };
   auto dialed = raw_peer::accept_on(cluster.nodes[1].address.port);
   ASSERT_TRUE(dialed.receive());
   EXPECT_FALSE(is_accepted());
-  dialed.send(test::make_hello({.node = "c", .incarnation = 1}));
+  dialed.send(hello);
   ASSERT_TRUE(b.log->wait_for("link_up peer=c"));
   EXPECT_FALSE(is_accepted());
 }

@@ -2,6 +2,7 @@
 
 #include "runtime/core/coverage.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/disk_wait.hpp"
@@ -110,10 +111,8 @@ class speculation::early_run {
   early_run(speculation& wave, const entity_run& of, const handler_input& input)
       : key(of.key), entity{of.type, key, of.work}, wave_(wave), input_(input) {
     input_copy_.setRoot(content_of(input));
-    if (input.call)
-      input_.call = input_copy_.getRoot<message::Invoke>().asReader();
-    else
-      input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
+    if (input.call) input_.call = input_copy_.getRoot<message::Invoke>().asReader();
+    if (!input.call) input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
     // The dispatcher erases a timer before it runs the handler.
     if (const auto timer = input.pending; !input.call && kind_of(timer) == work_kind::timer)
       view_.hide_timer(

@@ -132,11 +132,12 @@ std::vector<duration> executor_port::run_parallel(const parallel_jobs& jobs) {
     std::vector<std::size_t> round;
     for (auto job = first; job < std::min(first + threads(), jobs.count); ++job)
       round.insert(round.begin() + static_cast<int>(random_.between(0, round.size())), job);
-    duration elapsed{};
     for (const auto job : round) {
       incarnation_->blocking_time = &lengths[job];
       jobs.run(job);
       incarnation_->blocking_time = nullptr;
+    }
+    for (duration elapsed{}; const auto job : round) {
       jobs.supervise(job, [&] { simulate_work(std::max(lengths[job] - elapsed, duration{})); });
       elapsed = std::max(elapsed, lengths[job]);
     }

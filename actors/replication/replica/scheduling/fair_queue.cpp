@@ -44,12 +44,14 @@ void fair_queue::branch::pop() {
 }
 
 bool fair_queue::branch::peek(const std::function<bool(const request_run&)>& visit) const {
-  bool has_visited_all = true;
-  for (const auto& child : children) {
-    if (!(child.runs.empty() ? child.peek(visit) : visit(child.runs.front()))) return false;
-    has_visited_all &= child.runs.size() <= 1;
-  }
-  return has_visited_all;
+  for (int round = 0, rounds = 1; round < rounds; ++round)
+    for (const auto& child : children) {
+      const auto count = static_cast<int>(child.runs.size());
+      rounds = std::max(rounds, count);
+      if (count == 0 && !child.peek(visit)) return false;
+      if (round < count && !visit(*std::next(child.runs.begin(), round))) return false;
+    }
+  return true;
 }
 
 void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& matches,

@@ -59,8 +59,7 @@ class fair_queue {
   std::uint64_t front_user() const { return root_.children.front().id; }
   /// Removes the first request of front(). At the end of a run, the next lane has its turn.
   void pop() { root_.pop(); }
-  /// Calls `visit` for the next runs, in the order of pop(), until it returns false. Visits only
-  /// one run of each lane.
+  /// Calls `visit` for the next runs, in the order of pop(), until it returns false.
   void peek(const std::function<bool(const request_run&)>& visit) const { root_.peek(visit); }
   /// Ends the turns of the user, the flow and the lane that were served last. Call just before the
   /// next slice, so that the flows that have arrived in the meantime go first.
@@ -89,7 +88,6 @@ class fair_queue {
     branch* find(std::uint64_t child_id);
     void pass_turn();
     void pop();
-    /// Returns true if all runs were visited.
     bool peek(const std::function<bool(const request_run&)>& visit) const;
     void extract_if(const std::function<bool(request_run&)>& matches,
                     std::vector<request_run>& out);

@@ -22,7 +22,7 @@ def output_of(*command):
 
 
 def number(value):
-    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}" if value >= 1 else f"{value:.2f}"
+    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}" if value >= 2 else f"{value:.2f}"
 
 
 def print_table(title, rows, rounds=1):
@@ -155,6 +155,21 @@ def entities():
         print_table(title, {name: functools.partial(measure_entities, sample, each) for name, each in systems.items()}, rounds)
 
 
+def measure_parallel(handler_us):
+    settings = 'profile = "lan"' + "".join(f'\n[service.{name}]\nreplication = "leader-follower"' for name in ("serial", "parallel"))
+    with Cluster(options.build / "tests/parallel_handlers", settings, "a") as cluster:
+        cluster.start("a")
+        cluster.wait_until_ready()
+        rate = lambda name: speed.wrk(cluster, f"/api/v1/services/{name}/counter/KEY/Add", f'{{"amount":{handler_us}}}', 100, 100,
+                                      LATENCY_SECONDS)[0]
+        serial, parallel = rate("serial"), rate("parallel")
+        return {"ratio": parallel / serial, "calls per second": serial, "with `parallel`": parallel}
+
+
+def parallel():
+    print_table("handler, us", {us: functools.partial(measure_parallel, us) for us in (1000, 200, 0)}, options.rounds)
+
+
 def plot():
     import matplotlib.pyplot as pyplot
     pyplot.rcParams["svg.fonttype"] = "none"
@@ -256,7 +271,7 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, parallel, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

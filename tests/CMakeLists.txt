@@ -40,6 +40,9 @@ understudy_test_cost(25 runtime/live/net/links PROCESSORS 2)
 
 understudy_test_run(leaderless_clients LABEL sim COST 15 ENVIRONMENT UNDERSTUDY_COORDINATOR=client
                     COMMAND $<TARGET_FILE:patterns_test> --folder=actors/replication/leaderless)
+# The only threads of this test are those of the handlers, so ThreadSanitizer needs no suppressions.
+understudy_test_run(parallel_threads LABEL unit COMMAND env TSAN_OPTIONS= $<TARGET_FILE:node_test>
+                                                        --gtest_filter=ParallelHandlers.AddUpOnRealThreads*)
 understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2 SOAK
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/apps/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/start/lab.md)
 understudy_test_run(mutants LABEL unit COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutants.py check)

@@ -14,6 +14,25 @@
 namespace understudy {
 namespace {
 
+TEST(LiveExecutor, NamesTheParallelJobThatHoldsUpTheCaller) {
+  live_executor pool;
+  pool.set_threads(2);
+  const auto caller = std::this_thread::get_id();
+  std::promise<std::size_t> elsewhere, awaited;
+  const auto job_elsewhere = elsewhere.get_future().share();
+  const auto run = [&](std::size_t job) {
+    if (std::this_thread::get_id() == caller) return job_elsewhere.wait();
+    elsewhere.set_value(job);
+    EXPECT_EQ(awaited.get_future().get(), job);
+  };
+  unsigned blocks = 0;
+  const auto supervise = [&](std::size_t job, const std::function<void()>& block) {
+    if (++blocks == 2) awaited.set_value(job);
+    block();
+  };
+  EXPECT_EQ(pool.run_parallel({2, run, supervise}).size(), 2u);
+}
+
 /// Blocks the lane with a running job until the caller sets the returned promise.
 std::promise<void> keep_busy(live_executor& jobs, lane where) {
   auto started = std::make_shared<std::promise<void>>();

@@ -34,6 +34,8 @@ if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer multiplies the resident size.
   understudy_test_run(hostile_before_login LABEL cluster COST 15
                       COMMAND ${limits}/hostile_test.py $<TARGET_FILE:kv> many-parameters many-arguments)
   understudy_test_run(hostile_inputs LABEL cluster COST 200 PROCESSORS 2 SOAK COMMAND ${limits}/hostile_test.py $<TARGET_FILE:kv>)
+  understudy_test_run(hostile_lines LABEL cluster COST 100 PROCESSORS 2 SOAK COMMAND ${limits}/hostile_test.py $<TARGET_FILE:chat> --lines)
+  understudy_test_run(chat_lines LABEL cluster COST 20 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/lines_test.py $<TARGET_FILE:chat> OnLoopback)
   understudy_test_run(small_memory_limit LABEL cluster COST 25
                       COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv> --replication leader-follower --limit-mib 160)
   understudy_test_run(memory_limit LABEL cluster COST 200 PROCESSORS 2 SOAK COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv>)
@@ -41,6 +43,7 @@ endif()
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_callers LABEL smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/callers_test.py $<TARGET_FILE:auction>)
 understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/chat_test.py $<TARGET_FILE:chat>)
+understudy_test_run(chat_virtual_address LABEL net COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/lines_test.py $<TARGET_FILE:chat> InNamespaces)
 understudy_test_run(workers_processes LABEL smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/workers/workers_test.py $<TARGET_FILE:workers>)
 understudy_test_run(orders_processes LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/orders_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)

@@ -2,6 +2,7 @@
 """Checks that a kv cluster serves a light client beside each of several hostile inputs.
 
 Usage: hostile_test.py KV_PROGRAM [CASE]... [options]
+       hostile_test.py CHAT_PROGRAM --lines [CASE]...
 
 Each case starts three node processes with memory_max = "256MiB", the profile lan, TLS and users.
 The offender talks to one follower. The light client is a separate process. It reads and writes its
@@ -18,13 +19,19 @@ only printed. On an idle machine, expect no errors, less than 250 ms, and no ele
 The cases all-at-once and all-at-once-12 fill the nodes, with 1 and 12 partitions, and then send all
 inputs together. There, probes, a delete and an operator's command must succeed in place of the
 light client.
+
+With --lines, the offender attacks the chat's port `lines`, which has an actor for each connection,
+first without TLS and then with TLS. The light client has another IP address and a room of its own.
+It posts ten times per second, and must get a post through on a new connection during the attack.
 """
 import argparse, collections, concurrent.futures, contextlib, http.client, itertools, json
 import multiprocessing, pathlib, re, resource, socket, ssl, sys, threading, time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chat"))
 from cluster import PATIENCE_S, Cluster
+from lines import ChatCluster
 
 NODES = "abc"
 USERS = {"ann": "operate", "writer": "write", "reader": "read", "shop": "write --prefix shop:",
@@ -292,13 +299,17 @@ def large_hellos(cluster):
     yield ["-TLS alert" if first.recv(1) == b"\x15" else "-(closed)"]
 
 
-@case
-def stalled_hellos(cluster):
+def client_hello():
     hello = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
-        cluster.tls.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+        ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+    return hello.read()
+
+
+@case
+def stalled_hellos(cluster):
     yield
-    flood_handshakes(cluster, hello.read())
+    flood_handshakes(cluster, client_hello())
 
 
 @case
@@ -553,16 +564,108 @@ def run_case(options, name):
         return measure(cluster, name)
 
 
+# A case for the port `lines` returns the offender's sockets, and the bytes that each of them repeats for ever.
+LINE_CASES = {}
+OFFENDER = "127.0.0.2"
+
+
+def line_case(function):
+    LINE_CASES[function.__name__.replace("_", "-")] = function
+
+
+def offending_guests(cluster, count, room):
+    """Returns the sockets of `count` guests, or of as many as the node admits."""
+    sockets = []
+    with contextlib.suppress(OSError):
+        while len(sockets) < count:
+            sockets.append(cluster.guest("a", room, source=OFFENDER).socket)
+    return sockets
+
+
+@line_case
+def endless_lines(cluster):
+    return offending_guests(cluster, 100, "flood"), b"x" * 16000
+
+
+@line_case
+def small_posts(cluster):
+    return offending_guests(cluster, 100, "flood"), b"x\n" * 8000
+
+
+@line_case
+def large_posts(cluster):
+    return offending_guests(cluster, 100, "flood"), (b"x" * 4000 + b"\n") * 4
+
+
+@line_case
+def unread_errors(cluster):
+    return offending_guests(cluster, 100, None), b"\n" * 16000
+
+
+@line_case
+def unread_posts(cluster):
+    cluster.post("a", "flood", "first").say_many([f"{number:04}" * 1000 for number in range(1500)])
+    return offending_guests(cluster, 400, "flood"), b""
+
+
+@line_case
+def many_connections(cluster):
+    return offending_guests(cluster, sys.maxsize, "flood"), b""
+
+
+@line_case
+def unfinished_handshakes(cluster):
+    sockets, hello = [cluster.connect("a", OFFENDER) for _ in range(2048)], client_hello()
+    for each in sockets:
+        attempt(each.sendall, hello)
+    return sockets, b""
+
+
+def repeat_without_reading(sockets, data, stop):
+    for each in sockets:
+        each.setblocking(False)
+    while data and not stop.wait(0.001):
+        for each in sockets:
+            attempt(each.send, data)
+
+
+def run_line_case(options, name, uses_tls):
+    with ChatCluster(options.program, tls=uses_tls, node_settings=f'memory_max = "{LIMIT_MIB}MiB"') as cluster:
+        cluster.start(NODES)
+        light, stop, samples = cluster.post("a", "calm", "first"), threading.Event(), []
+        sockets, data = LINE_CASES[name](cluster)
+        offender = threading.Thread(target=repeat_without_reading, args=(sockets, data, stop), daemon=True)
+        offender.start()
+        end = time.monotonic() + 2 * HOLD
+        while (started := time.monotonic()) < end:
+            error = light.say(f"post {len(samples)}")
+            samples.append((time.monotonic() - started, error))
+            time.sleep(PERIOD)
+        cluster.post("a", "calm", "last")
+        stop.set()
+        offender.join()
+        peaks = [cluster.memory_kib(node, "VmHWM") >> 10 for node in NODES]
+        failures = [error for _, error in samples if error]
+        print(ROW.format(name[:14] + " tls" * uses_tls, f"{len(failures)}/{len(samples)}", f"{max(samples)[0] * 1000:.0f}", "",
+                         " ".join(f"{peak:>4}" for peak in peaks), "ok" if max(peaks) < LIMIT_MIB else "FAIL",
+                         "; ".join([f"{len(sockets)} connections", *failures[:1]])), flush=True)
+        return max(peaks) < LIMIT_MIB
+
+
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
 parser.add_argument("program")
-parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES))
+parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES | LINE_CASES))
+parser.add_argument("--lines", action="store_true", help="attack the chat instead of kv")
 parser.add_argument("--replication", default="leader-follower",
                     choices=["leader-follower", "leader-leader", "leaderless"])
 parser.add_argument("--http-threads", type=int, metavar="N", help="the key http_threads of each node")
-arguments = parser.parse_args()
-for unknown in set(arguments.cases) - set(CASES):
+arguments = parser.parse_intermixed_args()
+known = LINE_CASES if arguments.lines else CASES
+for unknown in set(arguments.cases) - set(known):
     parser.error(f"there is no case {unknown}; see --help")
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
-if not all([run_case(arguments, name) for name in arguments.cases or CASES]):
+names = arguments.cases or known
+if not all([run_line_case(arguments, name, uses_tls) for name in names for uses_tls in (False, True)] if arguments.lines else
+           [run_case(arguments, name) for name in names]):
     sys.exit("a case has failed")

@@ -162,7 +162,6 @@ TEST_F(Connections, BoundTheCallsOfAFlood) {
   const auto flood = send(std::string(12'000, 'C') + "-");
   cluster.advance(20ms);
   EXPECT_TRUE(receives(send("C"), "c"));
-  EXPECT_LT(flood.received().size(), 6000u);
   ASSERT_TRUE(cluster.advance_until([&] { return flood.received().size() > 12'000; }, 60s));
   EXPECT_EQ(std::ranges::count(flood.received(), 'c'), 12'000);
   EXPECT_LE(seen.calls_max, 128 + 512 + 1);

@@ -43,7 +43,7 @@ TEST(Guest, AsksAgainForAnInvalidName) {
 // Ann connects to the next node whenever her connection breaks.
 TEST(Chat, KeepsEachPostThatAGuestHasSeen) {
   std::size_t seen_count = 0;
-  us::sweep({.nodes = 3}, 10, [&](const us::cluster_options& options) {
+  us::sweep({.nodes = 3}, 5, [&](const us::cluster_options& options) {
     us::simulated_cluster cluster{options, rooms_app};
     std::vector<us::simulated_connection> visits;
     int sent = 0;

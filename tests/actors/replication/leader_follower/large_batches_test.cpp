@@ -262,5 +262,21 @@ TEST(Replies, SplitAcrossMessagesWithRedirectsInFirst) {
   EXPECT_EQ(results, (std::vector<std::uint64_t>{1, 2, 3, 4, 5, 6, 7, 8, 9}));
 }
 
+TEST(Replies, FrameTakesOverALargeBodyWithoutACopy) {
+  std::vector<request_reply> answers(3);
+  answers[0].body = std::string(64u << 10, 'a');
+  answers[1].body = "small";
+  answers[2].body = std::string(64u << 10, 'c');
+  const void* const large[] = {answers[0].body.data(), answers[2].body.data()};
+  const auto frames = encode_replies({node_id_of("b"), {9}}, {node_id_of("a"), {5}, {1}}, {1}, {},
+                                     std::move(answers), 1u << 20);
+  ASSERT_EQ(frames.size(), 1u);
+  opened_frame opened{frames.front()};
+  const auto replies = opened.body<message::ReplyBatch>().getReplies();
+  EXPECT_EQ(replies[0].getBody().begin(), large[0]);
+  EXPECT_EQ(replies[1].getBody().size(), 5u);
+  EXPECT_EQ(replies[2].getBody().begin(), large[1]);
+}
+
 }  // namespace
 }  // namespace understudy::raft

@@ -246,14 +246,16 @@ TEST_F(CatchUp, StartsFromInstalledSnapshotAheadOfLog) {
 TEST_F(CatchUp, IgnoresRepliesSentBeforeDiskLoss) {
   const auto lost = a_follower();
   cluster_.sim().network().set_reordering(1);
-  cluster_.sim().network().set_delay(1ms, 150ms);
+  auto& replies = cluster_.sim().network().rules_for(lost, cluster_.leader());
   for (int i = 0; i < 30 && reached(coverage_point::reply_from_lost_disk) == 0; ++i) {
-    cluster_.sim().run_for(500ms);
+    replies.extra_delay = 500ms;
+    cluster_.sim().run_for(100ms);
+    replies.extra_delay = {};
     if (votes(lost)) cluster_.sim().node(lost).restart_empty();
+    cluster_.sim().run_for(1s);
   }
   EXPECT_GT(reached(coverage_point::reply_from_lost_disk), 0u);
   cluster_.sim().network().set_reordering(0);
-  cluster_.sim().network().set_delay(100us, 400us);
   cluster_.heal_and_expect_progress();
   cluster_.finish();
 }

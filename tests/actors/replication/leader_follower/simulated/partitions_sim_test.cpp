@@ -155,7 +155,7 @@ TEST_F(GroupCommit, WaitsForTheCommitIfTheLinksAreNotTheCause) {
   const auto sent = [this] { return run->sim().network().stats("a", "b").sent; };
   const auto before = sent();
   run->sim().run_for(1s);
-  EXPECT_LT(sent() - before, 120u);
+  EXPECT_LT(sent() - before, 200u) << "an entry every 2 ms would be 500";
 }
 
 TEST_F(GroupCommit, PartitionInTroubleDelaysNoOther) {

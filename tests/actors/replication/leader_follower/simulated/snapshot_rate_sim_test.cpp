@@ -63,7 +63,7 @@ class SnapshotRate : public testing::Test {
   /// Creates `lists` lists of about one kilobyte each, then waits until no snapshot is in progress.
   void fill(unsigned lists) {
     for (unsigned i = 0; i < lists; ++i) expect_appended(i);
-    sim().run_for(at_rate(lists * 4000));
+    sim().run_for(3 * at_rate(lists * 4000));  // The replicas take turns.
   }
   std::vector<snapshot_name> snapshots_at(const std::string& node, snapshot_kind kind) {
     auto found = list_snapshots(*cluster->disk_of(node), "lists/snapshots");

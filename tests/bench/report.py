@@ -58,8 +58,8 @@ def load_generator(program, ports, *words):
 
 
 @contextlib.contextmanager
-def running_kv(replication="leader-follower", partitions=1):
-    """Clients use the leader if there is only one, and all nodes otherwise."""
+def kv_cluster(replication, partitions):
+    """Yields the cluster and the ports for its clients: that of the leader if there is only one, and all otherwise."""
     has_one_leader = replication == "leader-follower" and partitions == 1
     settings = f'profile = "lan"\n[service.kv]\nreplication = "{replication}"\nacknowledge = "quorum"\npartitions = {partitions}'
     with Cluster(options.build / "bin/kv", settings, redis=True, node_settings={"a": "priority = 2"} if has_one_leader else {}) as cluster:
@@ -67,7 +67,13 @@ def running_kv(replication="leader-follower", partitions=1):
         cluster.wait_until_ready()
         if replication == "leader-follower":
             speed.wait_for_leaders(cluster, partitions)
-        yield load_generator("kv_throughput_bench", [cluster.redis_ports[node] for node in ("a" if has_one_leader else "abc")])
+        yield cluster, [cluster.redis_ports[node] for node in ("a" if has_one_leader else "abc")]
+
+
+@contextlib.contextmanager
+def running_kv(replication="leader-follower", partitions=1):
+    with kv_cluster(replication, partitions) as (_, ports):
+        yield load_generator("kv_throughput_bench", ports)
 
 
 @contextlib.contextmanager
@@ -116,6 +122,27 @@ def stores():
 def patterns():
     rows = (("leader-follower", 1), ("leader-follower", 12), ("leader-follower", 63), ("leaderless", 1), ("leader-leader", 1))
     print_table("replication, partitions", {"{}, {}".format(*row): functools.partial(measure_store, running_kv, *row) for row in rows})
+
+
+def measure_cost(command, value_bytes, clients, partitions):
+    with kv_cluster("leader-follower", partitions) as (cluster, ports):
+
+        def run(name, count):
+            words = f"redis-benchmark -q -t {name} -d {value_bytes} -r 100 -n {count // len(ports)} -c {clients // len(ports)} -p"
+            runs = [subprocess.Popen([*words.split(), str(port)], stdout=subprocess.DEVNULL) for port in ports]
+            if any([each.wait() for each in runs]):
+                sys.exit(f"some requests failed: {words}")
+
+        run("set", 1500)
+        count, before = 30_000, sum(map(cluster.cpu_seconds, "abc"))
+        run(command, count)
+        return {"CPU time, µs": (sum(map(cluster.cpu_seconds, "abc")) - before) / count * 1e6}
+
+
+def costs():
+    rows = (("set", 128, 384, 12), ("get", 128, 50, 1), ("get", 65536, 50, 1))
+    print_table("command, bytes, clients, partitions",
+                {", ".join(map(str, row)): functools.partial(measure_cost, *row) for row in rows}, options.rounds)
 
 
 # -- Entities --
@@ -271,7 +298,7 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, parallel, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, entities, parallel, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

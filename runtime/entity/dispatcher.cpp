@@ -317,7 +317,7 @@ bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Read
   const auto to = find_target(pending);
   return to.handler != nullptr && reason_to_wait(work, pending).empty() &&
          !outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))) &&
-         !outcomes_.find_park_rule(pending) && environment_.verdict(work) == crash_verdict::run &&
+         !outcomes_.find_park_rule(pending) &&
          ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
                    {.pending = pending, .handler = to.handler});
 }

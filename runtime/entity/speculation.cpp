@@ -193,9 +193,12 @@ speculation::run_list::iterator speculation::find(const entity_run& entity) {
   });
 }
 
+/// Work that has crashed a node runs alone. Otherwise a handler that hangs while it holds a lock of
+/// the program could get an innocent handler, which waits for that lock, blamed twice and parked.
 bool speculation::is_worth_a_thread(const entity_run& entity, const handler_input& input) const {
   return entity.type.is_parallel && input.handler != nullptr &&
          host_.handler_time(input.handler->label) >= slow_handler_time &&
+         !host_.crashes().has_crashed(entity.work) &&
          (input.call || (input.pending.hasBody() && !is_answer(input.pending))) &&
          content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
 }
@@ -223,7 +226,8 @@ bool speculation::add(message::Request::Reader request) {
 std::optional<transaction_result> speculation::commit(const entity_run& entity,
                                                       const handler_input& input, outbox& records,
                                                       capnp::MessageBuilder& reply) {
-  if (find(entity) == wave_.end()) start_wave(entity, input, records);
+  // The functions of a flow, which have no handler, run between the handlers of a wave.
+  if (input.handler != nullptr && find(entity) == wave_.end()) start_wave(entity, input, records);
   const auto found = find(entity);
   if (found == wave_.end()) return std::nullopt;
   const auto run = std::move(*found);

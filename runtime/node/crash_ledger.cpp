@@ -138,6 +138,11 @@ bool crash_ledger::is_parked(work_id work) const {
   return count_crashes(work) >= 2;
 }
 
+bool crash_ledger::has_crashed(work_id work) const {
+  const std::lock_guard lock{mutex_};
+  return count_crashes(work) > 0;
+}
+
 void crash_ledger::set_crashes(node_id node, std::vector<work_id> crashes) {
   if (crashes.size() > crashes_per_node_max)
     crashes.erase(crashes.begin(), crashes.end() - crashes_per_node_max);

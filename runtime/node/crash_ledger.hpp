@@ -61,6 +61,8 @@ class crash_ledger {
   crash_verdict verdict(work_id work, duration extra_wait = {});
   /// Returns true if verdict() would return `park`. Starts no wait.
   bool is_parked(work_id work) const;
+  /// Returns true if `work` has crashed a node at least once.
+  bool has_crashed(work_id work) const;
   /// Replaces the known crashes of `node` by `crashes`, which has one element per crash.
   void set_crashes(node_id node, std::vector<work_id> crashes);
   std::vector<work_id> crashes_of(node_id node) const;

@@ -91,6 +91,8 @@ class connection_host final : public actor_host, private call_transport {
   void after_message() override {
     if (is_object_stopped()) return;
     if (takes_input()) deliver_input();
+    // One page of a watch can reach all connections at once, and only the socket counts its memory.
+    if (client_.output_.size() >= read_bytes_max) flush();
     if (!client_.output_.empty() || (takes_input() && socket_->is_readable())) wake();
     hold_watches(socket_->unsent_bytes() > 0);
     socket_->hold(input_.size() + pending_bytes_);

@@ -33,7 +33,6 @@ void accepted_socket::on_ready(bool has_input) {
   flush_queue();
   if (!is_open()) continue_closing();
   if (!is_closed() && (is_new_input || unsent_bytes_ < unsent_before)) on_change();
-  server_.enforce_memory_budget();
 }
 
 void accepted_socket::check_again() {

@@ -134,11 +134,7 @@ void socket_server::account(accepted_socket& socket) {
   replace(login_memory_, socket.claimed_.login, socket.awaits_login_ ? idle + buffers : 0);
   if (!grows) return;
   schedule_tick();
-  if (buffer_bytes() <= buffer_bytes_max() || std::exchange(is_eviction_scheduled_, true)) return;
-  after({}, [this] {
-    is_eviction_scheduled_ = false;
-    enforce_memory_budget();
-  });
+  if (!rules.evict) enforce_memory_budget();
 }
 
 void socket_server::enforce_memory_budget() {
@@ -155,7 +151,7 @@ void socket_server::enforce_memory_budget() {
       "the buffers of this node's clients exceed " + mebibytes_text(limit) +
       ", and this connection holds the most; send less at once, or raise memory_max";
   for (const auto position : select_largest_holders(holders, limit))
-    rules.evict(*all[position], reason);
+    rules.evict ? rules.evict(*all[position], reason) : all[position]->abort(reason);
 }
 
 // -- Timers

@@ -35,9 +35,10 @@ class socket_server {
     std::function<bool()> make_room = {};
     /// Frees unused buffers, before the server looks for the largest ones.
     std::function<void()> shrink = [] {};
-    /// Disconnects a client whose buffers are too large, and frees them.
-    std::function<void(accepted_socket&, const std::string& reason)> evict =
-        &accepted_socket::abort;
+    /// Disconnects a client whose buffers are too large, and frees them. By default, the server
+    /// aborts the socket as soon as any buffer grows beyond the limit. If this function is set, the
+    /// protocol must call enforce_memory_budget() after it has written.
+    std::function<void(accepted_socket&, const std::string& reason)> evict = {};
   };
 
   /// Opens `address` through the node's `sockets` port. Thread-safe.
@@ -52,8 +53,7 @@ class socket_server {
              std::function<void(std::shared_ptr<accepted_socket>)> on_accepted);
   /// Stops accepting. The open sockets stay open.
   void stop_listening() { listener_->stop(); }
-  /// Evicts the largest holders if buffer_bytes() exceeds its limit. The server does so by itself
-  /// after the current handler.
+  /// Evicts the largest holders if buffer_bytes() exceeds its limit.
   void enforce_memory_budget();
   /// Logs the event PROTOCOL_`event` about the client `peer`. Logs each reason once in ten minutes
   /// for each host, because anybody can cause a disconnect.
@@ -97,7 +97,6 @@ class socket_server {
   std::set<std::uint64_t> watched_;  ///< The sockets that have unsent bytes or linger.
   std::uint64_t last_id_ = 0;
   bool is_tick_scheduled_ = false;
-  bool is_eviction_scheduled_ = false;
   memory_claim idle_memory_{node_.get(), memory_use::connections};
   memory_claim buffer_memory_{node_.get(), memory_use::frontend_buffers};
   memory_claim login_memory_{node_.get(), memory_use::frontend_logins};

@@ -174,7 +174,6 @@ TEST_F(SocketServer, EvictsFromTheHostThatHoldsTheMostMemory) {
   auto& innocent = connect("10.0.0.1");
   innocent.socket->write(std::string(3 * mebibyte, 'x'));
   for (int i = 0; i < 4; ++i) connect("10.0.0.2").socket->hold(2 * mebibyte);
-  host.advance(std::chrono::milliseconds{1});
   EXPECT_TRUE(innocent.socket->is_open());
   EXPECT_LE(server->buffer_bytes(), 8 * mebibyte);
 }

@@ -41,7 +41,7 @@ LOGIN_BUDGET_MIB = 8  # For the connections without a login at one port, and aga
 HOLD = 1.5  # For this long, an offender leaves its replies unread, and its connections open after the input.
 PERIOD = 0.1  # Between two requests on one connection of the light client.
 POOL = 10  # The light client's connections on one path.
-ROW = "{:18} {:>9} {:>7} {:>9}  {:14} {:5} {}"
+ROW = "{:25} {:>9} {:>7} {:>9}  {:14} {:5} {}"
 
 
 def encode(*words):
@@ -646,7 +646,7 @@ def run_line_case(options, name, uses_tls):
         offender.join()
         peaks = [cluster.memory_kib(node, "VmHWM") >> 10 for node in NODES]
         failures = [error for _, error in samples if error]
-        print(ROW.format(name[:14] + " tls" * uses_tls, f"{len(failures)}/{len(samples)}", f"{max(samples)[0] * 1000:.0f}", "",
+        print(ROW.format(name + " tls" * uses_tls, f"{len(failures)}/{len(samples)}", f"{max(samples)[0] * 1000:.0f}", "",
                          " ".join(f"{peak:>4}" for peak in peaks), "ok" if max(peaks) < LIMIT_MIB else "FAIL",
                          "; ".join([f"{len(sockets)} connections", *failures[:1]])), flush=True)
         return max(peaks) < LIMIT_MIB

@@ -1,5 +1,6 @@
 #include "actors/application/plain/actor_host.hpp"
 
+#include <understudy/connection.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_proxy.hpp"
@@ -42,7 +43,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
       receiver_(std::move(receiver)),
       object_(std::move(object)),
       epoch_(start.epoch) {
-  run_in_slices();
+  // Slices would split the requests of one poll, and so cost more log entries.
+  if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
   object_->scope_ = &scope_;
   object_->lifetime_ = &scope_.lifetime();
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);

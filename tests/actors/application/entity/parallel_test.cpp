@@ -1,4 +1,5 @@
 // Tests entities that declare `parallel`, in the simulated cluster and with real threads.
+#include <understudy/steps.hpp>
 #include <understudy/testing.hpp>
 
 #include "runtime/core/coverage.hpp"
@@ -83,6 +84,20 @@ struct wallet : us::entity<Notes> {
   }
 };
 
+/// The slow handler starts a flow, whose functions run on the event loop.
+struct checkout : us::steps<checkout, Notes> {
+  using requests = us::list<flows::Start>;
+  static constexpr bool parallel = true;
+  static auto plan() { return std::array{step{"count", &checkout::count}}; }
+
+  void on(flows::Start::Reader) {
+    ++handler_runs;
+    take_time();
+    start_steps();
+  }
+  void count() { edit().setCount(1); }
+};
+
 using table_sizes = std::array<std::uint64_t, 3>;
 using payments = std::vector<us::call_result<Notes>>;
 
@@ -130,8 +145,9 @@ class ParallelHandlers : public testing::Test {
   }
   static us::ref<wallet> ref_of(unsigned key) { return us::ref<wallet>{std::to_string(key)}; }
 
-  us::simulated_cluster cluster_{{.timing = {.stall_timeout = 6s}, .restart_delay = 2s},
-                                 [] { return us::service{"wallets"}.add<wallet>("wallet"); }};
+  us::simulated_cluster cluster_{
+      {.timing = {.stall_timeout = 6s}, .restart_delay = 2s},
+      [] { return us::service{"wallets"}.add<wallet>("wallet").add<checkout>("checkout"); }};
   std::string entrance_ = "b";
 };
 
@@ -145,6 +161,18 @@ TEST_F(ParallelHandlers, RunOnceForCallsMessagesAndTimers) {
   EXPECT_EQ(handler_runs, 3 * key_count);
   EXPECT_GT(parallel_commits(), 3 * key_count * 5 / 6);
   EXPECT_EQ(totals(), (table_sizes{key_count + 1, key_count + 1, key_count + 1}));
+}
+
+TEST_F(ParallelHandlers, RunOnceIfTheyStartFlows) {
+  const auto start = [this](unsigned key) {
+    return cluster_.client_at(entrance_).call<flows::Start>(us::ref<checkout>{std::to_string(key)});
+  };
+  ASSERT_TRUE(start(key_count).wait().done());
+  handler_runs = 0;
+  for (unsigned key = 0; key < key_count; ++key) (void)start(key);
+  cluster_.advance(2s);
+  EXPECT_EQ(handler_runs, key_count);
+  EXPECT_GT(parallel_commits(), key_count * 5 / 6);
 }
 
 TEST_F(ParallelHandlers, StayOnTheEventLoopIfTheyAreCheap) {
@@ -190,7 +218,7 @@ TEST_F(ParallelHandlers, BlameAStallOnlyOnTheMessageThatHangs) {
   EXPECT_EQ(ticks, paid);
 }
 
-TEST_F(ParallelHandlers, RunAgainIfWhatTheyHaveReadHasChanged) {
+TEST_F(ParallelHandlers, RunAloneAfterAChangeOfWhatTheyHaveReadOrAfterACrash) {
   take_time = [] {};
   const auto& host = *cluster_.node("a").context()->entity_host;
   const auto& owner = *host.find_service("wallets");
@@ -211,9 +239,10 @@ TEST_F(ParallelHandlers, RunAgainIfWhatTheyHaveReadHasChanged) {
         call_of(key)->getRoot<us::message::Invoke>(), reply);
     return reply.getRoot<Notes>().getCount();
   };
+  constexpr us::work_id work_of_b = 7;
   us::entities::speculation ahead{
       host, us::time_point::max(), [&] {
-        ahead.add({*owner.find("wallet"), "b"},
+        ahead.add({*owner.find("wallet"), "b", work_of_b},
                   {.call = call_of("b")->getRoot<us::message::Invoke>(), .handler = handler});
       }};
   handler_runs = 0;
@@ -222,6 +251,10 @@ TEST_F(ParallelHandlers, RunAgainIfWhatTheyHaveReadHasChanged) {
   records.put(us::entities::stored_entity_key("wallet", "b"),
               us::entities::serialize<Notes>([](auto state) { state.setCount(7); }));
   EXPECT_EQ(count_after_call("b"), 8u);
+  host.crashes().set_crashes(host.node().id, {work_of_b});
+  handler_runs = 0;
+  EXPECT_EQ(count_after_call("a"), 2u);
+  EXPECT_EQ(handler_runs, 1u) << "another handler could get b blamed again, and so parked";
 }
 
 /// Gives a simulated node the threads of a real one. ThreadSanitizer cannot check the threads of a

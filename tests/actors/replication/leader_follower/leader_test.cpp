@@ -257,17 +257,12 @@ TEST_F(Leader, BatchesRequestsUntilInFlightEntriesCommit) {
   receive_reply("c", {.disk = 1, .match = 3});
   EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "both requests share one entry";
   submit(session, 4, quorum);
-  node_.advance(1ms);
-  EXPECT_THAT(entries_sent("c"), IsEmpty());
-  node_.advance(1ms);
-  EXPECT_THAT(entries_sent("c"), ElementsAre(1u)) << "the linger time has expired";
+  node_.advance(5ms);
   submit(session, 5, quorum);
-  EXPECT_THAT(entries_sent("c"), IsEmpty());
+  EXPECT_THAT(entries_sent("c"), IsEmpty()) << "only a long link ends the wait";
   receive_reply("c", {.disk = 1, .match = 4});
-  EXPECT_THAT(entries_sent("c"), IsEmpty()) << "one of the two entries is still in flight";
-  receive_reply("c", {.disk = 1, .match = 5});
   EXPECT_THAT(entries_sent("c"), ElementsAre(1u));
-  EXPECT_EQ(store_->log->last_index().value, 6u);
+  EXPECT_EQ(store_->log->last_index().value, 5u);
 }
 
 // Reads wait for a heartbeat round, so heartbeats must overtake a multi-megabyte entry. A second,

@@ -117,7 +117,7 @@ class Scenario:
         command = [*self._prefix, *"kubectl -n clients exec -i partners -- python3 load.py".split()]
         with subprocess.Popen(command, stdin=subprocess.PIPE) as clients:
             yield
-        expect(clients.returncode == 0, "the clients have noticed a change")
+        expect(clients.returncode == 0, "requests have failed, or writes are lost: see the lines above")
 
     def upgrade_and_roll_back(self):
         step("upgrading")

@@ -14,6 +14,8 @@
 #include "runtime/live/output/line_output.hpp"
 
 #include <algorithm>
+#include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <unistd.h>
 #include <utility>
@@ -35,8 +37,13 @@ std::string help_examples(const std::string& name) {
 /// Joins a cluster if necessary, and runs the node with the cluster's settings.
 int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
+  // A join can take minutes. Without a handler, process 1 of a container would lose a SIGTERM in
+  // that time, and would run as a member until the SIGKILL.
+  const auto previous = std::signal(SIGTERM, [](int) { std::_Exit(exit_ok); });
   auto config =
       join_cluster(cli.run.node, cli.join, node_language_of(application, cli.run), print_warning);
+  std::signal(SIGTERM, previous);
+  (void)signal_queue{};
   if (!config)
     return report_failure(config.error().text,
                           config.error().code == errc::invalid_config ? exit_usage : exit_failed);

@@ -162,6 +162,17 @@ TEST_F(Cluster, TreatsADuplicateSigtermAsOne) {
   EXPECT_THAT(cluster.output(), HasSubstr("a is shutting down"));
 }
 
+// The default action would not do, because the kernel skips it for process 1 of a container.
+TEST_F(Cluster, HandlesSigtermDuringAJoin) {
+  program process{
+      counter,
+      {"run", "--node", "d", "--join", "127.0.0.1:" + std::to_string(ports[0]), "--address",
+       "127.0.0.1:" + std::to_string(ports[1]), "--data", directory.path() + "/d"}};
+  ASSERT_TRUE(process.line_with("d tries to join")) << process.output();
+  process.signal(SIGTERM);
+  EXPECT_EQ(process.wait(), 0) << process.output();
+}
+
 TEST_F(Cluster, RunsAllNodesInOneProcess) {
   program process{counter, command_line("run")};
   ASSERT_TRUE(process.line_with("c is up")) << process.output();

@@ -24,15 +24,18 @@ class connection_host final : public actor_host, private call_transport {
  public:
   connection_host(caf::actor_config& config, node_ptr context, const receiver_info& receiver,
                   const std::shared_ptr<understudy::actor>& object,
-                  std::shared_ptr<accepted_socket> socket, call_transport* transport)
+                  std::shared_ptr<accepted_socket> socket, call_transport* transport,
+                  std::shared_ptr<std::size_t> port_calls = std::make_shared<std::size_t>())
       : actor_host(config, std::move(context), receiver, object, {}, transport),
         client_(static_cast<connection&>(*object)),
         socket_(std::move(socket)),
         next_(replace_transport(*this)),
-        jobs_max_(receiver.concurrency) {
-    // The calls and the jobs of different connections take turns.
+        jobs_max_(receiver.concurrency),
+        port_calls_(std::move(port_calls)) {
+    // The calls and the jobs of different connections take turns. The turns of jobs go by rising
+    // number, so a round would never end if new connections got higher numbers.
     set_sender_key({socket_->id});
-    scope().default_user = static_cast<std::uint32_t>(socket_->id);
+    scope().default_user = static_cast<std::uint32_t>(~socket_->id);
     set_exception_handler([](std::exception_ptr& thrown) { return exit_reason_of(thrown); });
     set_stop_handler([this] { scope().after(gateway_drain_timeout, task{[this] { finish(); }}); });
   }
@@ -42,6 +45,7 @@ class connection_host final : public actor_host, private call_transport {
     socket_->close();
     socket_->on_change = [] {};
     actor_host::on_exit();
+    *port_calls_ -= std::exchange(calls_, 0);
   }
 
  private:
@@ -52,6 +56,9 @@ class connection_host final : public actor_host, private call_transport {
   /// Each byte of a piece may start one more call. One client thus gets less than a tenth of the
   /// 10,000 requests that a gateway admits.
   static constexpr std::size_t piece_bytes_max = 512;
+  /// Many clients could still fill the gateway. While the calls of a port take half of it, a
+  /// connection therefore gets only short pieces, and only if it has few pending calls.
+  static constexpr std::size_t port_calls_max = 5000, short_piece_bytes = 16, few_calls = 4;
 
   caf::behavior make_behavior() override {
     socket_->on_change = [this] { wake(); };
@@ -66,8 +73,8 @@ class connection_host final : public actor_host, private call_transport {
     const auto bytes =
         call_bytes + (request.body ? request.body->sizeInWords() * sizeof(capnp::word) : 0);
     auto state = next_.start_call(std::move(request));
-    pending_bytes_ += bytes;
-    state->add_callback([this, bytes] { pending_bytes_ -= bytes; });
+    pending_bytes_ += bytes, ++calls_, ++*port_calls_;
+    state->add_callback([this, bytes] { pending_bytes_ -= bytes, --calls_, --*port_calls_; });
     return state;
   }
   void start_watch(std::shared_ptr<watch_state> watch) override {
@@ -93,10 +100,11 @@ class connection_host final : public actor_host, private call_transport {
     if (takes_input()) deliver_input();
     // One page of a watch can reach all connections at once, and only the socket counts its memory.
     if (client_.output_.size() >= read_bytes_max) flush();
-    if (!client_.output_.empty() || (takes_input() && socket_->is_readable())) wake();
+    const bool has_input = !input_.empty() || socket_->is_readable();
+    if (!client_.output_.empty() || (takes_input() && has_input)) wake();
     hold_watches(socket_->unsent_bytes() > 0);
-    socket_->hold(input_.size() + pending_bytes_);
-    const bool is_idle = pending_bytes_ == 0 && scope().job_count() == 0;
+    socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
+    const bool is_idle = calls_ == 0 && scope().job_count() == 0;
     if (client_.is_closing_ || socket_->is_closed() || (is_stopping() && is_idle)) return finish();
     if (!socket_->has_input_ended() || !input_.empty()) return;
     if (is_idle && !client_.is_paused_) return finish();
@@ -105,10 +113,13 @@ class connection_host final : public actor_host, private call_transport {
       scope().after(call_timeout_max, task{[this] { finish(); }});
   }
 
+  bool is_port_busy() const { return *port_calls_ >= port_calls_max; }
+
   bool takes_input() {
     return !client_.is_paused_ && !client_.is_closing_ && !is_stopping() && is_ready() &&
            socket_->unsent_bytes() == 0 && client_.output_.size() < read_bytes_max &&
-           pending_bytes_ < pending_bytes_max && scope().job_count() <= jobs_max_;
+           pending_bytes_ < pending_bytes_max && scope().job_count() <= jobs_max_ &&
+           (calls_ < few_calls || !is_port_busy());
   }
 
   void deliver_input() {
@@ -116,7 +127,7 @@ class connection_host final : public actor_host, private call_transport {
     std::string_view rest = kept;
     if (rest.empty()) rest = socket_->read(read_bytes_max);
     while (!rest.empty() && takes_input()) {
-      const auto piece = rest.substr(0, piece_bytes_max);
+      const auto piece = rest.substr(0, is_port_busy() ? short_piece_bytes : piece_bytes_max);
       rest.remove_prefix(piece.size());
       client_.on_bytes(piece);
     }
@@ -126,13 +137,16 @@ class connection_host final : public actor_host, private call_transport {
   void finish() {
     if (!is_stopping()) client_.close();  // Only a shutdown lets stop() write.
     stop_object();
+    client_.close();  // The callbacks in the mailbox must not write after the goodbye.
   }
 
   connection& client_;
   std::shared_ptr<accepted_socket> socket_;
   call_transport& next_;
   unsigned jobs_max_;
-  std::string input_;  ///< Has been read, but not yet passed to the object.
+  std::shared_ptr<std::size_t> port_calls_;  ///< The sum of `calls_` over the listener's hosts.
+  std::size_t calls_ = 0;                    ///< The pending calls.
+  std::string input_;                        ///< Has been read, but not yet passed to the object.
   std::size_t pending_bytes_ = 0;
   bool is_awake_ = false;      ///< True while the task of wake() is in the mailbox.
   bool has_deadline_ = false;  ///< True once the end of the input has started a timer.
@@ -179,8 +193,9 @@ class connection_listener final : public node_actor {
  private:
   void accept(const std::shared_ptr<accepted_socket>& socket) try {
     if (is_stopping()) return socket->close();
-    const auto host = spawn_connection(system(), shared_node(), *definition_.connection,
-                                       definition_.make_instance(), socket);
+    const auto host =
+        system().spawn<connection_host>(shared_node(), *definition_.connection,
+                                        definition_.make_instance(), socket, nullptr, port_calls_);
     monitor(host);
     hosts_.emplace(host.id(), host);
   } catch (...) {
@@ -212,6 +227,7 @@ class connection_listener final : public node_actor {
   app_actor definition_;
   std::shared_ptr<socket_server> server_;
   std::map<caf::actor_id, caf::actor> hosts_;
+  std::shared_ptr<std::size_t> port_calls_ = std::make_shared<std::size_t>();
   supervision::failure_streak failures_;
   time_point last_failure_;
   log_limiter logged_;

@@ -117,8 +117,11 @@ std::size_t socket_server::share_max() const {
   return user_connections_max(idle_memory_.account(), options_.idle_bytes);
 }
 
+/// All ports share one limit. Without a minimum for each, the clients of one port could take all of
+/// it, and another port would disconnect every client that makes a request.
 std::size_t socket_server::buffer_bytes_max() const {
-  return std::min(options_.buffer_bytes_max, buffer_memory_.limit());
+  const auto limit = std::max(buffer_memory_.limit(), buffer_memory_.account().guaranteed());
+  return std::min({options_.buffer_bytes_max, buffer_memory_.bound(), limit});
 }
 
 /// Updates the claims with the memory that `socket` holds now.

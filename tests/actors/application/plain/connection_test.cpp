@@ -1,4 +1,5 @@
 // Tests on_each_connection() in the simulator and in alone<T>.
+#include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 #include "tests/support/simulated_console.hpp"
 
@@ -19,6 +20,7 @@ struct teller_log {
   int objects = 0, stops = 0, calls = 0, calls_max = 0, jobs = 0, notifications = 0;
   bool throws_in_constructor = false;
   bool watches_in_start = false;
+  std::function<std::string()> padding = {};  ///< Precedes each notification.
 };
 
 /// Takes each byte as a command, and echoes the bytes that are none.
@@ -35,6 +37,7 @@ struct teller : us::connection {
   void stop() override {
     ++seen.stops;
     write("bye");
+    call<Add>(us::ref<tank>{""}, [](auto) {}).then([this](auto) { write("after the goodbye"); });
   }
   void on_bytes(std::string_view bytes) override {
     for (const char command : bytes) switch (command) {
@@ -60,6 +63,7 @@ struct teller : us::connection {
   }
   void show(Add::Reader state) {
     ++seen.notifications;
+    if (seen.padding) write(seen.padding());
     write("=" + std::to_string(state.getAmount()));
   }
 
@@ -78,6 +82,18 @@ struct Connections : testing::Test {
     return cluster.advance_until([&] { return client.received().ends_with(end); }, 10s);
   }
 
+  /// Returns the claim of another port of node b, which holds all that the ports may borrow.
+  std::unique_ptr<us::memory_claim> hoard_buffers() {
+    limit_memory(cluster.node("b"), 1u << 30);
+    cluster.node("b").kill();
+    cluster.node("b").restart();
+    cluster.advance(3s);
+    auto claim = std::make_unique<us::memory_claim>(cluster.node("b").context().get(), buffers);
+    claim->set(claim->bound());
+    return claim;
+  }
+
+  static constexpr auto buffers = us::memory_use::frontend_buffers;
   teller_log seen;
   us::simulated_cluster cluster{{.seed = us::test_seed()}, us::app_factory{[this] {
                                   return us::app{
@@ -175,6 +191,58 @@ TEST_F(Connections, TakeTurnsAtTheJobs) {
   EXPECT_LE(seen.jobs, 8);
 }
 
+TEST_F(Connections, GetATurnAtTheJobsWhileNewConnectionsKeepComing) {
+  cluster.world().set_job_duration(1s);
+  const auto old = send("");
+  for (int i = 0; i < 60; ++i) {
+    send("J");
+    cluster.advance(100ms);
+    if (i == 10) old.send("J");
+  }
+  EXPECT_EQ(old.received(), "j");
+}
+
+TEST_F(Connections, LeaveRoomInTheGatewayWhenManyFlood) {
+  cluster.network().isolate({"b"});
+  for (int i = 0; i < 40; ++i) send(std::string(1000, 'C'));
+  cluster.advance(100ms);
+  EXPECT_THAT(seen.calls, testing::AllOf(testing::Gt(5000), testing::Lt(7000)));
+  const auto calls_before = seen.calls;
+  send("C");
+  cluster.advance(100ms);
+  EXPECT_EQ(seen.calls, calls_before + 1);
+}
+
+TEST_F(Connections, SurviveAHoarderAtAnotherPort) {
+  const auto hoard = hoard_buffers();
+  EXPECT_TRUE(receives(send("C"), "c"));
+}
+
+TEST_F(Connections, CountTheirWaitingJobsAsMemory) {
+  const auto hoard = hoard_buffers();
+  cluster.world().set_job_duration(1s);
+  const auto client = send("PJJ");
+  cluster.advance(1500ms);
+  EXPECT_GT(hoard->account().held(buffers), hoard->bytes());
+}
+
+TEST_F(Connections, StayWithinTheBudgetWhenOneChangeReachesManySlowClients) {
+  const auto hoard = hoard_buffers();
+  const auto budget = hoard->account().guaranteed();
+  std::vector<us::simulated_connection> slow;
+  while (slow.size() < 24) slow.push_back(send("W"));
+  cluster.advance(1s);
+  for (const auto& each : slow) each.set_reading(false);
+  std::size_t peak = 0;
+  seen.padding = [&] {
+    peak = std::max(peak, hoard->account().held(buffers) - hoard->bytes());
+    return std::string(budget / 8, '.');
+  };
+  send("C");
+  cluster.advance(1s);
+  EXPECT_THAT(peak, testing::AllOf(testing::Gt(budget / 2), testing::Le(budget)));
+}
+
 TEST_F(Connections, ReplyAndSayGoodbyeWhenTheNodeStops) {
   const auto idle = send(""), busy = send("C");
   ASSERT_TRUE(cluster.advance_until([&] { return seen.calls == 1 && seen.objects == 2; }, 1s));
@@ -202,6 +270,14 @@ TEST(LoneConnection, PausesItsInput) {
   it.advance(1ns);
   EXPECT_EQ(it.written(), "ab");
   EXPECT_FALSE(it.is_open());
+}
+
+TEST(LoneConnection, GetsTheRestOfItsInputAfterALargeReply) {
+  teller_log seen;
+  us::alone<teller> it{"a", &seen};
+  const auto piece = "BB" + std::string(510, '-');
+  it.send(piece + piece + piece + "end");
+  EXPECT_TRUE(it.written().ends_with("end"));
 }
 
 TEST(LoneConnection, GetsNoInputBeforeTheWatchesOfItsStart) {

@@ -119,10 +119,6 @@ void accepted_socket::hold(std::size_t bytes, bool awaits_login) {
   server_.account(*this);
 }
 
-void accepted_socket::enforce_memory_budget() {
-  if (!is_closed()) server_.enforce_memory_budget();
-}
-
 // -- Closing
 
 void accepted_socket::close(bool lingers) {

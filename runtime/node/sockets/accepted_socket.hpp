@@ -62,8 +62,6 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   /// Records that the user holds `bytes` for this client, such as unparsed input. If `awaits_login`
   /// is true, all memory of the socket counts as memory_use::frontend_logins.
   void hold(std::size_t bytes, bool awaits_login = false);
-  /// Calls socket_server::enforce_memory_budget(), which may close this or any other socket.
-  void enforce_memory_budget();
 
   /// Closes the connection once the queue is empty. With `lingers`, the socket then discards input
   /// until the client closes or falls silent. Otherwise further input would cause a reset, and the

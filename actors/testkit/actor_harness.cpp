@@ -5,6 +5,7 @@
 #include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
+#include "runtime/core/calls/invocation.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -44,6 +45,11 @@ class lone_singleton_host final : public actor_host {
  private:
   bool drains_requests() const override { return true; }
 };
+
+/// Without an application, an empty key may be the address of a singleton, and so passes.
+void check_address(const call_address& to) {
+  if (!to.key.empty()) check_entity_key(to.key);
+}
 
 }  // namespace
 
@@ -162,6 +168,7 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
   try {
     check_timeout(request.options.timeout);
+    check_address(request.to);
   } catch (const rejected& e) {
     run_in_actor([result, text = std::string{e.what()}] {
       result->complete(call_outcome::rejected(message::Reason::MALFORMED, text, {}));
@@ -191,6 +198,11 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
 
 void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
   const auto& read = watch->read;
+  try {
+    check_address(read.to);
+  } catch (const rejected& e) {
+    throw std::invalid_argument{e.what()};
+  }
   auto& publish = probes_.at(read.to)->publish[read.body ? read.type.getProto().getId() : 0];
   publish = [this, watch, earlier_watches = publish](const std::string& state) {
     if (earlier_watches) earlier_watches(state);

@@ -15,21 +15,24 @@ struct pipe : std::enable_shared_from_this<pipe> {
   std::optional<random_stream> random;   ///< Unset if the connection is exact.
   byte_stream* node_end = nullptr;
   std::string sent, unread, received;
+  std::size_t single_bytes = 0;  ///< So many of the next bytes of `sent` arrive one by one.
   bool has_input_ended = false;
   bool is_closed = false;
   bool is_reading = true;
 
   bool is_open() const { return process && process->alive && !is_closed; }
-  void schedule(std::function<void()> event) {
+  void schedule(std::function<void()> event, bool at_once = false) {
     if (!process || !process->alive) return;
-    const auto delay = random ? random->between({}, std::chrono::milliseconds{1}) : duration{};
+    const auto delay =
+        random && !at_once ? random->between({}, std::chrono::milliseconds{1}) : duration{};
     process->sim->schedule_timer(*process, delay, process->root, task{std::move(event)});
   }
-  void notify_node() {
-    schedule([self = shared_from_this()] {
+  void notify_node(bool at_once = false) {
+    const auto notify = [self = shared_from_this()] {
       if (const auto on_ready = self->node_end ? self->node_end->on_ready : nullptr)
         on_ready(!self->sent.empty() || self->has_input_ended);
-    });
+    };
+    schedule(notify, at_once);
   }
 };
 
@@ -48,11 +51,13 @@ class piped_stream final : public byte_stream {
 
   input read(std::size_t bytes_max) override {
     if (pipe_->sent.empty()) return {.has_ended = pipe_->has_input_ended};
-    if (auto& random = pipe_->random)  // Short pieces split even a short header.
+    if (pipe_->single_bytes > 0)
+      --pipe_->single_bytes, bytes_max = 1;
+    else if (auto& random = pipe_->random)  // Short pieces split even a short header.
       bytes_max = random->between(1, random->bernoulli(0.5) ? 8 : bytes_max);
     piece_ = pipe_->sent.substr(0, bytes_max);
     pipe_->sent.erase(0, bytes_max);
-    pipe_->notify_node();
+    pipe_->notify_node(/*at_once=*/pipe_->single_bytes > 0);
     return {piece_};
   }
   std::optional<std::size_t> write(std::string_view bytes) override {
@@ -113,6 +118,9 @@ simulated_connection::simulated_connection(sim::node& host, const std::string& k
 }
 
 void simulated_connection::send(std::string_view bytes) const {
+  // Random pieces alone would rarely end at the one place that a parser gets wrong.
+  if (pipe_->random && pipe_->sent.empty())
+    pipe_->single_bytes = pipe_->random->bernoulli(0.6) ? 256 : 0;
   if (is_open() && !pipe_->has_input_ended) pipe_->sent += bytes;
   pipe_->notify_node();
 }

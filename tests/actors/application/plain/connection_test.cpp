@@ -107,7 +107,7 @@ TEST_F(Connections, HaveAnActorEachWhichEndsWithThem) {
   const auto ending = send("one"), broken = send("two"), closed = send("threeQ-"), kept = send("k");
   cluster.advance(1s);
   ending.close(/*still_reads=*/true);
-  broken.send("PW");
+  broken.send("WP");
   broken.close();
   cluster.advance(1s);
   EXPECT_EQ(ending.received() + broken.received() + closed.received(), "onetwothree");
@@ -221,8 +221,8 @@ TEST_F(Connections, SurviveAHoarderAtAnotherPort) {
 TEST_F(Connections, CountTheirWaitingJobsAsMemory) {
   const auto hoard = hoard_buffers();
   cluster.world().set_job_duration(1s);
-  const auto client = send("PJJ");
-  cluster.advance(1500ms);
+  const auto client = send("JJ");
+  cluster.advance(500ms);
   EXPECT_GT(hoard->account().held(buffers), hoard->bytes());
 }
 
@@ -256,6 +256,40 @@ TEST_F(Connections, LeaveNothingBehindForALongTimer) {
   cluster.advance(2s);
   for (const auto& each : cluster.node("b").context()->ports.inspector->backlogs())
     EXPECT_FALSE(!each.expired() && each.lock()->name == "ended actor teller");
+}
+
+struct piece_echo : us::connection {
+  void on_bytes(std::string_view bytes) override { write(std::string{bytes} + "|"); }
+};
+
+TEST(SimulatedConnection, OftenSplitsAtAGivenPlaceAndOftenDoesNot) {
+  us::simulated_cluster cluster{
+      {.nodes = 1, .seed = us::test_seed()}, us::app_factory{[] {
+        return us::app{.name = "pieces", .actors = {us::on_each_connection<piece_echo>("pieces")}};
+      }}};
+  cluster.advance(1s);
+  int split = 0;
+  for (int i = 0; i < 200; ++i) {
+    const auto client = cluster.connect("a", "pieces");
+    client.send(std::string(88, '.') + "<>");
+    ASSERT_TRUE(cluster.advance_until([&] { return client.received().ends_with(">|"); }, 1s));
+    split += client.received().ends_with("<|>|");
+  }
+  EXPECT_GT(split, 80);
+  EXPECT_LT(split, 160);
+}
+
+TEST(LoneConnection, RejectsAnInvalidKeyAsACluster) {
+  struct key_client : us::connection {
+    void on_bytes(std::string_view key) override {
+      const us::ref<tank> named{key};
+      EXPECT_THROW(watch(named, [](Add::Reader) {}), std::invalid_argument);
+      call<Add>(named).then([this](auto added) { write(added.error_message()); });
+    }
+  };
+  us::alone<key_client> it{"a"};
+  it.send("\xff");
+  EXPECT_THAT(it.written(), HasSubstr("the key of an entity must be UTF-8 text"));
 }
 
 TEST(LoneConnection, PausesItsInput) {

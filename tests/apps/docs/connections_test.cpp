@@ -17,6 +17,16 @@ TEST(LineClient, JoinsThePiecesOfALine) {
   EXPECT_EQ(it.written(), "tea 7\n");
 }
 
+TEST(OrderedClient, RepliesInOrderBeforeItQuits) {
+  us::alone<ordered_client> it{"a"};
+  it.send("tea\nmilk\nquit\nsugar\n");
+  it.probe(us::ref<counter>{"milk"}).expect<Add>().reply([](auto sum) { sum.setValue(2); });
+  EXPECT_EQ(it.written(), "");
+  it.probe(us::ref<counter>{"tea"}).expect<Add>().reply([](auto sum) { sum.setValue(1); });
+  EXPECT_EQ(it.written(), "1\n2\n");
+  EXPECT_FALSE(it.is_open());
+}
+
 TEST(FrameClient, CountsEachFrame) {
   us::sweep({.nodes = 3}, 5, [](const us::cluster_options& options) {
     us::simulated_cluster cluster{options, counter_app};

@@ -5,6 +5,8 @@
 
 #include "apps/samples/counter/counter.hpp"
 
+#include <deque>
+
 namespace counter_protocols {
 
 namespace us = understudy;
@@ -20,7 +22,7 @@ struct line_client : us::connection {
     }
     if (input.size() > 1000) close();
   }
-  void count(const std::string& key) {
+  virtual void count(const std::string& key) {
     call<Add>(us::ref<counter>{key}, [](auto add) {
       add.setAmount(1);
     }).then([this, key](auto sum) {
@@ -28,6 +30,26 @@ struct line_client : us::connection {
     });
   }
   void stop() override { write("goodbye\n"); }
+};
+
+struct ordered_client : line_client {
+  std::deque<us::call_result<Total>> sums;
+  bool has_quit = false;
+
+  void count(const std::string& key) override {
+    has_quit |= key == "quit";
+    if (!has_quit) {
+      sums.push_back(call<Add>(us::ref<counter>{key}, [](auto add) { add.setAmount(1); }));
+      sums.back().then([this](auto) { write_completed(); });
+    }
+    write_completed();
+  }
+  void write_completed() {
+    for (; !sums.empty() && sums[0].completed(); sums.pop_front())
+      write(sums[0].done() ? std::to_string(sums[0].reply().getValue()) + "\n" : "failed\n");
+    if (has_quit && sums.empty()) close();
+    has_quit || sums.size() >= 64 ? pause_reading() : resume_reading();
+  }
 };
 
 struct frame_client : line_client {

@@ -150,9 +150,9 @@ void socket_server::enforce_memory_budget() {
     holders.push_back({socket->user, socket->claimed_.buffers});
   }
   const auto limit = buffer_bytes_max();
-  const auto reason =
-      "the buffers of this node's clients exceed " + mebibytes_text(limit) +
-      ", and this connection holds the most; send less at once, or raise memory_max";
+  const auto reason = "the buffers of this node's clients exceed " + mebibytes_text(limit) +
+                      ", and this connection holds the most; let the client pipeline fewer or "
+                      "smaller requests and read sooner, or raise memory_max";
   for (const auto position : select_largest_holders(holders, limit))
     rules.evict ? rules.evict(*all[position], reason) : all[position]->abort(reason);
 }

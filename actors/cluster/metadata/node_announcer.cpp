@@ -103,12 +103,14 @@ class node_announcer final : public node_actor {
   void report_file_differences() const {
     const auto shared = node().access.settings->current();
     const auto& own = cluster_->file_settings;
+    // A file that the node applies may have changed the settings since the start.
+    const auto& used =
+        node().access.settings->file_to_apply ? shared->settings.text : cluster_->shared_settings;
     // A file for `run --join` needs only the cluster's name.
-    if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(cluster_->shared_settings))
-      if (const auto keys = keys_of(compare_settings(
-              cluster_->shared_settings, with_removed_services(own, cluster_->shared_settings)));
+    if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(used))
+      if (const auto keys = keys_of(compare_settings(used, with_removed_services(own, used)));
           !keys.empty()) {
-        const auto change = check_settings_change(cluster_->shared_settings, own);
+        const auto change = check_settings_change(used, own);
         report(fmt::format(
             "uses the cluster's settings, from which {} differs in {}; {}", cluster_->file,
             fmt::join(keys, ", "),

@@ -156,6 +156,7 @@ TEST_F(SharedSettings, FollowAChangedFileWithApplySettings) {
   EXPECT_TRUE(cluster.logs("c starts again for the changed setting link.max_inflight", "c"));
   EXPECT_THAT(cluster.output("c"), HasSubstr("result=ok action=apply-settings link.max_inflight"));
   EXPECT_TRUE(prints("status", ": a and b need a restart"));
+  EXPECT_THAT(cluster.output("c"), testing::Not(HasSubstr("differs in link.max_inflight")));
 
   // Neither a mistake that only the program finds nor an unset variable ends the node.
   for (const std::string mistake : {"[kv]\nmisspelled = 1", "[tracing]\nendpoint = '${UNSET}'"}) {

@@ -343,6 +343,7 @@ def stop_when_dispensable(program):
         wait_for("node b to be unready", lambda: row.request("b", "GET", "/readyz")[0] == 503)
         row.processes["a"].terminate()
         await_waiting("a")
+        assert ["a", "stopping"] in [line.split()[:2] for line in row.run("status", "--config", row.config.name).splitlines()]
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", row.ports["a"])) as client:
             client.request("GET", "/healthz")
             assert client.getresponse().getheader("Connection") == "close"

@@ -58,6 +58,10 @@ std::string epoch_of(message::ServiceStatus::Reader status) {
   return status.getEpoch() == 0 ? "-" : std::to_string(status.getEpoch());
 }
 
+const char* state_of(cluster_status::Node::Reader reachable) {
+  return reachable.getStatus().getStoppingSinceMillis() == 0 ? "up" : "stopping";
+}
+
 /// A singleton, a virtual address and a stateless service have no log, and report no `acknowledge`.
 void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader status) {
@@ -67,8 +71,8 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
   };
   const bool needs_no_leader = status.getRole() == message::Role::PROXY ||
                                status.getCondition().getService() == service_state::SERVES;
-  rows.push_back({node.getNode(), "up", name_of(status), std::string{role_name(status.getRole())},
-                  epoch_of(status),
+  rows.push_back({node.getNode(), state_of(node), name_of(status),
+                  std::string{role_name(status.getRole())}, epoch_of(status),
                   status.getLeader().size() > 0 ? status.getLeader().cStr()
                   : needs_no_leader             ? "-"
                                                 : "none",
@@ -91,7 +95,7 @@ void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status
       fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions());
   if (summary.getStoredPartitions() < summary.getPartitions())
     role += fmt::format(", stores {}", summary.getStoredPartitions());
-  rows.push_back({node.getNode(), "up", summary.getName(), role, epoch_of(summary), "-",
+  rows.push_back({node.getNode(), state_of(node), summary.getName(), role, epoch_of(summary), "-",
                   std::to_string(summary.getCommitIndex()),
                   std::to_string(summary.getAppliedIndex()), std::to_string(summary.getRecords()),
                   std::to_string(lag)});
@@ -104,7 +108,8 @@ void add_rows(table& rows, const cluster_config& config, cluster_status::Reader 
         {node.getNode(), node.getAccessDenied() ? "up" : "unreachable", node.getError()});
     return;
   }
-  if (node.getStatus().getServices().size() == 0) rows.push_back({node.getNode(), "up", ""});
+  if (node.getStatus().getServices().size() == 0)
+    rows.push_back({node.getNode(), state_of(node), ""});
   for (auto service : node.getStatus().getServices()) {
     if (service.getPartitions() <= 1)
       add_row(rows, cluster, node, service);

@@ -7,6 +7,8 @@
 #include "runtime/node/context.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
+#include <pthread.h>
+
 #include <algorithm>
 
 namespace understudy::entities {
@@ -249,10 +251,19 @@ void speculation::start_wave(const entity_run& first, const handler_input& input
   wave_.size() > 1 ? run_wave() : wave_.clear();
 }
 
+/// Adds a thread of the executor to the metrics, once, under the name that it has in the system.
+static void measure_this_thread(thread_clocks& threads) {
+  thread_local bool is_measured = false;
+  if (std::exchange(is_measured, true)) return;
+  if (char name[16]; ::pthread_getname_np(::pthread_self(), name, sizeof name) == 0)
+    threads.add_this_thread(name);
+}
+
 /// After the end of the slice, each thread starts only its first handler.
 void speculation::run_wave() {
   const auto& ports = host_.node().ports;
-  const auto run = [&](std::size_t job) {
+  const auto run = [&, event_loop = ::pthread_self()](std::size_t job) {
+    if (!::pthread_equal(::pthread_self(), event_loop)) measure_this_thread(*ports.threads);
     if (job < ports.executor->threads() || ports.clock->now() < slice_end_)
       wave_[job]->execute(host_.handler_bytes_max() / wave_.size());
   };

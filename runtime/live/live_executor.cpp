@@ -176,6 +176,9 @@ class live_executor::worker {
     if (thread_.get_id() == std::this_thread::get_id()) thread_.detach();
   }
   void push(queued_job next) { queue_->push(std::move(next)); }
+  void set_name(const std::string& name) {
+    (void)::pthread_setname_np(thread_.native_handle(), name.c_str());
+  }
   bool is_idle() { return queue_->is_idle(); }
   void finish() {
     queue_->close();
@@ -289,7 +292,8 @@ std::vector<duration> live_executor::run_parallel(const parallel_jobs& jobs) {
   shared->lengths.resize(jobs.count);
   for (std::size_t i = 0; i + 1 < std::min<std::size_t>(threads_, jobs.count); ++i) try {
       if (i == parallel_workers_.size())
-        parallel_workers_.push_back(std::make_unique<worker>(lane::log));
+        parallel_workers_.emplace_back(std::make_unique<worker>(lane::log))
+            ->set_name("parallel_" + std::to_string(i));
       const auto help = [shared] {
         for (std::unique_lock lock{shared->mutex}; shared->has_next_job();)
           shared->run_next_job(lock);

@@ -7,6 +7,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/live/live_executor.hpp"
+#include "runtime/live/posix/live_thread_clocks.hpp"
 #include "runtime/node/context.hpp"
 #include "tests/runtime/service/map_view.hpp"
 #include "tests/support/waiting.hpp"
@@ -266,6 +267,7 @@ class real_threads final : public us::executor, public us::clock {
     const auto both = std::make_shared<real_threads>(ports);
     ports.executor = both;
     ports.clock = both;
+    ports.threads = std::make_shared<us::live_thread_clocks>();
   }
   explicit real_threads(const us::ports& simulated)
       : disk_jobs_(simulated.executor), clock_(simulated.clock) {
@@ -340,6 +342,9 @@ TEST_F(ParallelHandlers, AddUpOnRealThreadsAcrossAChangeOfLeader) {
   EXPECT_EQ(totals(), (table_sizes{paid, paid - unwanted, paid}));
   EXPECT_EQ(cluster_.dead_letter_count(), unwanted);
   EXPECT_GT(runs_on_other_threads, 0u);
+  const auto measured = cluster_.node(cluster_.leader()).context()->ports.threads->read();
+  ASSERT_FALSE(measured.empty());
+  for (const auto& [name, time] : measured) EXPECT_TRUE(name.starts_with("parallel_")) << name;
 }
 
 }  // namespace

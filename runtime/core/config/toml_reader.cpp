@@ -179,7 +179,7 @@ void toml_reader::allow_only(const std::vector<std::string>& keys) const {
   if (first == nullptr) return;
   auto suggestion = closest_match(first->str(), keys);
   fail(first->str(), suggestion.empty() ? "unknown key; known are " + join_with_or(keys)
-                                        : "unknown key; did you mean " + suggestion + "?");
+                                        : "unknown key (did you mean " + suggestion + "?)");
 }
 
 std::string toml_reader::string(std::string_view key) const {
@@ -205,7 +205,7 @@ std::string toml_reader::choice_or(std::string_view key, const std::vector<std::
   if (std::find(choices.begin(), choices.end(), chosen) != choices.end()) return chosen;
   auto suggestion = closest_match(chosen, choices);
   fail(key, "\"" + chosen + "\" is not " + join_with_or(choices) +
-                (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
+                (suggestion.empty() ? "" : " (did you mean " + suggestion + "?)"));
 }
 
 std::int64_t toml_reader::integer_or(std::string_view key, std::int64_t low, std::int64_t high,

@@ -84,7 +84,7 @@ TEST(GuardConfig, RefusesAListeningTimeThatALeaseMakesNeedless) {
 TEST(GuardConfig, ReportsEachErrorInOneLineWithFileLineAndKey) {
   const std::vector<std::pair<std::string, std::string>> cases{
       {config_with("priority = 150", "prioritty = 150"),
-       "guard.toml:12: node.prioritty: unknown key; did you mean priority?"},
+       "guard.toml:12: node.prioritty: unknown key (did you mean priority?)"},
       {config_with("priority = 150", "priority = 255"),
        "guard.toml:12: node.priority: must be from 1 to 254, is 255"},
       {config_with("priority = 150", "priority = \"high\""),

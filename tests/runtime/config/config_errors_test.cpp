@@ -29,13 +29,13 @@ std::string after_node(const std::string& text) {
 
 TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\nadress = \"127.0.0.1:7101\"\n"),
-            "demo.toml:6: node.adress: unknown key; did you mean address?");
+            "demo.toml:6: node.adress: unknown key (did you mean address?)");
   EXPECT_EQ(parse_error_of("[cluster]\nname = \"x\"\nprofil = \"lan\"\n"),
-            "demo.toml:3: cluster.profil: unknown key; did you mean profile?");
+            "demo.toml:3: cluster.profil: unknown key (did you mean profile?)");
   EXPECT_EQ(parse_error_of("[custer]\n"),
-            "demo.toml:1: custer: unknown key; did you mean cluster?");
+            "demo.toml:1: custer: unknown key (did you mean cluster?)");
   EXPECT_EQ(after_node("rediss = \"127.0.0.1:6101\"\n"),
-            "demo.toml:8: node.rediss: unknown key; did you mean redis?");
+            "demo.toml:8: node.rediss: unknown key (did you mean redis?)");
   EXPECT_EQ(
       after_node("rack = \"x\"\n"),
       "demo.toml:8: node.rack: unknown key; known are name, address, listen, admin, data, tls, "
@@ -189,7 +189,7 @@ TEST(ConfigError, ReportsValuesOutOfRange) {
             "demo.toml:5: log.snapshot_bytes: must be from 65536 to 1099511627776, is 1");
   EXPECT_EQ(
       parse_error_of("[cluster]\nname = \"x\"\nprofile = \"land\"\n"),
-      "demo.toml:3: cluster.profile: \"land\" is not fast, local, lan or wan; did you mean lan?");
+      "demo.toml:3: cluster.profile: \"land\" is not fast, local, lan or wan (did you mean lan?)");
 }
 
 TEST(ConfigError, RejectsNamesThatAreNotDnsLabels) {
@@ -210,7 +210,7 @@ TEST(ConfigError, RejectsUnknownService) {
 TEST(ConfigError, RejectsUnknownReplicationPattern) {
   EXPECT_EQ(after_cluster("replication = \"leader-folower\"\n"),
             "demo.toml:4: service.kv.replication: \"leader-folower\" is not none, leader-follower, "
-            "leader-leader or leaderless; did you mean leader-follower?");
+            "leader-leader or leaderless (did you mean leader-follower?)");
 }
 
 TEST(ConfigError, RejectsKeysUnsupportedByLeaderLeader) {
@@ -266,8 +266,8 @@ TEST(ConfigError, RejectsInvalidConflictPolicy) {
 
 TEST(ConfigError, RejectsInvalidModesAndCombinations) {
   EXPECT_EQ(after_cluster("acknowledge = \"asinc\"\n"),
-            "demo.toml:4: service.kv.acknowledge: \"asinc\" is not async, quorum or all; did you "
-            "mean async?");
+            "demo.toml:4: service.kv.acknowledge: \"asinc\" is not async, quorum or all (did you "
+            "mean async?)");
   EXPECT_EQ(after_cluster("clock_drift_ppm = 30\n"),
             "demo.toml:4: service.kv.clock_drift_ppm: requires read_lease = true; set that or "
             "remove this key");
@@ -281,8 +281,8 @@ TEST(ConfigError, RejectsInvalidModesAndCombinations) {
             "demo.toml:5: service.kv.in_sync_lag_ms: does not apply to replication = \"none\", "
             "which acknowledges no writes; remove this key");
   EXPECT_EQ(after_cluster("durability = \"sync\"\n"),
-            "demo.toml:4: service.kv.durability: \"sync\" is not fsync or interval; did you mean "
-            "fsync?");
+            "demo.toml:4: service.kv.durability: \"sync\" is not fsync or interval (did you mean "
+            "fsync?)");
   EXPECT_EQ(after_cluster("sync_interval_ms = 50\n"),
             "demo.toml:4: service.kv.sync_interval_ms: requires durability = \"interval\"; set "
             "that or remove this key");
@@ -296,8 +296,8 @@ TEST(ConfigError, RejectsInvalidModesAndCombinations) {
             "demo.toml:5: service.kv.durability: does not apply to replication = \"none\", which "
             "stores no records; remove this key");
   EXPECT_EQ(after_cluster("state = \"rocksdv\"\n"),
-            "demo.toml:4: service.kv.state: \"rocksdv\" is not memory or rocksdb; did you mean "
-            "rocksdb?");
+            "demo.toml:4: service.kv.state: \"rocksdv\" is not memory or rocksdb (did you mean "
+            "rocksdb?)");
   EXPECT_EQ(after_cluster("replication = \"none\"\nstate = \"rocksdb\"\n"),
             "demo.toml:5: service.kv.state: does not apply to replication = \"none\", which stores "
             "no records; remove this key");

@@ -102,7 +102,7 @@ TEST(PlanFile, NamesFileLineAndKeyOfAnError) {
   EXPECT_EQ(error_of("length = \"1.5\"\n"),
             "plan.toml:1: length: must be a duration of at most 10000h, as \"1.25s\" or \"300ms\", "
             "is \"1.5\"");
-  EXPECT_EQ(error_of("\n[[faults]]\n"), "plan.toml:2: faults: unknown key; did you mean fault?");
+  EXPECT_EQ(error_of("\n[[faults]]\n"), "plan.toml:2: faults: unknown key (did you mean fault?)");
   EXPECT_EQ(error_of("fault = 1\n"),
             "plan.toml:1: fault: must be an array of tables: [[fault]], is an integer");
   EXPECT_EQ(error_of("[[fault]\n").substr(0, 29), "plan.toml:1: not valid TOML: ");
@@ -133,8 +133,8 @@ TEST(PlanFile, ChecksEachFaultAgainstItsKind) {
 TEST(PlanFile, ValidatesTheGenerateTable) {
   EXPECT_EQ(error_of("[generate]\n"), "plan.toml:1: generate.length: missing");
   EXPECT_EQ(error_of("[generate]\nlength = \"1s\"\nintensity = \"brutl\"\n"),
-            "plan.toml:3: generate.intensity: \"brutl\" is not calm, rough or brutal; did you mean "
-            "brutal?");
+            "plan.toml:3: generate.intensity: \"brutl\" is not calm, rough or brutal (did you mean "
+            "brutal?)");
   EXPECT_EQ(
       error_of("[generate]\nlength = \"1s\"\n[generate.weights]\ncrsh = 1\n"),
       "plan.toml:4: generate.weights.crsh: \"crsh\" is not a fault kind; did you mean crash?");

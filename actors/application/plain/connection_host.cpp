@@ -91,8 +91,9 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void flush() {
-    if (auto bytes = std::exchange(client_.output_, {}); !bytes.empty())
-      socket_->write_and_clear(bytes);
+    if (client_.output_.empty()) return;
+    socket_->write_and_clear(client_.output_);
+    client_.output_.shrink_to_fit();
   }
 
   void after_message() override {

@@ -114,11 +114,7 @@ TEST(AloneNodes, ChangeAsInACluster) {
   lone.it.set_reachable("c", true);
   lone.it.set_reachable("a", false);
   EXPECT_THAT(log.take(), ElementsAre("b", "ab", "abc", "bc"));
-  lone.run([](puppet& self) {
-    EXPECT_THAT(self.node().nodes(), ElementsAre(testing::Field(&us::peer::name, "a"),
-                                                 testing::Field(&us::peer::name, "b"),
-                                                 testing::Field(&us::peer::name, "c")));
-  });
+  lone.run([](puppet& self) { EXPECT_THAT(self.node().node_names(), ElementsAre("a", "b", "c")); });
   EXPECT_THROW(lone.it.set_reachable("b", false), std::invalid_argument);
 }
 

@@ -117,7 +117,7 @@ TEST(Orders, TakeEightRoundTrips) {
   cluster.world().network().set_delay(50ms, 50ms);
   auto& client = cluster.client_at(cluster.leader());
   ASSERT_TRUE(client.call<Place>(us::ref<order>{"opens the sessions"}, tea(20)).wait().done());
-  cluster.advance(2s);
+  cluster.advance(10s);  // The leader pipelines entries once it has measured the longer round trip.
   const auto started_at = cluster.now();
   ASSERT_TRUE(client.call<Place>(us::ref<order>{"o-1"}, tea(20)).wait().done());
   EXPECT_LT((cluster.now() - started_at) / 1ms, 900);

@@ -7,7 +7,6 @@
 
 #include "apps/samples/counter/counter.hpp"
 #include "apps/samples/orders/orders.hpp"
-#include "runtime/caf/post.hpp"
 
 #include <algorithm>
 #include <cstdio>

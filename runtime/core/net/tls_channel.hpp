@@ -61,8 +61,6 @@ class tls_channel {
  public:
   /// The most memory that a server's channel holds during the handshake, with an incomplete record.
   static constexpr std::size_t handshake_memory_bytes = 96u << 10;
-  /// The same for an established connection.
-  static constexpr std::size_t open_memory_bytes = 40u << 10;
 
   /// Creates the server side of a connection.
   tls_channel(tls_credentials_ptr credentials, client_certificate demand);

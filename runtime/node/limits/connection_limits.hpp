@@ -17,6 +17,9 @@
 
 namespace understudy {
 
+/// The most memory that TLS holds for an established connection, with an incomplete record.
+inline constexpr std::size_t tls_connection_bytes = 40u << 10;
+
 /// Returns the host of an address such as "127.0.0.1:41234".
 inline std::string host_of(const std::string& address) {
   return address.substr(0, address.rfind(':'));

@@ -1,6 +1,5 @@
 #include "runtime/node/sockets/socket_server.hpp"
 
-#include "runtime/core/net/tls_channel.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <caf/actor_cast.hpp>
@@ -20,7 +19,7 @@ metrics::counter make_drop_counter(const node_context& node, const std::string& 
 
 result<std::unique_ptr<socket_server>> socket_server::open(node_ptr node, const endpoint& address,
                                                            options settings) {
-  if (node->access.uses_tls()) settings.idle_bytes += tls_channel::open_memory_bytes;
+  if (node->access.uses_tls()) settings.idle_bytes += tls_connection_bytes;
   auto& limit = settings.listening.connections_max;
   const auto requested = limit;
   limit = std::min(

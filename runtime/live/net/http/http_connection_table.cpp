@@ -1,6 +1,5 @@
 #include "runtime/live/net/http/http_connection_table.hpp"
 
-#include "runtime/core/net/tls_channel.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -27,7 +26,7 @@ void log_eviction(const node_context* node, log_limiter& logged, const std::stri
 http_connection_table::http_connection_table(const node_context* node)
     : node_(node),
       idle_bytes_((32u << 10) + (node != nullptr && node->access.uses_tls()
-                                     ? (16u << 10) + tls_channel::open_memory_bytes
+                                     ? (16u << 10) + tls_connection_bytes
                                      : 0)),
       connections_max_(process_descriptor_budget().http_connections),
       streams_max_(std::min(process_descriptor_budget().http_streams,

@@ -83,7 +83,13 @@ class Machine:
                    lambda: self.attempt("systemctl is-system-running")[1].strip() in ("running", "degraded"))
 
     def shut_down(self):
+        self.power_off()
+        self.wait_until_off()
+
+    def power_off(self):
         self._nspawn.send_signal(signal.SIGTERM)
+
+    def wait_until_off(self):
         self._nspawn.wait(120)
         for directory, _, _ in os.walk(self._cgroup, topdown=False):
             os.rmdir(directory)
@@ -110,11 +116,13 @@ def booted(names, system, network):
     if run("stat", "-f", "-c", "%T", "/sys/fs/cgroup").strip() != "cgroup2fs":
         run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
     machines = [Machine(name, f"10.0.0.{number}", system, network) for number, name in enumerate(names, 1)]
-    with contextlib.ExitStack() as cleanup:
+    # All machines get their signal first, because a node that the majority needs waits for as long as another node runs.
+    with contextlib.ExitStack() as cleanup, contextlib.ExitStack() as signals:
         for machine in machines:
             cleanup.callback(network.remove_host, machine.address)
             machine.boot()
-            cleanup.callback(machine.shut_down)
+            cleanup.callback(machine.wait_until_off)
+            signals.callback(machine.power_off)
         yield machines
 
 

@@ -77,32 +77,25 @@ class Losses : public testing::Test {
   understudy::endpoint admin(const std::string& node) const {
     return {"127.0.0.1", ports_[3 + static_cast<unsigned>(node[0] - 'a')]};
   }
-  /// Returns the "last_index" field of the node's status as JSON text, or an empty string if the
-  /// node does not respond.
-  std::string last_index(const std::string& node) const {
-    const auto status =
-        understudy::http_call(admin(node), {"GET", "/api/v1/status", ""}, std::chrono::seconds{30});
-    std::smatch match;
-    if (!status || !std::regex_search((*status).body, match, std::regex{"\"last_index\":[0-9]+"}))
-      return {};
-    return match[0];
+  /// Returns the state of the counter x as JSON text, or an empty string if the read fails.
+  std::string read_x(const std::string& node) const {
+    const auto read = understudy::http_call(
+        admin(node), {"GET", "/api/v1/services/counter/counter/x", ""}, std::chrono::seconds{30});
+    return read && (*read).status == 200 ? (*read).body : "";
   }
   /// Starts a client that sends an Add with quorum acknowledgement. Returns the running client once
   /// the request is on the disk of `node`.
   std::unique_ptr<test::program> add_by_quorum(int amount, const std::string& node) {
-    const auto before = last_index(node);
+    const auto before = read_x(node);
     auto client = std::make_unique<test::program>(
         counter_program, std::vector<std::string>{"call", "--config", file_, "--node", node,
                                                   "--acknowledge", "quorum", "counter", "x", "Add",
                                                   R"({"amount":)" + std::to_string(amount) + "}"});
+    // With async acknowledgement, a read waits until the data that it has read is on the disk.
     EXPECT_TRUE(eventually([&] {
-      const auto now = last_index(node);
+      const auto now = read_x(node);
       return !now.empty() && now != before;
     }));
-    // With async acknowledgement, a read waits until the data that it has read is on the disk.
-    const auto read = understudy::http_call(
-        admin(node), {"GET", "/api/v1/services/counter/counter/x", ""}, std::chrono::seconds{30});
-    EXPECT_TRUE(read && (*read).status == 200);
     return client;
   }
   void expect_replay_skips_modified_keys(const std::string& node);

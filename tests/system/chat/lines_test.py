@@ -4,6 +4,7 @@
 Usage: lines_test.py CHAT_PROGRAM [OnLoopback | InNamespaces]
 """
 
+import json
 import os
 import pathlib
 import resource
@@ -81,6 +82,9 @@ class Hosts(ChatCluster):
         own = self.own_address(node)
         return {**dict(super()._locations(node)), "address": own + ":7000", "admin": own + ":8000", "lines": "0.0.0.0:9000"}.items()
 
+    def verdict(self):
+        return json.loads(self.run("status", "--json", "--config", self.config.name))["verdict"]["level"]
+
     def holders(self):
         return [node for node in self.processes if self.ADDRESS in subprocess.check_output(["ip", "-n", node, "address"], text=True)]
 
@@ -91,6 +95,8 @@ class InNamespaces(unittest.TestCase):
             for node in "abc":
                 hosts.start(node, wrapper=("ip", "netns", "exec", node))
             hosts.post("a", "hall", "before", timeout_s=2)
+            # A granter with a new directory needs both other nodes until it has learned their promises.
+            hosts.wait_until("a healthy cluster", lambda: hosts.verdict() == "healthy")
             hosts.kill(hosts.wait_until("a holder", hosts.holders)[0])
             hosts.post("a", "hall", "after", timeout_s=2)
             self.assertEqual(hosts.wait_until("the room", lambda: hosts.guest("a", "hall", timeout_s=2).read()), "ann: before")

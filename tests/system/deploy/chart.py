@@ -132,6 +132,8 @@ class Scenario:
         self.shell(f"{UPGRADE} --set podAnnotations.rollout=first")
         wait_until("the rollout stops orders-1", lambda: not self._pod("orders-1")[1], interval=1)
         self._change("helm rollback orders -n shop --no-hooks")
+        # After the rollback, orders-1 has the wanted revision, so the rollout can count as complete while that pod still stops.
+        wait_until("all pods are ready", lambda: all(self._pod(f"orders-{number}")[1] for number in range(3)), interval=1)
 
     def refuse_file(self):
         step("upgrading with settings that the cluster refuses")

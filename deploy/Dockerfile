@@ -3,7 +3,7 @@
 #   make package
 #   docker build -f deploy/Dockerfile -t localhost/understudy:0.1.0 build/packages
 #
-# BASE must be the Debian release on which the package was built. See docs/operate/deploy.md.
+# BASE must be the Debian release on which the package was built. See docs/operate/kubernetes.md.
 ARG BASE=docker.io/library/debian:12-slim
 FROM ${BASE}
 

@@ -1,6 +1,6 @@
 #pragma once
 /// Parses the configuration tables of the `balance` DNS server: [zone], [check], [[backend]] and
-/// [limits]. docs/patterns/dns.md has a complete example.
+/// [limits]. docs/reference/balance.md has a complete example.
 
 #include <understudy/config.hpp>
 

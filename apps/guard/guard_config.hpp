@@ -1,6 +1,6 @@
 #pragma once
 /// The configuration of `guard`, the virtual IP failover daemon. All nodes use the same TOML file.
-/// docs/patterns/active-passive.md lists the keys.
+/// docs/reference/guard.md lists the keys.
 ///
 /// Each error is one line of the form "file:line: key: problem and remedy".
 

@@ -105,7 +105,7 @@ constexpr const char* check_footer =
   {"process":0,"type":"ok","f":"write","key":"x","value":3,"time_ns":25}
 type: invoke, ok, fail (no effect; for a cas: the value did not match) or info (outcome unknown).
 f: read, write, cas (value [old,new]) with --model register; get, put, append with --model kv.
-See docs/write/testing.md for the full format.
+See docs/reference/testing.md for the full format.
 
 Exit codes: 0 linearizable, 1 not linearizable, 2 invalid input or command line, 3 undecided.)";
 

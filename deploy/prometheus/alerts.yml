@@ -121,17 +121,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has reached its memory limit, and writes are rejected."
-          description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
+          description: "Delete data or raise `memory_max`. See docs/operate/sizing.md."
 
       - alert: UnderstudyMemoryLow
         expr: |
-          # Writes stop at the limit minus the headroom of docs/operate/limits.md.
+          # Writes stop at the limit minus the headroom of docs/reference/limits.md.
           understudy_memory_used_bytes / (understudy_memory_limit_bytes * 7 / 8 - 48 * 2^20 > 0) > 0.85
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses more than 85% of the memory at which writes stop."
-          description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
+          description: "Delete data or raise `memory_max`. See docs/operate/sizing.md."
 
       - alert: UnderstudyDiskLow
         expr: understudy_disk_used_bytes / (understudy_disk_limit_bytes > 0) > 0.85
@@ -178,7 +178,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.service }} has dead letters."
-          description: "Replay or discard the failed messages. See docs/write/entities.md."
+          description: "Replay or discard the failed messages. See docs/reference/entities.md."
 
       - alert: UnderstudyOutboxStalled
         expr: max by (job, service) (understudy_outbox_oldest_seconds) > 300
@@ -194,7 +194,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Several nodes hold the virtual address of {{ $labels.group }}."
-          description: "Check the network between the nodes. See docs/patterns/active-passive.md."
+          description: "Check the network between the nodes. See docs/reference/guard.md."
 
       - alert: UnderstudyNoStandby
         expr: sum by (job, group) (understudy_vip_standby_ready) == 0
@@ -212,7 +212,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not take over {{ $labels.group }}. The cause is: {{ $labels.cause }}."
-          description: "The command `status` gives the details. See docs/patterns/active-passive.md."
+          description: "The command `status` gives the details. See docs/reference/guard.md."
 
       - alert: UnderstudyWaitingForOperator
         expr: understudy_vip_standby_blocked{cause="unheard_peer"} == 1

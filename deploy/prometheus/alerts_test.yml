@@ -216,7 +216,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, instance: "a:8101"}
             exp_annotations:
               summary: "a:8101 has reached its memory limit, and writes are rejected."
-              description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
+              description: "Delete data or raise `memory_max`. See docs/operate/sizing.md."
 
   - interval: 1m
     input_series:
@@ -236,7 +236,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
             exp_annotations:
               summary: "a:8101 uses more than 85% of the memory at which writes stop."
-              description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
+              description: "Delete data or raise `memory_max`. See docs/operate/sizing.md."
 
   - interval: 1m
     input_series:
@@ -312,7 +312,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, service: kv}
             exp_annotations:
               summary: "kv has dead letters."
-              description: "Replay or discard the failed messages. See docs/write/entities.md."
+              description: "Replay or discard the failed messages. See docs/reference/entities.md."
 
   - interval: 1m
     input_series:
@@ -342,7 +342,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, group: web}
             exp_annotations:
               summary: "Several nodes hold the virtual address of web."
-              description: "Check the network between the nodes. See docs/patterns/active-passive.md."
+              description: "Check the network between the nodes. See docs/reference/guard.md."
 
   # Node b's check fails while node c is still ready. Then node c dies.
   - interval: 1m
@@ -374,7 +374,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, instance: "b:8101", group: web, cause: check}
             exp_annotations:
               summary: "b:8101 could not take over web. The cause is: check."
-              description: "The command `status` gives the details. See docs/patterns/active-passive.md."
+              description: "The command `status` gives the details. See docs/reference/guard.md."
 
   - interval: 1m
     input_series:

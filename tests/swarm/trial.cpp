@@ -258,7 +258,7 @@ class trial {
 
   void run_majority() {
     end_faults();
-    // A node's last memory report counts while it is down (docs/operate/limits.md).
+    // A node's last memory report counts while it is down (docs/reference/limits.md).
     if (cluster_.damage.faults.contains(fault_kind::full_memory))
       world().run_for(cluster_.config().timing.heartbeat_timeout);
     auto random = choices{plan_.seed}.stream("majority");

@@ -1,6 +1,6 @@
 #pragma once
 /// The parts of the HTTP API that concern entities: addresses, watches as server-sent events, the
-/// description of the program, and dead letters. docs/write/entities.md lists the paths.
+/// description of the program, and dead letters. docs/reference/commands.md lists the paths.
 
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>

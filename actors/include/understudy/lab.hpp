@@ -191,7 +191,7 @@ struct comparison {
 ///   only = ["quorum", "async"]      # substrings that select combinations (default: all)
 ///   seeds = 3                       # runs per combination and fault plan
 ///
-///   [[ask]]                         # replaces the program's workload (docs/start/lab.md)
+///   [[ask]]                         # replaces the program's workload (docs/reference/testing.md)
 ///   request = "PutNote"
 ///   body = '{"name":"note-{1..200}"}'
 ///
@@ -204,7 +204,7 @@ struct comparison {
 ///   [racks]                         # named groups of nodes, for use in faults
 ///   cellar = ["a", "b"]
 ///
-///   [[fault]]                       # with length and [generate]: see docs/write/testing.md
+///   [[fault]]                       # with length and [generate]: see docs/reference/testing.md
 ///   at = "2s"
 ///   lasts = "4s"
 ///   kind = "crash"

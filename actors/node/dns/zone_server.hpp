@@ -5,7 +5,7 @@
 /// down if more than half of the nodes with a recent result report the backend as down. The server
 /// speaks UDP and TCP (RFC 1035, RFC 7766).
 ///
-/// apps/balance runs the server, and docs/patterns/dns.md describes its behaviour.
+/// apps/balance runs the server, and docs/reference/balance.md describes its behaviour.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

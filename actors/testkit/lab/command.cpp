@@ -156,9 +156,10 @@ std::string footer() {
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
   command.add_option("--config", args->config,
-                     "TOML file with nodes, clients and faults (docs/start/lab.md)");
-  auto* plan = command.add_option(
-      "--plan", args->plan, "Run only the fault plan in this TOML file (docs/write/testing.md)");
+                     "TOML file with nodes, clients and faults (docs/reference/testing.md)");
+  auto* plan =
+      command.add_option("--plan", args->plan,
+                         "Run only the fault plan in this TOML file (docs/reference/testing.md)");
   command
       .add_option("--faults", args->faults, "Built-in fault plans to run (default: the first nine)")
       ->delimiter(',')

@@ -25,7 +25,7 @@ struct named_plan {
 const std::vector<named_plan>& named_plans();
 /// Returns named_plans() and the plans that run only on request, such as "regions" and "grow".
 std::vector<named_plan> all_named_plans();
-/// Loads a plan from a TOML file in the format of docs/write/testing.md.
+/// Loads a plan from a TOML file in the format of docs/reference/testing.md.
 result<named_plan> load_named_plan(const std::string& file);
 
 /// Checks that every fault starts before the plan ends and names only nodes of a cluster with

@@ -19,7 +19,7 @@ namespace kv {
 struct command_context;
 
 /// Size limits. Redis allows 512 MB, but kv's limits must fit into one frame between nodes. A node
-/// with little memory has lower limits (docs/operate/limits.md).
+/// with little memory has lower limits (docs/reference/limits.md).
 struct limits {
   /// The maximum size of a command or a transaction.
   static constexpr std::size_t command_bytes = 32u << 20;

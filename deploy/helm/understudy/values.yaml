@@ -1,4 +1,4 @@
-# The defaults run kv. docs/operate/deploy.md shows the values for another program.
+# The defaults run kv. docs/operate/kubernetes.md shows the values for another program.
 
 # The name of the cluster and of its objects. Empty selects the name of the release.
 fullnameOverride: ""
@@ -16,7 +16,7 @@ imagePullSecrets: []
 program: kv
 extraArgs: []
 
-# The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/operate/deploy.md).
+# The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/operate/kubernetes.md).
 replicas: 3
 # The number of pods that start the cluster. The other pods join, so leave this number as it is when you add nodes.
 founders: 3

@@ -204,7 +204,7 @@ class watch_handle {
 /// The functions that call and watch the receivers of a cluster. No function waits.
 ///
 /// A call is retried across failovers until its timeout, and is executed at most once.
-/// For a client outside the cluster, docs/write/client.md states the limits of this guarantee.
+/// For a client outside the cluster, docs/reference/calls.md states the limits of this guarantee.
 /// Only a plain actor's calls keep their order (docs/reference/entities.md).
 class caller {
  public:

@@ -1,6 +1,6 @@
 #pragma once
 /// Calls and watches a cluster from a C++ program outside the cluster, through the HTTP API. Link
-/// `understudy::client`. docs/write/client.md describes the retries and their limits.
+/// `understudy::client`. docs/reference/calls.md describes the retries and their limits.
 ///
 /// @code
 ///   understudy::client cluster{"auction.toml"};

@@ -10,7 +10,7 @@
 /// returns.
 ///
 /// Limits: the changes, the reply and the open records of a request are counted while the handler
-/// builds them (docs/operate/limits.md). At a limit, the functions of this header and the setters
+/// builds them (docs/reference/limits.md). At a limit, the functions of this header and the setters
 /// of a Builder throw `rejected`. The request then fails, even if the handler catches the
 /// exception.
 

@@ -1,6 +1,6 @@
 #pragma once
 /// The spans of distributed tracing, in the data model of OpenTelemetry. A program that has its own
-/// OpenTelemetry SDK takes the spans through `app::on_span`. docs/operate/tracing.md lists the
+/// OpenTelemetry SDK takes the spans through `app::on_span`. docs/reference/tracing.md lists the
 /// spans and their attributes.
 
 #include "runtime/core/shared_function.hpp"

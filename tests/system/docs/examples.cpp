@@ -191,7 +191,7 @@ void keep_the_maximum(understudy::service& s) {
 
 }  // namespace service_examples
 
-// docs/write/client.md and docs/patterns/leaderless.md
+// docs/write/calling.md and docs/patterns/leaderless.md
 namespace client_examples {
 
 void call_and_watch() {

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 /// Number of election timeouts without progress after which the leader's disk counts as stalled.
 /// Chosen to exceed the occasional latency spikes of healthy disks; see
-/// docs/patterns/leader-follower.md.
+/// docs/reference/replication.md.
 constexpr int disk_stall_timeouts = 10;
 
 bool can_take_over(leader_actor* self, const tracked_follower& f) {

@@ -1,4 +1,4 @@
-// Tests traces and the durations of flows in simulated clusters. docs/operate/tracing.md has the
+// Tests traces and the durations of flows in simulated clusters. docs/reference/tracing.md has the
 // promises.
 #include <understudy/simulated_cluster.hpp>
 

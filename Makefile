@@ -48,7 +48,7 @@ endif
 
 # Ninja and ctest use all cores. Two targets side by side would share apt and a build directory.
 .NOTPARALLEL:
-.PHONY: help deps configured programs-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
+.PHONY: help deps configured programs-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine, with PATTERN=$(PATTERN)"
@@ -63,7 +63,7 @@ help:
 	@echo "make package   build the Debian packages with -O2, into $(BUILD)/packages"
 	@echo "make check-deploy  check the packages, the systemd unit, the Dockerfile and the Helm chart (needs root)"
 	@echo "make check-upgrade  upgrade a cluster from the last frozen formats, or FROM=commit, under load and back"
-	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
+	@echo "make sanitize  run sanitize-address (tests and fuzzers, with UBSan) and sanitize-thread (unit tests)"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     measure the tables and the plot of docs/reference/performance.md, in about 20 minutes"
@@ -175,18 +175,24 @@ docs:
 # The sanitizer builds use clang, which compiles instrumented code in two thirds of GCC's time.
 configure_sanitized = cmake -S . -B $(BUILD)-$(1) -G Ninja -DCMAKE_CXX_COMPILER=clang++
 
-# The ThreadSanitizer run skips simulations, which are single-threaded. The run also skips cluster tests, because matching
-# the suppressions in tests/tsan.supp stalls an event loop for seconds. A simulation must have the same trace with and without
-# AddressSanitizer, whose allocator returns other addresses.
-sanitize: deps build
+sanitize: sanitize-address sanitize-thread
+
+# A simulation must have the same trace with and without AddressSanitizer, whose allocator returns other addresses.
+sanitize-address: deps configured
 	@cmake/install-packages.sh $(CLANG_PACKAGES)
 	@$(call configure_sanitized,asan) -DUNDERSTUDY_SANITIZE=address,undefined -DUNDERSTUDY_FUZZERS=ON
-	@cmake --build $(BUILD)-asan -j $(JOBS)
-	@ctest --test-dir $(BUILD)-asan --output-on-failure --timeout 3600 -LE net
+	@cmake --build $(BUILD)-asan -j $(JOBS) --target test_programs system_test_programs fuzzers
+	@ctest --test-dir $(BUILD)-asan --output-on-failure -j $(JOBS) --timeout 3600 -LE 'net|tools'
+	@$(compile) --target cluster_hashes
 	@tests/system/determinism/compare_hashes.sh $(OUT)/tests/cluster_hashes $(BUILD)-asan/tests/cluster_hashes 20
+
+# Skips simulations, which are single-threaded. Also skips cluster tests, because matching the suppressions in tests/tsan.supp
+# stalls an event loop for seconds.
+sanitize-thread:
+	@cmake/install-packages.sh $(CLANG_PACKAGES)
 	@$(call configure_sanitized,tsan) -DUNDERSTUDY_SANITIZE=thread
-	@cmake --build $(BUILD)-tsan -j $(JOBS)
-	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -LE 'net|cluster|sim|smoke'
+	@cmake --build $(BUILD)-tsan -j $(JOBS) --target unit_test_programs orders
+	@ctest --test-dir $(BUILD)-tsan --output-on-failure -j $(JOBS) --timeout 3600 -L unit
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -R '^http_threads$$'
 
 # Only the fuzzers are built with the sanitizers. The programs that write the seeds link the ordinary libraries.

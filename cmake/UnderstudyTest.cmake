@@ -8,7 +8,9 @@
 #                      net       network namespaces, which need root
 #                      tools     checks of files by clang-format, Doxygen, promtool and the compiler
 #
-# The targets test_programs and system_test_programs build what the tests of a tier run.
+# The targets test_programs and system_test_programs build what the tests of a tier run. ThreadSanitizer runs only the
+# unit tests, which unit_test_programs builds.
+add_custom_target(unit_test_programs)
 add_custom_target(test_programs)
 add_custom_target(system_test_programs)
 
@@ -46,15 +48,33 @@ function(understudy_uses_programs target)
   endforeach()
 endfunction()
 
-# understudy_test(name LABEL label FOLDERS ... [SOURCES ...] [LINK ...] [PROGRAMS ...] [LIBC_ALLOCATOR] [OPTIMIZED])
+# understudy_test(name LABEL label FOLDERS ... [UNIT ...] [SOURCES ...] [LINK ...] [PROGRAMS ...] [LIBC_ALLOCATOR] [OPTIMIZED])
 # Creates a GoogleTest program from SOURCES and from the files in and below FOLDERS, except for those named *_main.cpp. Registers
 # one ctest test for each folder that has a file *_test.cpp. The name of that test is the folder's path below tests/.
+# The folders in UNIT have the label unit instead of LABEL. A ThreadSanitizer build leaves out the test files of the other folders.
 # OPTIMIZED is for a program that spends much of its time in its own code.
 function(understudy_test name)
-  cmake_parse_arguments(arg "LIBC_ALLOCATOR;OPTIMIZED" "LABEL" "FOLDERS;SOURCES;LINK;PROGRAMS" ${ARGN})
+  cmake_parse_arguments(arg "LIBC_ALLOCATOR;OPTIMIZED" "LABEL" "FOLDERS;UNIT;SOURCES;LINK;PROGRAMS" ${ARGN})
   list(TRANSFORM arg_FOLDERS APPEND /*.cpp)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${arg_FOLDERS})
   list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")
+  set(test_files ${sources})
+  list(FILTER test_files INCLUDE REGEX "_test\\.cpp$")
+  set_property(GLOBAL APPEND PROPERTY UNDERSTUDY_TEST_SOURCES ${test_files})
+  foreach(file IN LISTS test_files)
+    cmake_path(RELATIVE_PATH file BASE_DIRECTORY ${PROJECT_SOURCE_DIR}/tests OUTPUT_VARIABLE folder)
+    cmake_path(GET folder PARENT_PATH folder)
+    set(label ${arg_LABEL})
+    if(folder IN_LIST arg_UNIT)
+      set(label unit)
+    elseif(arg_UNIT AND UNDERSTUDY_SANITIZE STREQUAL thread)
+      list(REMOVE_ITEM sources ${file})
+    endif()
+    if(NOT TEST ${folder})
+      understudy_test_run(${folder} LABEL ${label} COMMAND $<TARGET_FILE:${name}> --folder=${folder})
+    endif()
+  endforeach()
+
   if(arg_LIBC_ALLOCATOR)
     set(allocator LIBC_ALLOCATOR)
   endif()
@@ -73,15 +93,6 @@ function(understudy_test name)
   endforeach()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})
-
-  list(FILTER sources INCLUDE REGEX "_test\\.cpp$")
-  set_property(GLOBAL APPEND PROPERTY UNDERSTUDY_TEST_SOURCES ${sources})
-  list(TRANSFORM sources REPLACE "/[^/]*$" "")
-  list(REMOVE_DUPLICATES sources)
-  foreach(folder IN LISTS sources)
-    file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/tests ${folder})
-    understudy_test_run(${folder} LABEL ${arg_LABEL} COMMAND $<TARGET_FILE:${name}> --folder=${folder})
-  endforeach()
 endfunction()
 
 # understudy_test_run(name LABEL label [COST s] [PROCESSORS n] [SOAK] [ENVIRONMENT variable=value] [NEEDS targets...]
@@ -109,6 +120,9 @@ function(understudy_test_run name)
   list(TRANSFORM programs REPLACE ".*:" "")
   list(APPEND programs ${arg_NEEDS})
   if(programs AND NOT arg_SOAK)
+    if(arg_LABEL STREQUAL unit)
+      add_dependencies(unit_test_programs ${programs})
+    endif()
     if(arg_LABEL MATCHES "^(unit|sim|smoke|package)$")
       add_dependencies(test_programs ${programs})
     else()

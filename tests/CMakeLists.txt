@@ -17,18 +17,20 @@ target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE
 understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
                 LINK understudy::dns understudy::ldns)
 understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/heartbeat actors/replication
+                UNIT actors/client actors/heartbeat actors/replication/leader_follower actors/replication/multi_writer
                 LINK understudy::dns)
+if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this file's folder.
+  set(parallel_threads_source actors/application/entity/parallel_test.cpp)
+endif()
 understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/node actors/testkit
+                UNIT actors/admin/http actors/admin/status actors/node/host SOURCES ${parallel_threads_source}
                 LINK understudy::client understudy::compare orders_schemas)
-understudy_test(apps_test LABEL sim FOLDERS apps SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
+understudy_test(apps_test LABEL sim FOLDERS apps UNIT apps/balance apps/cli apps/guard apps/kv/frontend apps/lab
+                SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
                 LINK understudy::balance_parts understudy::guard_parts auction_schemas chat_schemas counter_schemas orders_schemas
                      serials_schemas throttle_schemas workers_schemas)
 understudy_test(swarm_test LABEL sim FOLDERS swarm OPTIMIZED)
 
-# The folders whose label differs from that of their program. ThreadSanitizer runs only those labelled unit.
-set_tests_properties(actors/admin/http actors/admin/status actors/client actors/heartbeat actors/node/host
-                     actors/replication/leader_follower actors/replication/multi_writer apps/balance apps/cli apps/guard
-                     apps/kv/frontend apps/lab PROPERTIES LABELS unit)
 set_tests_properties(runtime/simulation PROPERTIES LABELS sim)
 set_tests_properties(runtime/live/net/links PROPERTIES LABELS smoke)
 

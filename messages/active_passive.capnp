@@ -81,6 +81,7 @@ struct LeaseRequest {      # Requests or renews the lease for the epoch in the e
   leaseMicros @1 :UInt64;
   assignmentVersion @2 :UInt64;    # A granter with a newer assignment denies the lease.
   renewal @3 :Bool;        # True if the sender is active, and so holds the lease already.
+  nonce @4 :UInt64;        # Identifies the sender's start, as in its heartbeats.
 }
 
 struct LeaseReply {

@@ -101,6 +101,7 @@ frame role_base::request_lease(rules::lease_tally& tally) {
     request.setRound(round);
     request.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
     request.setAssignmentVersion(current.version);
+    request.setNonce(view_->nonce);
     request.setRenewal(advertised_role_ == message::FailoverRole::ACTIVE);
   };
   return send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);

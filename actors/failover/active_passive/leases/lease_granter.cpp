@@ -39,6 +39,7 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
   const grant_request pending{
       from.reply_address(),
       {from.epoch, from.node},
+      request.getNonce(),
       request.getRound(),
       request.getAssignmentVersion(),
       request.getRenewal() ? rules::lease_purpose::renewal : rules::lease_purpose::election};
@@ -55,11 +56,20 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
 void lease_granter::evaluate(const grant_request& pending) {
   const bool is_outdated = pending.assignment_version < granters_.version;
   if (is_outdated || !counts()) return send_reply(pending, false);
+  if (!promised_nonce_ && pending.grant.holder == ledger_.durable_grant().holder)
+    promised_nonce_ = pending.nonce;
+  // An epoch elects only the process that it was promised to. Suppose that b and c elect node a in
+  // epoch 2, which the full disk of node a cannot record. After a restart, node a campaigns in
+  // epoch 2 again. If it won, two activations would have the same fencing token.
+  if (pending.purpose == rules::lease_purpose::election &&
+      pending.grant == ledger_.durable_grant() && pending.nonce != promised_nonce_)
+    return send_reply(pending, false);
   switch (ledger_.evaluate(pending.grant, host_.now(), pending.purpose)) {
     case rules::grant_decision::granted: return send_reply(pending, true);
     case rules::grant_decision::rejected: return send_reply(pending, false);
     case rules::grant_decision::persist_first:
       unsaved_grant_ = ledger_.promise_for(pending.grant);
+      promised_nonce_ = pending.nonce;
       waiting_request_ = pending;
       return persist();
   }
@@ -162,7 +172,10 @@ void lease_granter::on_persisted(const lease_record& record,
                                  std::optional<earlier_leases> adoption) {
   writing_ = false;
   durable_ = record;
-  if (adoption) ledger_ = {record.grant, host_.now(), group_->timing.lease};
+  if (adoption) {
+    ledger_ = {record.grant, host_.now(), group_->timing.lease};
+    promised_nonce_.reset();
+  }
   if (adoption == earlier_leases::expired) ledger_.release(record.grant);
   ledger_.on_persisted(record.grant);
   if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();

@@ -77,6 +77,7 @@ class lease_granter {
   struct grant_request {
     understudy::address from;
     rules::lease_grant grant;
+    std::uint64_t nonce;
     std::uint64_t round;
     std::uint64_t assignment_version;
     rules::lease_purpose purpose;
@@ -93,6 +94,9 @@ class lease_granter {
   group_ptr group_;
   lease_record durable_;  ///< The lease record that was last synced to disk.
   rules::lease_ledger ledger_;
+  /// The process that the latest promise was made to. A restart leaves 0, which matches no process.
+  /// An adopted promise has none until its holder asks, because the election may be in progress.
+  std::optional<std::uint64_t> promised_nonce_ = 0;
   assignment granters_{.version = 0};
   /// False if the granters never change, or if the group uses no lease. No merge is needed then.
   bool needs_merge_ = false;

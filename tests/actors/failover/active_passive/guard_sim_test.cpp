@@ -580,6 +580,27 @@ TEST(GuardTakeover, RollingChangeOfTheHeartbeatFencesNobody) {
   EXPECT_THAT(group.fenced(), IsEmpty());
 }
 
+TEST(GuardTakeover, NodeThatCouldNotRecordItsEpochDoesNotWinThatEpochAgain) {
+  for_each_seed(1, 10, [](auto seed) {
+    sim_guard group{{.nodes = three_guards, .seed = seed, .safety = safety::lease}};
+    ASSERT_TRUE(group.serves("a"));
+    group.send("a", active_passive::handover_command{});
+    ASSERT_TRUE(group.serves("b"));
+    group.sim().node("a").disk().hang();
+    for (const auto* node : {"c", "b"}) group[node].check = conduct::fails;
+    ASSERT_TRUE(group.serves("a"));
+    const auto first = group["a"].active_epoch;
+    // The others start late, so that node a campaigns before it hears of the epoch.
+    for (const auto* node : {"a", "b", "c"}) group.power_off(node);
+    group.sim().node("a").disk().unhang();
+    group.boot("a");
+    group.sim().run_for(50ms * seed);
+    for (const auto* node : {"b", "c"}) group.boot(node);
+    ASSERT_TRUE(group.serves("a"));
+    EXPECT_GT(group["a"].active_epoch, first);
+  });
+}
+
 TEST(GuardTakeover, StandbyRemembersTheEpochThatItHasHeard) {
   sim_guard group{{.seed = test_seed()}};
   ASSERT_TRUE(group.serves("a"));

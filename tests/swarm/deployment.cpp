@@ -63,7 +63,7 @@ duration watch_period_of(const cluster_config& config) {
   return config.timing.election_timeout_min / 4;
 }
 
-/// Returns true if `damage` may hide that a log has lost its end. docs/operate/recovery.md lists
+/// Returns true if `damage` may hide that a log has lost its end. docs/reference/recovery.md lists
 /// these cases. `has_unsynced_end` is true after a power failure, and with `durability =
 /// "interval"`.
 bool may_hide_lost_entries(const sim::file_damage& damage, const std::vector<sim::file_damage>& all,

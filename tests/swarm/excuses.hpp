@@ -1,6 +1,6 @@
 #pragma once
 /// Decides which single writes the faults of a run may have lost, by group and by time. The excuses
-/// are the gaps that docs/operate/recovery.md lists.
+/// are the gaps that docs/reference/recovery.md lists.
 ///
 /// The class watches the replicas, and notes the times at which a group is *in sync*: each replica
 /// has every write that was acknowledged until then. Suppose that a, b and c are in sync at 2 s,

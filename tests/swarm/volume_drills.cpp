@@ -85,7 +85,7 @@ std::string find_dialed_original(deployment& original, deployment& copies,
   for (const auto& name : copied) {
     auto& host = copies.machines.at(name);
     host.is_lost = false;
-    // docs/operate/backup.md: a disk image whose file lists no other node counts as a move.
+    // docs/reference/backup.md: a disk image whose file lists no other node counts as a move.
     copies.world().node(name).disk().restore(original.world().node(name).disk().back_up(),
                                              host.file.nodes.size() == 1 || !are_images);
   }

@@ -8,7 +8,7 @@ damaged node, the kind of file, and the damage. A running node is also killed an
 - refused: the node says which file is damaged, serves no wrong value, and keeps every value that the damage has left on its disk.
   One of three nodes may refuse only because of a file in IDENTITY_KINDS, and its peers must then have all acknowledged writes.
 
-The gap that docs/operate/recovery.md states needs a power failure or a second damaged file, so no cell may lose a write. The cells
+The gap that docs/reference/recovery.md states needs a power failure or a second damaged file, so no cell may lose a write. The cells
 with a power failure, after which only the redo log has a write, are simulated in tests/runtime/storage/log/redo_log_test.cpp.
 
 `make test` runs the cells of SAMPLE, and `make soak` all. UNDERSTUDY_CELLS selects cells by a regular expression instead.

@@ -50,13 +50,16 @@ ln -s "$build/bin" "$build/tests" build/
 ln -s "$source/apps" .
 # The tutorial works in a copy of the starter project, which the package test has built.
 [ "$page" != docs/start/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/samples/starter/shop.toml .; }
+# The rotation of the authority in the security reference continues the example of the guide.
+sequel=
+[ "$page" != docs/operate/security.md ] || sequel=$source/docs/reference/security.md
 : >cluster.log
 last=
 
 awk '/^<!-- (file|run|prints)/ {mark = substr($0, 6, length($0) - 9); next}
      /^```/ && !on && mark != "" {on = 1; step = sprintf("steps/%03d", ++count); print mark >step ".mark"; printf "" >step; next}
      /^```/ && on {on = 0; mark = ""; next}
-     on {print >step}' "$source/$page"
+     on {print >step}' "$source/$page" ${sequel:+"$sequel"}
 
 # Removes the `make` commands from a step, because the project is already built.
 without_make() {

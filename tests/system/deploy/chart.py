@@ -1,4 +1,4 @@
-"""Follows the section "Kubernetes" of docs/operate/deploy.md on a real cluster, with the sample orders and under load."""
+"""Follows docs/operate/kubernetes.md on a real cluster, with the sample orders and under load."""
 
 import contextlib
 import json
@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from support import SOURCE, attempt, expect, manual, run, step, wait_until
+from support import KUBERNETES_GUIDE, SOURCE, attempt, expect, manual, run, step, wait_until
 
 HERE = Path(__file__).resolve().parent
 KUBE_CLUSTER = HERE / "kube-cluster.sh"
@@ -28,9 +28,13 @@ users: {secretName: orders-users, operatorSecretName: orders-operator}
 """
 
 
+def block(name):
+    return manual(name, KUBERNETES_GUIDE)
+
+
 def guide(name):
     """Returns a block of the guide, with the program and the release orders in place of kv."""
-    return manual(name).replace("kv", "orders")
+    return block(name).replace("kv", "orders")
 
 
 def create_certificate(work):
@@ -101,7 +105,7 @@ class Scenario:
 
     def install(self):
         step("installing orders, with TLS and users")
-        own_image = manual("own image").replace("shop", "orders")
+        own_image = block("own image").replace("shop", "orders")
         (self._workstation / "values.yaml").write_text(guide("values.yaml") + own_image + SMALL + PARTNERS)
         restricted = "kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted\n"
         self._change(guide("install").replace("helm install", restricted + "helm install") + guide("certificates"))
@@ -198,13 +202,13 @@ class Scenario:
         (self._workstation / "values.yaml").write_text(USUAL_VALUES + SMALL)
         install = f"helm upgrade --install store {CHART} -n shop -f values.yaml"
         self._expect_error(f"{install} --set storage.size=large", "StatefulSet")
-        self.shell(f"{install}\n{manual('certificates')}\nkubectl -n shop exec kv-0 -- cat /extra/secret")
+        self.shell(f"{install}\n{block('certificates')}\nkubectl -n shop exec kv-0 -- cat /extra/secret")
         expect("kv-0" in self.shell("kubectl -n shop get pods -l team=shop"), "the pods lack their label")
-        self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(manual('client'))}")
+        self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(block('client'))}")
         step("installing kv again, with its volumes and another setting")
         self.shell(f"helm uninstall store -n shop --cascade foreground --wait\n{install} --set cluster.profile=wan --wait")
-        expect('"wan"' in self.shell(manual("exec").replace("kv status", "kv settings show")), "the old settings have stayed")
-        reply = self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(manual('client').replace('set greeting hello', 'get greeting'))}")
+        expect('"wan"' in self.shell(block("exec").replace("kv status", "kv settings show")), "the old settings have stayed")
+        reply = self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(block('client').replace('set greeting hello', 'get greeting'))}")
         expect("hello" in reply, "a write is missing")
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the packages, the systemd unit, the Dockerfile and the Helm chart. docs/operate/deploy.md describes the checks.
+"""Checks the packages, the systemd unit, the Dockerfile and the Helm chart. docs/operate/deploy.md says what that covers.
 
 The check runs in its own mount and process namespaces, so no mount and no process outlives the check.
 """

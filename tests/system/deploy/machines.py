@@ -1,4 +1,4 @@
-"""Boots three machines with systemd, and follows the section "Machines with systemd" of docs/operate/deploy.md."""
+"""Boots three machines with systemd, and follows docs/operate/deploy.md with the sample kv."""
 
 import contextlib
 import os
@@ -7,7 +7,7 @@ import shutil
 import signal
 from pathlib import Path
 
-from support import attempt, expect, manual, run, start, step, wait_until
+from support import REFERENCE, attempt, expect, manual, run, start, step, wait_until
 
 GUARD_CONFIG = """
 [cluster]
@@ -56,6 +56,12 @@ address = "127.0.0.1:7401"
 admin = "127.0.0.1:8401"
 data = "data"
 """
+
+
+def guide(name):
+    """Returns a block of the guide, with kv in place of shop, and with a Redis port for each node."""
+    block = manual(name, "docs/operate/deploy.md").replace("shop", "kv")
+    return re.sub(r'admin = "(.*):8101"\n', r'\g<0>redis = "\1:6379"\n', block)
 
 
 class Machine:
@@ -133,7 +139,7 @@ def check_unit(machine):
     expect(not findings, f"systemd-analyze verify reports:\n{findings}")
     print("  " + machine.run("systemd-analyze security --threshold=20 understudy@kv.service").splitlines()[-1])
     expect(machine.unit("ActiveState") == "inactive", "the installation has started a node")
-    machine.run(manual("single node"))
+    machine.run(manual("single node", REFERENCE))
     expect(machine.unit("Result") == "success", "the node did not stop cleanly")
 
     machine.attempt("echo 'no TOML' >>/etc/understudy/kv.toml; systemctl start understudy@kv")
@@ -148,15 +154,15 @@ class Cluster:
         step("starting a cluster with TLS and users on three machines")
         self._workstation = workstation
         workstation.mkdir()
-        (workstation / "kv.toml").write_text(manual("kv.toml"))
-        run("sh", "-ec", manual("credentials"), cwd=workstation)
+        (workstation / "kv.toml").write_text(guide("shop.toml"))
+        run("sh", "-ec", guide("credentials"), cwd=workstation)
         for machine in machines:
             shutil.copytree(workstation, machine.root / "root", dirs_exist_ok=True)
-            machine.run(manual("each machine"))  # The first node must report its start without a majority.
-        code, output = attempt("sh", "-ec", manual("init").replace("kv init --config kv.toml", ""), cwd=workstation)
+            machine.run(guide("each machine"))  # The first node must report its start without a majority.
+        code, output = attempt("sh", "-ec", guide("init").replace("kv init --config kv.toml", ""), cwd=workstation)
         expect(code == 1 and "init" in output, f"the nodes must wait for `kv init`:\n{output}")
-        run("sh", "-ec", manual("init").replace("kv status --config kv.toml", ""), cwd=workstation)
-        wait_until("the cluster has a leader", lambda: attempt("sh", "-ec", manual("init"), cwd=workstation)[0] == 0)
+        run("sh", "-ec", guide("init").replace("kv status --config kv.toml", ""), cwd=workstation)
+        wait_until("the cluster has a leader", lambda: attempt("sh", "-ec", guide("init"), cwd=workstation)[0] == 0)
 
     def call(self, node, *arguments):
         """Repeats an idempotent command at one node until the command succeeds, and returns the reply."""
@@ -204,7 +210,7 @@ def check_upgrade_and_removal(machine, cluster):
     process = machine.unit("MainPID")
     output = machine.run("dpkg --install /packages/understudy_*.deb")
     expect(machine.unit("MainPID") == process and "Restart the nodes" in output, f"wrong upgrade:\n{output}")
-    expect(config.read_text() == manual("kv.toml"), "the upgrade has replaced the configuration")
+    expect(config.read_text() == guide("shop.toml"), "the upgrade has replaced the configuration")
 
     machine.run("apt-get remove -y understudy")
     expect(not machine.run("find /proc -maxdepth 1 -user understudy 2>/dev/null || true"), "a node runs after the removal")

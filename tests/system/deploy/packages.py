@@ -4,7 +4,7 @@ import json
 import os
 import shutil
 
-from support import SOURCE, expect, manual, run, step
+from support import KUBERNETES_GUIDE, REFERENCE, SOURCE, expect, manual, run, step
 
 APT_INSTALL = "apt-get update && apt-get install -y --no-install-recommends"
 
@@ -98,7 +98,8 @@ class Packages:
         context.mkdir()
         run("strip", "-o", context / "orders", self.orders)  # The storage driver copies each layer.
         shutil.copy(authority, context / "authority.crt")
-        (context / "Dockerfile").write_text(manual("Dockerfile").replace("shop", "orders") + manual("authority"))
+        dockerfile = manual("Dockerfile", KUBERNETES_GUIDE).replace("shop", "orders")
+        (context / "Dockerfile").write_text(dockerfile + manual("authority", REFERENCE))
         orders = self._build_image("orders:1.0", context)
 
         (context / "Dockerfile").write_text(f"FROM docker.io/library/debian:12-slim\nRUN {APT_INSTALL} python3 redis-tools\nWORKDIR /clients\n")

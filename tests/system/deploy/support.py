@@ -7,6 +7,8 @@ import time
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[3]
+KUBERNETES_GUIDE = "docs/operate/kubernetes.md"
+REFERENCE = "docs/reference/deployment.md"
 CLONE_NEWNET = 0x40000000
 
 
@@ -58,7 +60,7 @@ def wait_until(what, condition, seconds=180, interval=0.3):
     return value
 
 
-def manual(name, page="docs/operate/deploy.md"):
+def manual(name, page):
     """Returns the code block or the table of `page` that follows the comment `<!-- check: NAME -->`."""
     block = re.search(rf"<!-- check: {re.escape(name)} -->\n(?:```\w*\n(.*?)```|(\|.*?\n)\n)", (SOURCE / page).read_text(), re.DOTALL)
     expect(block, f"{page} has no block '{name}'")

@@ -27,8 +27,8 @@ set(page_programs counter)
 page_tests(smoke README.md docs/start/first-service.md)
 
 set(page_programs auction balance counter guard kv lab orders router_echo serials singleton_desk tags throttle workers)
-set(pages start/lab write/actors write/caf-users write/calling write/testing patterns/active-active patterns/active-passive patterns/conflicts patterns/dns
-          patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy operate/monitoring
+set(pages start/lab write/actors write/caf-users write/calling write/flows reference/testing patterns/active-active patterns/active-passive patterns/conflicts patterns/dns
+          patterns/leader-follower patterns/leaderless operate/backup reference/deployment operate/monitoring
           operate/scaling operate/security reference/redis)
 list(TRANSFORM pages REPLACE ".+" "docs/\\0.md")
 page_tests(cluster ${pages})

@@ -12,7 +12,8 @@ trap 'rm -rf "$work"' EXIT
 awk -v work="$work" '
   /^```toml$/ {on = 1; name = sprintf("%s/%03d.toml", work, ++count); print "# " FILENAME ":" FNR >name; next}
   /^```$/ {on = 0}
-  on {print >name}' $(find "$source/README.md" "$source/docs" -name '*.md')
+  # The starter project is not among the built programs, so kv stands in for it.
+  on {sub(/^\[service\.shop\]/, "[service.kv]"); print >name}' $(find "$source/README.md" "$source/docs" -name '*.md')
 
 # Prints the program and the command that parse the tables of a snippet. Prints nothing for other
 # kinds of files, such as fault plans, which have separate tests.

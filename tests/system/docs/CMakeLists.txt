@@ -27,13 +27,11 @@ set(page_programs counter)
 page_tests(smoke README.md docs/start/first-service.md)
 
 set(page_programs auction balance counter guard kv lab orders router_echo serials singleton_desk tags throttle workers)
-set(pages start/lab write/actors write/caf-users write/calling write/flows reference/testing patterns/active-active patterns/active-passive patterns/conflicts patterns/dns
+set(pages start/lab write/actors write/caf-users write/calling write/flows reference/testing patterns/active-active patterns/conflicts reference/balance
           patterns/leader-follower patterns/leaderless operate/backup reference/deployment operate/monitoring
           operate/scaling operate/security reference/redis)
 list(TRANSFORM pages REPLACE ".+" "docs/\\0.md")
 page_tests(cluster ${pages})
-# The page's lease lasts 60 ms, so the load of other tests would cause a failover.
-set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)
 
 # package_test installs the package, and builds the starter project against it.
 understudy_test_run(docs_examples_test LABEL package NEEDS apps_test

@@ -72,7 +72,13 @@ process_of() {
   sed -n "s/^$1 | $1 is up, process \([0-9]*\)$/\1/p" cluster.log | tail -n 1
 }
 
+# Stops the page's previous cluster, if any, so that its log does not count for the new one.
 start_cluster() {
+  if [ -n "$cluster" ]; then
+    kill -TERM "$cluster" 2>/dev/null || true
+    wait "$cluster" || true
+    : >cluster.log
+  fi
   sh -c "exec $(without_make "$1")" >cluster.log 2>&1 &
   cluster=$!
   until grep -q '^every node is up$' cluster.log; do

@@ -51,7 +51,7 @@ endif
 .PHONY: help deps configured programs-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
 
 help:
-	@echo "make run       build the kv sample and start three nodes on this machine, with PATTERN=$(PATTERN)"
+	@echo "make run       build kv and start three nodes on this machine, with PATTERN=$(PATTERN)"
 	@echo "make demo      show a failover under load, with PATTERN= one of $(PATTERNS)"
 	@echo "make test      build and run the unit tests, the simulations, and each pattern and sample on loopback"
 	@echo "make test-system  build and run the tests that need root, a browser or minutes"

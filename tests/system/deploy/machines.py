@@ -1,4 +1,4 @@
-"""Boots three machines with systemd, and follows docs/operate/deploy.md with the sample kv."""
+"""Boots three machines with systemd, and follows docs/operate/deploy.md with kv."""
 
 import contextlib
 import os

@@ -74,19 +74,6 @@ struct delivery : us::steps<delivery, Delivery> {
   }
 };
 
-struct gift : us::steps<gift, Cart> {
-  using requests = us::list<Confirm>;
-  static auto plan() { return std::array{step{"buy", &gift::buy}}; }
-  void on(Confirm::Reader) { start_steps(); }
-
-  void buy() {  // The step ends when the order replies in its finished().
-    auto place = send<order_shop::Place>(us::ref<order_shop::order>{key()});
-    place.setSku("tea");
-    place.setCount(1);
-    place.setTotal(20);
-  }
-};
-
 struct model : us::effect {
   using messages = us::list<Prompt>;
   void on(Prompt::Reader prompt, Completion::Builder out) {
@@ -260,13 +247,4 @@ void embed_a_node(const understudy::ref<counter>& visitors) {
 understudy::coroutine show_total(understudy::caller& cluster, std::string key) {
   const auto total = co_await cluster.read(understudy::ref<counter>{key});
   if (total.done()) std::cout << total.reply().getValue() << '\n';
-}
-
-struct visit_counter : understudy::entity<Total> {
-  using requests = understudy::list<Add>;
-  void on(Add::Reader add);
-};
-
-void visit_counter::on(Add::Reader add) {
-  edit().setValue(understudy::checked_add(read().getValue(), add.getAmount()));
 }

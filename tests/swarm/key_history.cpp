@@ -60,7 +60,7 @@ bool key_history::was_seen(const key_write& first, const key_write& second,
                                           second.span.until));
 }
 
-/// Follows the table of concurrent writes in docs/patterns/conflicts.md.
+/// Follows the table of concurrent writes in docs/reference/replication.md.
 bool key_history::may_undo(const key_write& other, const key_write& write,
                            const key_promises& promised) const {
   using enum key_effect;

@@ -257,7 +257,8 @@ inline void check_journal(const history& run, const std::string& key, const std:
 
 }  // namespace detail
 
-/// Compares the loss journals with the true losses, within the bounds of docs/operate/recovery.md:
+/// Compares the loss journals with the true losses, within the bounds of
+/// docs/reference/recovery.md:
 /// - No write that the final version of a record contains or was built on is listed.
 /// - An acknowledged write that remains as a losing sibling is always listed.
 /// - Every other acknowledged lost write is listed, unless the log was compacted and the node has

@@ -142,7 +142,7 @@ def check_pattern(pattern):
         wait_for("the lag of node c", lambda: any(
             sum(each.values("understudy_replication_lag_seconds", peer="c")) > 0 for each in (a, b)))
         wait_for("the finding about node c", lambda: a.values("understudy_findings", code="node_unreachable", level="degraded") == [1])
-        expect(sum(a.values("understudy_findings", level="unavailable")), 0, "the outages")
+        wait_for("a leader for each partition", lambda: sum(a.values("understudy_findings", level="unavailable")) == 0)
         if pattern == "leader-leader":
             return  # A single node keeps serving.
         b.kill()

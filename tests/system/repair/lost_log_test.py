@@ -126,6 +126,7 @@ class LostLog(unittest.TestCase):
                 images = [cluster.take_image(node) for node in "ab"]
             cluster.add_keys(20)
             cluster.check_all_keys("c")
+            cluster.stop("c")  # A follower may apply committed entries before it has written them.
             cluster.kill_all()
             for each in images:
                 each.restore()

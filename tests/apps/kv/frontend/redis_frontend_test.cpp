@@ -179,14 +179,19 @@ TEST(RedisFrontend, DisconnectsAClientThatDoesNotReadItsReplies) {
 TEST(RedisFrontend, AReadingClientCanReceiveMoreThanTheOutputLimit) {
   frontend_node node{{.output_bytes_max = 16u << 20}};
   raw_client client{node.port()};
-  const std::string large(100'000, 'v');
+  std::string large;
+  for (int i = 10'000; i < 30'000; ++i) large += std::to_string(i);
   EXPECT_EQ(round_trip(client, resp({"SET", "k", large})), "+OK\r\n");
   std::string commands;
   constexpr std::size_t count = 400;
-  for (std::size_t i = 0; i < count; ++i) commands += "GET k\r\n";
+  std::string expected;
+  // Large values bypass the output buffer, and must keep their place among the other replies.
+  for (std::size_t i = 0; i < count; ++i) {
+    commands += "STRLEN k\r\nGET k\r\nPING\r\nCLIENT REPLY SKIP\r\nGET k\r\n";
+    expected += ":100000\r\n$100000\r\n" + large + "\r\n+PONG\r\n";
+  }
   client.send(commands);
-  const auto one = "$100000\r\n" + large + "\r\n";
-  EXPECT_EQ(client.read(count * one.size()).size(), count * one.size());
+  EXPECT_TRUE(client.read(expected.size()) == expected);
 }
 
 TEST(RedisFrontend, DoesNotMisrouteRepliesWhenADescriptorIsReused) {

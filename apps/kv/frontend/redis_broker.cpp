@@ -1,6 +1,7 @@
 #include "apps/kv/frontend/redis_broker.hpp"
 
 #include "apps/kv/commands/command_context.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/node_actor.hpp"
 
 namespace kv {

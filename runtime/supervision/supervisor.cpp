@@ -39,6 +39,7 @@ supervisor::supervisor(caf::actor_config& config, node_ptr node, supervisor_spec
       parent_actor(std::move(registry)),
       name_(std::move(spec.name)),
       strategy_(spec.strategy),
+      stops_together_(spec.stops_together),
       policy_(spec.policy),
       window_(policy_) {
   children_.reserve(spec.children.size());
@@ -220,10 +221,12 @@ void supervisor::stop_all(caf::error reason) {
 }
 
 void supervisor::stop_next() {
-  for (auto index = children_.size(); index-- > stop_from_;) {
-    if (children_[index].state == phase::stopping) return;  // Wait for the child's down message.
-    if (children_[index].state == phase::running) return drain(index);
+  bool awaits_child = false;
+  for (auto index = children_.size(); index-- > stop_from_ && (stops_together_ || !awaits_child);) {
+    if (children_[index].state == phase::running) drain(index);
+    awaits_child |= children_[index].state == phase::stopping;
   }
+  if (awaits_child) return;
   const auto first = std::exchange(stop_from_, no_child);
   if (shutting_down_) return quit(exit_reason_);
   after(restart_delay_, [this, first, generation = group_generation_] {

@@ -55,6 +55,8 @@ struct supervisor_spec {
   understudy::strategy strategy = strategy::one_for_one;
   restart_policy policy;
   std::vector<child_spec> children;  ///< The children, in start order.
+  /// If true, the children stop at the same time, and not in reverse order.
+  bool stops_together = false;
 };
 
 struct supervisor_handle {
@@ -129,6 +131,7 @@ class supervisor : public node_actor, public parent_actor {
 
   std::string name_;
   understudy::strategy strategy_;
+  bool stops_together_;
   restart_policy policy_;
   std::vector<child> children_;
   supervision::restart_window window_;

@@ -103,6 +103,7 @@ class partition_manager final : public supervisor {
                                    const std::vector<managed_partition>& partitions) {
     supervisor_spec spec;
     spec.name = "partitions";
+    spec.stops_together = true;  // Otherwise a stop would take longer with each partition.
     for (const auto& each : partitions)
       spec.children.push_back(
           {.name = "replica " + group_name(each.definition->name(), each.id),

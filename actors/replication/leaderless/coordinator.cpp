@@ -153,7 +153,6 @@ class coordinator final : public node_actor, public parent_actor {
 
   void admit(const frame& request, message::SubmitBatch::Reader batch,
              const understudy::sender& from) {
-    if (from.node != node().id) last_remote_request_at_ = now();
     const auto deadline = multi_writer::reply_deadline(node(), batch, request.size());
     waiting_request next{.command = {request, from, {}}};
     next.command.options.read_only = batch.getReadOnly();
@@ -341,13 +340,10 @@ class coordinator final : public node_actor, public parent_actor {
       schedule_task(i, false);
   }
 
-  /// Announces the stop first. Batches that other nodes have already forwarded are then rerouted,
-  /// and their outcome does not become unknown. The coordinator quits when the replica has drained.
+  /// Announces the stop. The coordinator quits when the replica has drained.
   void stop() {
     advance();
-    const bool forwarded = now() - last_remote_request_at_ < std::chrono::seconds{1};
-    after(forwarded ? duration{node().timing.heartbeat} : duration{0},
-          [this] { caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown); });
+    caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown);
   }
 
   /// Calls advance() after `delay`, unless the timer that `armed` stands for is already running.
@@ -390,7 +386,6 @@ class coordinator final : public node_actor, public parent_actor {
   replica_state state_;  ///< The last report of `replica_`.
 
   std::optional<multi_writer::request_router> router_;
-  time_point last_remote_request_at_{};
 
   wait_queue<waiting_request> waiting_{&node(), group_.limits.pending_request_bytes};
   quorum_availability availability_{node().timing.heartbeat_timeout};

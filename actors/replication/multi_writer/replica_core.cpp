@@ -564,10 +564,12 @@ void replica_core::stop() {
   drain_vector_ = open_->data->records().applied();
   open_->replication.await_durability(open_->data->latest_index());
   schedule_flush();
+  self_.after(self_.node().timing.heartbeat, [this] { notify(); });
 }
 
 bool replica_core::is_drained() const {
   if (phase_ != replica_phase::stopping || !open_) return false;
+  if (time_in_phase() < self_.node().timing.heartbeat) return false;
   const auto& peers = open_->replication.peers();
   const auto lags = [&](const peer_state& each) {
     return peers.is_reachable(each) && !each.durable_vector.covers(drain_vector_);

@@ -69,7 +69,9 @@ class replica_core {
   /// Starts to drain. The owning actor should quit once is_drained() returns true.
   void stop();
   /// Returns true if the replica is stopping, its log is durable and the reachable peers have its
-  /// entries, or if `drain_max` has passed.
+  /// entries, or if `drain_max` has passed. A replica stays for at least one heartbeat, and
+  /// reroutes the writes of nodes that have not yet heard of the stop. These would otherwise end as
+  /// unknown.
   bool is_drained() const;
 
   // -- The remaining functions require is_open().

@@ -161,6 +161,32 @@ TEST(LeaderlessForwarding, AGracefulStopFailsNoRequest) {
   });
 }
 
+// Node d has no replica, and sends its first write while the news of the stop is on its way.
+TEST(MultiWriterForwarding, AGracefulStopOfAnIdleReplicaFailsNoRequest) {
+  for (const auto pattern : {replication_pattern::leaderless, replication_pattern::leader_leader})
+    for (const auto* node : {"a", "b", "c"}) {
+      auto options = leaderless_options(4);
+      options.replication = pattern;
+      simulated_cluster cluster{options, record_counter_service};
+      ASSERT_TRUE(wait_until_serving(cluster));
+      add(cluster, "d", "x");
+      cluster.advance(3s);
+      cluster.node(node).request_stop();
+      EXPECT_EQ(add(cluster, "d", "x"), 2) << node;
+    }
+}
+
+TEST(MultiWriterForwarding, AStopTakesNoLongerWithManyPartitions) {
+  auto options = leaderless_options(3);
+  options.partitions = 32;
+  simulated_cluster cluster{options, record_counter_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  cluster.advance(1s);
+  const auto begin = cluster.now();
+  ASSERT_TRUE(cluster.node("a").stop());
+  EXPECT_LT((cluster.now() - begin) / 1ms, 100);
+}
+
 // Node c needs several seconds to receive the large entry, but small frames overtake that entry.
 TEST(LeaderlessForwarding, AReplicaThatIsFarBehindForwardsQuorumRequests) {
   simulated_cluster cluster{leaderless_options(3), kv::make_service};

@@ -436,6 +436,7 @@ void deployment::try_damage_file(const std::string& name, duration length,
     if (!damaged) return;
     note("on " + name + ", " + to_string(*damaged));
     ++stats.damaged_files;
+    if (view()->is_provisional) damage.damaged_before_init.insert(name);
     damage.files[name].push_back(*damaged);
     damage.unread_files[name].push_back(*damaged);
     // The damage to a log costs nothing until the replica restarts, but a journal loses each
@@ -447,6 +448,7 @@ void deployment::try_damage_file(const std::string& name, duration length,
 
 void deployment::reset(const std::string& name) {
   note("operator: empties the directory of " + name);
+  damage.has_lost_majority |= damage.damaged_before_init.erase(name) > 0 && !survives_loss_of(name);
   journals.read(world_.node(name));
   excuses_.add(name, loss_cause::disk);
   world_.node(name).restart_empty();
@@ -497,7 +499,7 @@ bool deployment::may_need_recovery() const {
   const bool has_removed_replica =
       added && std::ranges::any_of(added->involved_nodes(),
                                    [&](node_id each) { return !current->find(each); });
-  return damage.has_lost_commits || has_removed_replica ||
+  return damage.has_lost_commits || damage.has_lost_majority || has_removed_replica ||
          (has_single_copies && world_.coverage().count(coverage_point::power_lost) > 0);
 }
 

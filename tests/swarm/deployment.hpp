@@ -44,6 +44,10 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
+  /// The nodes whose files were damaged before the cluster existed, when any loss was survivable.
+  std::set<std::string> damaged_before_init;
+  /// True if the operator has emptied such a node later, when a majority depended on it.
+  bool has_lost_majority = false;
   bool expires_keys = false;  ///< See scenario::expires_keys.
   /// The nodes that have had a fault of their disk, which may crash an actor.
   std::set<std::string> failing_disks;

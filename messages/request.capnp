@@ -122,6 +122,7 @@ struct Request {
   followers @16 :UInt16;
   # Leader-follower only. This many of the next sequence numbers must not run before this request.
   isOvertaken @17 :Bool;     # True in a retry if one of the followers already has an outcome.
+  acceptsTail @18 :Bool;     # True if the client can read a Reply.bodyTail.
 }
 
 struct CancelRequests {
@@ -203,6 +204,9 @@ struct Reply {
   # If the outcome is `rejected`: the replica has recorded the rejection, and so will not execute
   # any other attempt. If it is `redirected`: the attempt was not pinned to an epoch, so it is the
   # one that any later leader could have executed (actors/client/attempt_history.hpp).
+  bodyTail @8 :Data;
+  # If set, the message in `body` has two segments and lacks the second, which is here. A read can
+  # thus send a large value from where the replica stores it. Requires Request.acceptsTail.
 }
 
 struct LeaderChanged {

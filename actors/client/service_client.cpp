@@ -73,7 +73,8 @@ outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
                  ? std::optional<duration>{std::chrono::microseconds{replies.getStalenessMicros()}}
                  : std::nullopt,
       .session_token = text_of(replies.getSeenVector()),
-      .etag = reply.getEtag()};
+      .etag = reply.getEtag(),
+      .reply_tail = text_of(reply.getBodyTail())};
 }
 
 /// Returns true if the rejection of one attempt proves that the batch has no effect. Otherwise

@@ -35,6 +35,8 @@ class guarded_view final : public record_view {
 
   /// Returns the first stored key that was written and belongs to another partition.
   const std::optional<std::string>& foreign_key() const { return foreign_key_; }
+  /// Returns the latest record that was read and can be shared.
+  const pinned_bytes& large_record() const { return large_record_; }
 
   void put(std::string_view key, std::string value) override {
     check_put(key, value);
@@ -59,6 +61,7 @@ class guarded_view final : public record_view {
   record_bytes get(std::string_view key) override {
     auto found = base_.get(key);
     budget_.charge_read(found.is_copy() ? found->size() : 0);
+    if (found.can_share()) large_record_ = found.share();
     return found;
   }
   std::vector<record_bytes> siblings(std::string_view key) override {
@@ -109,7 +112,24 @@ class guarded_view final : public record_view {
   std::string_view trace_;
   bool is_restore_;
   std::optional<std::string> foreign_key_;
+  pinned_bytes large_record_;
 };
+
+/// Serializes `reply`, but leaves out a second and last segment that lies within `record`.
+execution_result serialize_with_tail(capnp::MessageBuilder& reply, const pinned_bytes& record) {
+  const auto segments = reply.getSegmentsForOutput();
+  if (segments.size() != 2) return {to_bytes(reply)};
+  const auto head = text_of(segments[0].asBytes());
+  const auto tail = text_of(segments[1].asBytes());
+  if (std::less{}(tail.data(), record.bytes.data()) ||
+      std::less{}(record.bytes.data() + record.bytes.size(), tail.data() + tail.size()))
+    return {to_bytes(reply)};
+  // See append_bytes() for the segment table.
+  const std::uint32_t table[] = {1, static_cast<std::uint32_t>(segments[0].size()),
+                                 static_cast<std::uint32_t>(segments[1].size()), 0};
+  std::string bytes{reinterpret_cast<const char*>(table), sizeof table};
+  return {std::move(bytes.append(head)), {}, {tail, record.owner}};
+}
 
 /// Returns the rejection of the handler `label`, which wrote outside its partition. The first of
 /// `declared.keys`, if any, is the key that selected the partition.
@@ -215,9 +235,10 @@ execution_result execute(const service& target, message::Request::Reader request
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
       return {{}, foreign_write_rejection(target, guard, type->label, declared)};
     }
-    auto bytes = to_bytes(reply);
-    budget.check_message(reply, bytes.size());
-    return {std::move(bytes)};
+    auto result = limits.allows_tail ? serialize_with_tail(reply, guard.large_record())
+                                     : execution_result{to_bytes(reply)};
+    budget.check_message(reply, result.reply.size() + result.tail.bytes.size());
+    return result;
   } catch (...) {
     return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
   }

@@ -50,6 +50,9 @@ void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader 
 struct execution_result {
   std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.
   std::optional<rejection> error = {};
+  /// If not empty, the message has two segments, and `reply` lacks the second. That segment is part
+  /// of a large record, which the handler has passed to Orphanage::referenceExternalData().
+  pinned_bytes tail = {};
 };
 
 /// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the

@@ -53,6 +53,15 @@ call_result<message::OperatorReply> call_as_operator(deployment& cluster, const 
       });
 }
 
+/// Returns the request for the command `words`, as the Redis frontend sends it.
+simulated_client::request_builder request_for(const names& words) {
+  return [words](message::Request::Builder out) {
+    out.setType(capnp::typeId<kv::Command>());
+    out.setAcceptsTail(true);
+    write_command(out.getBody().initAs<kv::Command>(), words);
+  };
+}
+
 }  // namespace
 
 call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
@@ -83,7 +92,7 @@ std::string group_of(const deployment& cluster, const std::string& service, std:
 
 call_result<kv::Reply> call_kv(simulated_client& client, const names& words,
                                const submit_options& options) {
-  return client.call<kv::Command, kv::Reply>([&](auto out) { write_command(out, words); }, options);
+  return client.call_any<kv::Reply>(request_for(words), options);
 }
 
 std::int64_t number_in(kv::Reply::Reader reply) {
@@ -503,10 +512,7 @@ void workload::send_pipeline(request next) {
                   {"DBSIZE"},
                   {"SCAN", "0"}});
     if (words[0] == "SET") words[2] += padding();
-    builders.emplace_back([words](message::Request::Builder out) {
-      out.setType(capnp::typeId<kv::Command>());
-      write_command(out.getBody().initAs<kv::Command>(), words);
-    });
+    builders.push_back(request_for(words));
     commands.emplace_back(std::move(words), token);
   }
   const auto calls = cluster_.client(next.node).pipeline<kv::Reply>(builders);

@@ -23,7 +23,15 @@ void complete_slot(connection& protocol, std::uint32_t slot, const understudy::o
   protocol.client_session().observe(outcome);
   try {
     const auto words = understudy::as_words(outcome.reply);
-    capnp::FlatArrayMessageReader reader{words, understudy::reader_options(words.size())};
+    const auto tail = understudy::as_words(outcome.reply_tail);
+    const auto options = understudy::reader_options(words.size() + tail.size());
+    if (constexpr std::size_t table_words = 2; tail.size() > 0 && words.size() > table_words) {
+      const kj::ArrayPtr<const capnp::word> segments[] = {words.slice(table_words, words.size()),
+                                                          tail};
+      capnp::SegmentArrayMessageReader reader{{segments, 2}, options};
+      return protocol.complete(slot, reader.getRoot<Reply>());
+    }
+    capnp::FlatArrayMessageReader reader{words, options};
     protocol.complete(slot, reader.getRoot<Reply>());
   } catch (const kj::Exception&) {
     replies.fail(slot, text::unreadable);

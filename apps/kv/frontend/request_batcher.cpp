@@ -183,6 +183,7 @@ void request_batcher::flush() {
         fill_request(i, request);
         open_.flows[i].write_to(request);
         request.setCacheReply(i < overwritten.size() && overwritten[i]);
+        request.setAcceptsTail(true);
       },
       [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options,
       open_.series);

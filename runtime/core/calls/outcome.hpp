@@ -65,6 +65,9 @@ struct outcome {
   /// The new digest of the records that the request changed, like an HTTP ETag. Set only if the
   /// request was executed with submit_options::if_match.
   std::uint64_t etag = 0;
+  /// The second segment of `reply`, which then lacks it. Empty unless the request has set
+  /// message::Request::acceptsTail.
+  std::string_view reply_tail = {};
 
   /// Returns the rejected::code() of the handler's rejection, or an empty string.
   std::string_view code() const { return kind == outcome_kind::rejected ? reply : ""; }
@@ -101,7 +104,8 @@ struct call_outcome {
     return {source.kind,
             source.reason,
             source.text,
-            std::string{source.kind == outcome_kind::rejected ? "" : source.reply},
+            std::string{source.kind == outcome_kind::rejected ? "" : source.reply}.append(
+                source.reply_tail),
             source.index,
             source.age,
             std::string{source.session_token},

@@ -50,6 +50,8 @@ struct request_limits {
   std::size_t bytes_max = 40u << 20;
   /// If true, the first change stops the handler with the reason notReadOnly.
   bool read_only = false;
+  /// If true, the result may have an execution_result::tail.
+  bool allows_tail = false;
   /// The size of the largest reply for which the node has memory at the moment. A larger reply
   /// stops the handler with the reason overloaded.
   std::size_t reply_room = SIZE_MAX;

@@ -11,12 +11,20 @@
 
 namespace understudy {
 
+/// Bytes that stay valid and unchanged while `owner` exists.
+struct pinned_bytes {
+  std::string_view bytes = {};
+  std::shared_ptr<const void> owner = {};
+};
+
 class record_bytes {
  public:
   /// Represents a record that does not exist.
   record_bytes(std::nullopt_t) {}
-  /// Refers to `bytes` without copying. The memory must stay valid until the record changes.
-  record_bytes(std::string_view bytes) : bytes_(bytes.data() != nullptr ? bytes : empty_view()) {}
+  /// Refers to `bytes` without copying. The memory must stay valid until the record changes. So
+  /// must `owner`, which allows share() if it is not null.
+  record_bytes(std::string_view bytes, const std::shared_ptr<const void>* owner = nullptr)
+      : bytes_(bytes.data() != nullptr ? bytes : empty_view()), owner_(owner) {}
   /// Takes ownership of `buffer`, whose first `size` bytes are the record.
   record_bytes(std::unique_ptr<char[]> buffer, std::size_t size)
       : bytes_(buffer.get(), size), buffer_(std::move(buffer)) {}
@@ -25,6 +33,10 @@ class record_bytes {
   bool has_value() const { return bytes_.data() != nullptr; }
   /// Returns true if this object owns a copy of the record.
   bool is_copy() const { return buffer_ != nullptr; }
+  /// Returns true if the bytes can outlast a change of the record, which holds for large records.
+  bool can_share() const { return owner_ != nullptr; }
+  /// Requires can_share().
+  pinned_bytes share() const { return {bytes_, *owner_}; }
   const std::string_view& operator*() const { return bytes_; }
   const std::string_view* operator->() const { return &bytes_; }
 
@@ -35,6 +47,7 @@ class record_bytes {
   }
 
   std::string_view bytes_;
+  const std::shared_ptr<const void>* owner_ = nullptr;
   std::unique_ptr<char[]> buffer_;
 };
 

@@ -110,7 +110,8 @@ class memory_state final : public state {
     if (const auto* tree = block ? nullptr : tables_->find_tree(slot_of_hash(hash)))
       block = tree->find(key);
     if (!block) return std::nullopt;
-    return record_block::read(block).value;
+    const auto record = record_block::read(block);
+    return {record.value, record_heap::owner_of(block, record.size())};
   }
   void apply(std::span<const state_change> changes, const entry_id& entry) override {
     applied_ = entry;

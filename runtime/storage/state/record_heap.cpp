@@ -5,6 +5,7 @@
 #include <bit>
 #include <cstring>
 #include <memory>
+#include <mutex>
 #include <new>
 #include <sys/mman.h>
 
@@ -22,6 +23,10 @@ constexpr std::size_t slab_block_max = 128u << 10;
 #endif
 
 std::atomic<std::size_t> allocated_record_bytes{0};
+
+/// A shared block is preceded by the state's reference to it.
+using block_owner = std::shared_ptr<const void>;
+constexpr std::size_t shared_block_min = 16u << 10;
 
 struct block_class {
   std::size_t index;
@@ -74,6 +79,31 @@ record_heap::~record_heap() {
 }
 
 std::byte* record_heap::allocate(std::size_t bytes) {
+  if (bytes < shared_block_min) return allocate_unshared(bytes);
+  // Never destroyed, because a reply may outlive main().
+  static auto& shared = *new std::pair<std::mutex, record_heap>;
+  bytes += sizeof(block_owner);
+  std::unique_lock lock{shared.first};
+  auto* start = shared.second.allocate_unshared(bytes);
+  lock.unlock();
+  new (start) block_owner{start, [bytes](std::byte* unused) {
+                            const std::lock_guard freeing{shared.first};
+                            deallocate_unshared(unused, bytes);
+                          }};
+  return start + sizeof(block_owner);
+}
+
+void record_heap::deallocate(std::byte* block, std::size_t bytes) {
+  if (bytes < shared_block_min) return deallocate_unshared(block, bytes);
+  // The reference leaves the block first, because it may be the last.
+  const auto released = std::move(*(reinterpret_cast<block_owner*>(block) - 1));
+}
+
+const block_owner* record_heap::owner_of(const std::byte* block, std::size_t bytes) {
+  return bytes < shared_block_min ? nullptr : reinterpret_cast<const block_owner*>(block) - 1;
+}
+
+std::byte* record_heap::allocate_unshared(std::size_t bytes) {
   allocated_record_bytes.fetch_add(bytes, std::memory_order_relaxed);
   if (bytes > slab_block_max) return new std::byte[bytes];
   const auto [index, block_bytes, slab_bytes] = block_class_of(bytes);
@@ -88,7 +118,7 @@ std::byte* record_heap::allocate(std::size_t bytes) {
   return block;
 }
 
-void record_heap::deallocate(std::byte* block, std::size_t bytes) {
+void record_heap::deallocate_unshared(std::byte* block, std::size_t bytes) {
   allocated_record_bytes.fetch_sub(bytes, std::memory_order_relaxed);
   if (bytes > slab_block_max) return delete[] block;
   const auto size = block_class_of(bytes);

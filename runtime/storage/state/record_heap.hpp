@@ -9,9 +9,14 @@
 /// A slab holds blocks of one size class. The heap returns an empty slab's memory to the operating
 /// system at once, unless the slab is the only slab of its class with free blocks. Blocks of more
 /// than 128 KiB come from the general-purpose allocator, as do all blocks under AddressSanitizer.
+///
+/// A large block is reference-counted, so that a reply can share it instead of copying it. Such a
+/// reply may outlive the state, on any thread. These blocks therefore come from one heap for the
+/// whole process, whose mutex costs little compared with filling the block.
 
 #include <array>
 #include <cstddef>
+#include <memory>
 #include <span>
 #include <vector>
 
@@ -33,11 +38,16 @@ class record_heap {
   std::byte* allocate(std::size_t bytes);
   /// Frees a block to the heap that has allocated the block. `bytes` is the allocated size.
   static void deallocate(std::byte* block, std::size_t bytes);
+  /// Returns the owner of a large block, and null for other blocks. A copy of the owner keeps the
+  /// block allocated beyond deallocate(), so a block that has an owner must never change.
+  static const std::shared_ptr<const void>* owner_of(const std::byte* block, std::size_t bytes);
 
  private:
   struct slab;
   static constexpr std::size_t class_count = 96;
 
+  std::byte* allocate_unshared(std::size_t bytes);
+  static void deallocate_unshared(std::byte* block, std::size_t bytes);
   slab& add_slab(std::size_t size_class, std::size_t slab_bytes);
   std::byte* map_slab(std::size_t slab_bytes);
   void link(slab& added);

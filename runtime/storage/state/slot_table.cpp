@@ -98,7 +98,7 @@ slot_table::put_result slot_table::put(record_heap& heap, const keyed_hash& secr
     return put_result::inserted;
   }
   auto*& block = blocks()[bucket];
-  if (old_bytes == record.size())
+  if (old_bytes == record.size() && record_heap::owner_of(block, old_bytes) == nullptr)
     record.value.copy(reinterpret_cast<char*>(block + record_block::header_bytes),
                       record.value.size());
   else  // Allocate first, because the key may point into the old block.

@@ -51,6 +51,23 @@ TEST(KilledLeader, LosesNoAcknowledgedWriteAndExecutesNoneTwice) {
   for (const auto& w : writers) w->reconcile(client);
 }
 
+// Replies share large values with the replica's state.
+TEST(EveryNode, ReturnsLargeValuesUnchanged) {
+  process_cluster cluster;
+  cluster.start_all();
+  ASSERT_FALSE(cluster.wait_for_leader().empty());
+  for (const std::size_t size : {16'000, 16'385, 65'536, 300'001})
+    for (const auto& node : cluster.nodes()) {
+      redis_client client{cluster.redis_port(node), 10'000};
+      auto value = node;
+      while (value.size() < size) value += std::to_string(value.size());
+      value.resize(size);
+      ASSERT_EQ(client.run({"SET", "x", value}).text, "OK");
+      EXPECT_TRUE(client.run({"GET", "x"}).text == value) << size << " at " << node;
+      EXPECT_TRUE(client.run({"GETDEL", "x"}).text == value) << size << " at " << node;
+    }
+}
+
 // A read on any node returns the value that was just written through any other node.
 TEST(EveryNode, AcceptsWritesAndReadsTheLatestValue) {
   process_cluster cluster;

@@ -65,16 +65,20 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
   auto outcome = group.handler_times.run([&] {
-    return execute_within_memory(group.service, request, view, self->node(),
-                                 {group.limits.request_bytes, /*read_only=*/true},
-                                 batch_reply_bytes);
+    return execute_within_memory(
+        group.service, request, view, self->node(),
+        {group.limits.request_bytes, /*read_only=*/true, request.getAcceptsTail()},
+        batch_reply_bytes);
   });
   if (outcome.error)
     return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text),
                          outcome.error->code);
   if (!view.is_read_only())
     return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
-  return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};
+  return {.sequence = sequence,
+          .text = {},
+          .body = std::move(outcome.reply),
+          .tail = std::move(outcome.tail)};
 }
 
 template <class Base>
@@ -95,7 +99,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
     replies.push_back(
         refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
                 : execute_read(self, base, request, now_ms, bytes));
-    bytes += replies.back().body.size();
+    bytes += replies.back().size();
   }
   return track_replies(
       self->node(),

@@ -156,7 +156,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
                                replies.back().outcome == message::Outcome::REJECTED;
     limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
     limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
-    limits.replied_bytes += replies.back().bytes().size();
+    limits.replied_bytes += replies.back().size();
     slice.progress.reply_bytes = limits.replied_bytes;
     if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
   }
@@ -316,7 +316,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = group_.handler_times.run([&] {
     return execute_within_memory(group_.service, request, view, node_,
-                                 {limits.request_bytes, limits.read_only}, limits.replied_bytes);
+                                 {limits.request_bytes, limits.read_only, request.getAcceptsTail()},
+                                 limits.replied_bytes);
   });
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && !view.is_read_only())
@@ -335,8 +336,9 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const bool must_log = request.getCacheReply() && !limits.disk_full;
   const bool repeatable = !view.has_changes() && !must_log && view.is_read_only();
   if (repeatable)
-    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
-            nullptr,  view.required_commit()};
+    return {sequence, message::Outcome::DONE, message::Reason::NONE,  {}, std::move(bytes),
+            nullptr,  view.required_commit(), std::move(outcome.tail)};
+  bytes += outcome.tail.bytes;
   std::optional<small_message_builder> body;  // A copy of an async request, for the loss journal.
   if (mode == acknowledgement::async && view.has_changes()) try {
       body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
@@ -380,8 +382,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const auto* stored_reply =
       uncommitted_.add(request_outcome{session, sequence, std::move(bytes)}, next_index);
   ++outcomes_added_;
-  return {sequence,   message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {},
-          etags.after};
+  return {
+      .sequence = sequence, .text = {}, .body = {}, .body_ref = stored_reply, .etag = etags.after};
 }
 
 bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,

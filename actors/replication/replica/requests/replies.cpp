@@ -26,9 +26,13 @@ void fill_reply(message::Reply::Builder reply, request_reply& from,
   reply.setEtag(from.etag);
   reply.setIsFinal(from.is_final);
   if (from.bytes().empty()) return;
+  const auto orphanage = capnp::Orphanage::getForMessageContaining(reply);
+  if (from.tail.owner) {
+    reply.adoptBodyTail(orphanage.referenceExternalData(data_of(from.tail.bytes)));
+    owners.push_back(from.tail.owner);
+  }
   if (!has_large_body(from)) return reply.setBody(data_of(from.bytes()));
   const auto body = std::make_shared<std::string>(std::move(from.body));
-  const auto orphanage = capnp::Orphanage::getForMessageContaining(reply);
   reply.adoptBody(orphanage.referenceExternalData(data_of(*body)));
   owners.push_back(body);
 }
@@ -38,14 +42,15 @@ void fill_reply(message::Reply::Builder reply, request_reply& from,
 constexpr std::size_t message_bytes_max = 256u << 10;
 
 std::size_t encoded_size(const request_reply& reply) {
-  return 88 + reply.text.size() + reply.bytes().size();
+  return 96 + reply.text.size() + reply.size();
 }
 
 frame encode_reply_batch(const address& replica, const sender& to, understudy::epoch epoch,
                          const reply_batch_header& header, std::span<request_reply> replies) {
   auto bytes = header.seen_vector.size();
   for (const auto& each : replies)
-    bytes += encoded_size(each) - (has_large_body(each) ? each.body.size() : 0);
+    bytes +=
+        encoded_size(each) - each.tail.bytes.size() - (has_large_body(each) ? each.body.size() : 0);
   frame_builder builder{{capnp::typeId<message::ReplyBatch>(), replica, to.actor, epoch, true},
                         22 + bytes / 8};
   auto reply = builder.body<message::ReplyBatch>();

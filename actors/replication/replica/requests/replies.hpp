@@ -4,6 +4,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
+#include "runtime/core/records/record_bytes.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <optional>
@@ -27,11 +28,13 @@ struct request_reply {
   /// The log index that must be committed before the reply is sent. If nullopt, all writes executed
   /// so far must be committed.
   std::optional<log_index> required_commit = {};
+  pinned_bytes tail = {};          ///< See message::Reply::bodyTail.
   std::uint64_t etag = 0;          ///< See message::Reply::etag.
   bool is_final = false;           ///< See message::Reply::isFinal.
   bool is_repeated_write = false;  ///< True for the answer to a retry under an idempotency key.
 
   const std::string& bytes() const { return body_ref != nullptr ? *body_ref : body; }
+  std::size_t size() const { return bytes().size() + tail.bytes.size(); }
 };
 
 /// The rejection text for the remaining requests of a batch whose replies have reached the size

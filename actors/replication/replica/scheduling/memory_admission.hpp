@@ -33,7 +33,8 @@ inline execution_result execute_within_memory(const service& target,
   limits.reply_room = node.memory->reply_room(request.getUser(), batch_bytes);
   auto result = execute(target, request, records, node, limits);
   if (limits.reply_room != SIZE_MAX)
-    node.memory->use_reply_reserve(request.getUser(), result.reply.size());
+    node.memory->use_reply_reserve(request.getUser(),
+                                   result.reply.size() + result.tail.bytes.size());
   return result;
 }
 

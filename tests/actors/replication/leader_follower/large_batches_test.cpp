@@ -2,6 +2,7 @@
 #include "actors/replication/replica/requests/replies.hpp"
 #include "messages/text.hpp"
 #include "tests/actors/replication/leader_follower/execution_fixture.hpp"
+#include "tests/actors/testkit/simulated_kv.hpp"
 
 #include <algorithm>
 
@@ -228,6 +229,28 @@ TEST(LargeEntries, ReferenceReceivedFrameWithoutCopying) {
   }
   EXPECT_EQ(taken->index, log_index{9});
   EXPECT_EQ(*taken->bytes, *sent.bytes);
+}
+
+// The first reply shares the stored value, and waits until the write has replaced that value.
+TEST(Replies, KeepALargeValueThatALaterWriteReplaces) {
+  using namespace std::chrono_literals;
+  for (const bool caches_reply : {false, true})
+    for (const auto* node : {"a", "b", "c"}) {
+      simulated_cluster cluster{{.nodes = 3}, kv::make_service};
+      const std::string first(50'001, '1'), second(50'001, '2');
+      ASSERT_EQ(run_command(cluster, node, {"SET", "k", first}), "OK");
+      cluster.advance(100ms);
+      const auto read = [&](message::Request::Builder out) {
+        command_of({"GET", "k"}, caches_reply)(out);
+        out.setAcceptsTail(true);
+      };
+      const auto calls = cluster.client_at(node).pipeline<kv::Reply>(
+          std::vector<simulated_client::request_builder>{read, command_of({"SET", "k", second}),
+                                                         read});
+      cluster.advance(1s);
+      EXPECT_TRUE(reply_of(calls[0]) == first);
+      EXPECT_TRUE(reply_of(calls[2]) == second);
+    }
 }
 
 TEST(Replies, SplitAcrossMessagesWithRedirectsInFirst) {

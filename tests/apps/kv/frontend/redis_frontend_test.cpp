@@ -185,7 +185,6 @@ TEST(RedisFrontend, AReadingClientCanReceiveMoreThanTheOutputLimit) {
   std::string commands;
   constexpr std::size_t count = 400;
   std::string expected;
-  // Large values bypass the output buffer, and must keep their place among the other replies.
   for (std::size_t i = 0; i < count; ++i) {
     commands += "STRLEN k\r\nGET k\r\nPING\r\nCLIENT REPLY SKIP\r\nGET k\r\n";
     expected += ":100000\r\n$100000\r\n" + large + "\r\n+PONG\r\n";

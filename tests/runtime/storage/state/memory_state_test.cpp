@@ -6,6 +6,8 @@
 #include "tests/runtime/storage/state/state_contract.hpp"
 #include "tests/support/colliding_keys.hpp"
 
+#include <thread>
+
 namespace understudy::test {
 namespace {
 
@@ -28,6 +30,28 @@ TEST(SlotTable, FindsEveryKeyAfterErasingHalf) {
   int seen = 0;
   table.for_each([&](const auto&) { ++seen; });
   EXPECT_EQ(seen, 1750);
+}
+
+TEST(MemoryState, ASharedRecordOutlastsItsChangesAndTheState) {
+  const auto before = record_memory_bytes();
+  for (const std::size_t size : {16u << 10, 64u << 10, 1u << 20}) {
+    auto records = make_memory_state();
+    std::vector<pinned_bytes> versions;
+    for (const char letter : {'a', 'b', 'c'}) {
+      const std::string value(size, letter);
+      const state_change change{change_kind::put, "k", value};
+      records->apply({&change, 1}, {});
+      ASSERT_TRUE(records->get("k").can_share());
+      versions.push_back(records->get("k").share());
+    }
+    records.reset();
+    std::thread{[&] {
+      for (char letter = 'a'; const auto& each : versions)
+        EXPECT_TRUE(each.bytes == std::string(size, letter++));
+      versions.clear();
+    }}.join();
+  }
+  EXPECT_EQ(record_memory_bytes(), before);
 }
 
 TEST(MemoryState, MovesASlotWithEqualHashesOrManyBytesToATree) {

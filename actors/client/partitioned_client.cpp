@@ -286,7 +286,7 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
   --scatter.outstanding;
   if (result.kind == outcome_kind::done) {
     ++scatter.succeeded;
-    scatter.replies[partition] = result.reply;
+    scatter.replies[partition] = result.whole_reply();
     scatter.age = scatter.age && result.age ? std::optional{std::max(*scatter.age, *result.age)}
                                             : std::nullopt;
     return;

@@ -118,7 +118,8 @@ class guarded_view final : public record_view {
 /// Serializes `reply`, but leaves out a second and last segment that lies within `record`.
 execution_result serialize_with_tail(capnp::MessageBuilder& reply, const pinned_bytes& record) {
   const auto segments = reply.getSegmentsForOutput();
-  if (segments.size() != 2) return {to_bytes(reply)};
+  constexpr std::size_t tail_words_min = 512;  // Each tail is one of a frame's few segments.
+  if (segments.size() != 2 || segments[1].size() < tail_words_min) return {to_bytes(reply)};
   const auto head = text_of(segments[0].asBytes());
   const auto tail = text_of(segments[1].asBytes());
   if (std::less{}(tail.data(), record.bytes.data()) ||

@@ -69,6 +69,8 @@ struct outcome {
   /// message::Request::acceptsTail.
   std::string_view reply_tail = {};
 
+  /// Returns a copy of `reply`, followed by `reply_tail`.
+  std::string whole_reply() const { return std::move(std::string{reply}.append(reply_tail)); }
   /// Returns the rejected::code() of the handler's rejection, or an empty string.
   std::string_view code() const { return kind == outcome_kind::rejected ? reply : ""; }
 };
@@ -104,8 +106,7 @@ struct call_outcome {
     return {source.kind,
             source.reason,
             source.text,
-            std::string{source.kind == outcome_kind::rejected ? "" : source.reply}.append(
-                source.reply_tail),
+            source.kind == outcome_kind::rejected ? "" : source.whole_reply(),
             source.index,
             source.age,
             std::string{source.session_token},

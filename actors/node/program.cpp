@@ -252,7 +252,7 @@ replica_environment replicas_of_plan(const node_context& node, const node_plan& 
                                   .rocks = plan.rocks,
                                   .on_commit = plan.application.on_commit,
                                   .adjust_limits = plan.adjust_limits};
-  // The metadata replica starts last and stops first.
+  // The metadata replica starts last.
   environment.services.push_back(metadata::make_service());
   return environment;
 }

@@ -5,8 +5,8 @@
 /// The supervisor owns the children, which terminate whenever the supervisor terminates. The
 /// supervisor receives down messages, tasks and exit messages:
 /// - An exit with user_shutdown or any other error stops the children one at a time, last child
-///   first. Each child receives user_shutdown and is killed after the child's drain timeout. The
-///   supervisor then terminates with the received reason.
+///   first, unless they stop together. Each child receives user_shutdown and is killed after the
+///   child's drain timeout. The supervisor then terminates with the received reason.
 /// - An exit with kill terminates the supervisor and all children immediately.
 /// - A down message restarts the child after a backoff, according to the restart type and the
 ///   strategy. A factory that throws or returns no actor counts as a failed child. If the restarts

@@ -564,12 +564,17 @@ void replica_core::stop() {
   drain_vector_ = open_->data->records().applied();
   open_->replication.await_durability(open_->data->latest_index());
   schedule_flush();
-  self_.after(self_.node().timing.heartbeat, [this] { notify(); });
+  self_.after(drain_min(), [this] { notify(); });
+}
+
+/// Returns a time that exceeds the round trip for which the timing profile is made.
+duration replica_core::drain_min() const {
+  return std::min<duration>(2 * self_.node().timing.heartbeat, drain_max);
 }
 
 bool replica_core::is_drained() const {
   if (phase_ != replica_phase::stopping || !open_) return false;
-  if (time_in_phase() < self_.node().timing.heartbeat) return false;
+  if (time_in_phase() < drain_min()) return false;
   const auto& peers = open_->replication.peers();
   const auto lags = [&](const peer_state& each) {
     return peers.is_reachable(each) && !each.durable_vector.covers(drain_vector_);

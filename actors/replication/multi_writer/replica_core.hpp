@@ -69,7 +69,7 @@ class replica_core {
   /// Starts to drain. The owning actor should quit once is_drained() returns true.
   void stop();
   /// Returns true if the replica is stopping, its log is durable and the reachable peers have its
-  /// entries, or if `drain_max` has passed. A replica stays for at least one heartbeat, and
+  /// entries, or if `drain_max` has passed. A replica stays for at least two heartbeats, and
   /// reroutes the writes of nodes that have not yet heard of the stop. These would otherwise end as
   /// unknown.
   bool is_drained() const;
@@ -135,6 +135,7 @@ class replica_core {
   replica_facts collect_facts(const routing_facts& routing) const;
   void report_disk_and_metrics();
   void notify();
+  duration drain_min() const;
   void schedule_flush();
   void handle_entries(const frame& entries, const sender& from);
   void write_snapshot();

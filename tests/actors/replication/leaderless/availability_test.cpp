@@ -171,7 +171,11 @@ TEST(MultiWriterForwarding, AGracefulStopOfAnIdleReplicaFailsNoRequest) {
       ASSERT_TRUE(wait_until_serving(cluster));
       add(cluster, "d", "x");
       cluster.advance(3s);
+      for (auto* link :
+           {&cluster.network().rules_for("d", node), &cluster.network().rules_for(node, "d")})
+        link->delay_min = link->delay_max = 15ms;
       cluster.node(node).request_stop();
+      cluster.advance(14ms);
       EXPECT_EQ(add(cluster, "d", "x"), 2) << node;
     }
 }

@@ -157,14 +157,19 @@ class candidate_actor final : public role_base {
     if (reply.getWriting()) progress_at_ = now();
     if (reply.getLeaseMicros() != 0)
       return abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
-    if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > epoch()) {
+    const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
+    if (granted_epoch == epoch() && !std::exchange(has_lost_vote_, true)) progress_at_ = now();
+    if (granted_epoch > epoch()) {
       view().highest_epoch = std::max(view().highest_epoch, granted_epoch);
       abandon_candidacy(node().name_of(from.node) + " has granted a lease in a newer epoch");
     }
   }
 
   void on_tick(duration lateness) override {
-    const auto campaign_timeout = timing().lease * 2 + timing().heartbeat_timeout() * 2;
+    // A candidate may have to outwait the previous lease, but no wait ends a split vote.
+    const auto campaign_timeout = has_lost_vote_
+                                      ? timing().heartbeat_timeout()
+                                      : (timing().lease + timing().heartbeat_timeout()) * 2;
     if (lateness > duration{0}) return abandon_candidacy("the process was paused");
     if (!fencing_ && tally_ && !has_fresh_lease() && now() - progress_at_ > campaign_timeout)
       return abandon_candidacy("no majority granted the lease");
@@ -203,6 +208,7 @@ class candidate_actor final : public role_base {
   time_point rival_campaigned_at_{};
   std::uint64_t candidacy_number_ = 0;
   bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
+  bool has_lost_vote_ = false;      ///< True if a granter has promised this epoch to another node.
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
   std::optional<frame> request_;   ///< The LeaseRequest of the latest round.

@@ -142,6 +142,25 @@ TEST(ActivePassive, ResolvesSplitBrainAfterPartitionAndReportsOverlap) {
   EXPECT_NEAR(reported_seconds, std::chrono::duration<double>(seen.front().length).count(), 0.06);
 }
 
+// Nodes a and b do not hear each other, so each campaigns in the same epoch with its own vote.
+TEST(ActivePassiveLease, ASplitVoteDoesNotLastAsLongAsALease) {
+  for_each_seed(1, 10, [](std::uint64_t seed) {
+    sim_group_options options{.nodes = {"a", "b", "c"},
+                              .seed = seed,
+                              .safety = safety::lease,
+                              .priorities = {{"c", 150}}};
+    options.timing.lease = 4s;
+    sim_group group{options};
+    ASSERT_TRUE(group.settles("c"));
+    group.sim().network().split({"a"}, {"b"});
+    group.sim().node("c").kill();
+    group.sim().run_for(4500ms);
+    group.sim().network().heal();
+    EXPECT_TRUE(group.settles("", 2s));
+    EXPECT_TRUE(vip_overlaps(group.tracker()).empty());
+  });
+}
+
 // Asymmetric partition: messages from a to b are lost, but messages from b to a arrive. Node b
 // takes over, and a releases the address on receiving b's heartbeat.
 TEST(ActivePassive, ActiveStepsDownWhenOnlyItsOwnHeartbeatsAreLost) {

@@ -168,6 +168,18 @@ void expire(role_base* self, pending_reads& reads) {
   std::erase_if(reads.batches, reject_if_expired);
 }
 
+/// Passes the bounded reads that have waited for an election timeout to the leader, because this
+/// replica may never catch up. The reads go on waiting here, and the client takes the first reply.
+void forward_overdue(role_base* self, pending_reads& reads) {
+  const auto& node = self->node();
+  if (self->leader().is_none() || self->leader() == node.id) return;
+  for (auto& read : reads.batches)
+    if (read.policy.mode == read_policy::kind::bounded &&
+        self->now() - read.arrived_at >= node.timing.election_timeout_min &&
+        !std::exchange(read.is_forwarded, true))
+      (void)node.send(self->leader(), read.batch);
+}
+
 /// Sends one ReadIndex request for all waiting reads, unless a request is outstanding or an earlier
 /// reply is recent enough.
 void maybe_request_read_index(role_base* self, pending_reads& reads) {
@@ -196,6 +208,7 @@ void arm_timer(role_base* self, pending_reads& reads) {
     if (self->is_ending()) return;
     expire(self, reads);
     follower_reads::serve_ready(self, reads);
+    forward_overdue(self, reads);
     arm_timer(self, reads);
   });
 }

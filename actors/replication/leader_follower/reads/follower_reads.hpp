@@ -46,6 +46,7 @@ struct pending_reads {
     read_policy policy;
     time_point arrived_at;
     time_point deadline;
+    bool is_forwarded = false;  ///< True once the leader has been asked to serve the batch.
   };
 
   std::deque<pending_read> batches;

@@ -1,6 +1,7 @@
 // Tests follower reads (local, bounded staleness and min_index) in a simulated cluster.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
+#include "tests/actors/testkit/simulated_kv.hpp"
 
 #include <gtest/gtest.h>
 
@@ -123,6 +124,23 @@ TEST_F(Reads, ZeroBoundSeesAllAcknowledgedWrites) {
     while (!seen.completed()) cluster.sim().run_for(1ms);
     EXPECT_EQ(length(seen), item) << seen.error_message();
   }
+}
+
+// The follower needs 20 s to receive the large entry, but small frames overtake that entry.
+TEST(FollowerReads, GoToTheLeaderWhileTheReplicaIsFarBehind) {
+  simulated_cluster cluster{{.nodes = 3}, kv::make_service};
+  ASSERT_EQ(run_command(cluster, "a", {"SET", "k", "1"}), "OK");
+  cluster.advance(1s);
+  const auto leader = cluster.leader();
+  const std::string follower = leader == "a" ? "b" : "a";
+  cluster.network().rules_for(leader, follower).bytes_per_second = 50'000;
+  ASSERT_EQ(run_command(cluster, leader, {"SET", "k", std::string(1'000'000, '.')}), "OK");
+  const auto call = cluster.client_at(follower).call_any<kv::Reply>(command_of({"STRLEN", "k"}),
+                                                                    {.reads = within(0ms)});
+  cluster.advance(2s);
+  ASSERT_TRUE(call.completed());
+  EXPECT_EQ(reply_of(call), "1000000");
+  EXPECT_FALSE(cluster.replicas_agree());
 }
 
 // Read-your-writes for a client that moves between nodes.

@@ -124,7 +124,11 @@ void excuses::follow_assignment(group_history& group, const assignment& row,
       replica.shared_until = replica.safe_until;
       replica.awaiting_disks.clear();
     }
-  if (row != group.row) group.row = row;
+  if (row != group.row) {
+    // A new replica was not among those that were in sync at these times.
+    if (row.involved_nodes() != group.row.involved_nodes()) group.awaiting_disks.clear();
+    group.row = row;
+  }
   group.quorum_copies = std::min({group.quorum_copies, copies_in_majority(row.replicas, view),
                                   copies_in_majority(row.previous, view)});
   for (const auto& [node, state] : running)

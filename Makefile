@@ -100,7 +100,7 @@ build: configured
 
 # Builds one program and its libraries. Does not require the test dependencies.
 $(PROGRAMS): programs-configured
-	@[ -e $(OUT)/bin/$@ ] || echo "building $@: about 5 minutes on two cores if it is the first program"
+	@[ -e $(OUT)/bin/$@ ] || echo "building $@: 5 to 8 minutes on two cores if it is the first program"
 	@$(compile) --target $@
 
 run: kv
@@ -145,7 +145,7 @@ run_tests = ctest --test-dir $(OUT) --output-on-failure -j $$(($(JOBS) + 2))
 TEST_LABELS = '^(unit|sim|smoke|package)$$'
 
 test: configured
-	@[ -e $(OUT)/tests/node_test ] || echo "building the tests: about 15 minutes on two cores the first time"
+	@[ -e $(OUT)/tests/node_test ] || echo "building the tests: about 20 minutes on two cores the first time"
 	@$(compile) --target test_programs
 	@$(run_tests) --timeout 900 -L $(TEST_LABELS)
 

@@ -84,8 +84,6 @@ struct history {
   std::map<std::string, record_history> records;
   /// The nodes that have logged that their loss journal may be incomplete.
   std::set<std::string> incomplete_journals;
-  /// True if a request is executed, and journaled, by the node of the request's client.
-  bool executes_locally = true;
   bool logs_are_compacted = true;
 };
 
@@ -115,8 +113,6 @@ class runner {
       : cluster_(options, list_service), random_(options.seed), filler_bytes_(filler_bytes) {
     journal_directory_ =
         "lists" + std::string{*traits_of(options.replication).directory_suffix} + "/losses";
-    // A degraded leaderless replica forwards its clients' requests.
-    history_.executes_locally = options.replication == replication_pattern::leader_leader;
     history_.logs_are_compacted = filler_bytes > 0;
   }
 
@@ -214,16 +210,16 @@ inline void check_deleted_writes_stay_deleted(const history& run) {
 
 namespace detail {
 
-/// Compares the losses of one record with the journal of `node`, or with all journals if `node` is
-/// empty. An item without a request names no write, so such items are compared by their number.
-inline void check_journal(const history& run, const std::string& key, const std::string& node) {
+/// Compares the losses of one record with the journals of all nodes, because a replica with a full
+/// or slow disk forwards its clients' requests. An item without a request names no write, so such
+/// items are compared by their number.
+inline void check_journal(const history& run, const std::string& key) {
   const auto& record = run.records.at(key);
   const auto survivors = record.siblings.empty() ? id_list{} : record.siblings.front();
-  const auto where = "record " + key + " at node " + node;
+  const auto where = "record " + key;
   id_list listed;
   std::size_t anonymous = 0;
   for (const auto& item : record.losses) {
-    if (!node.empty() && item.node != node) continue;
     if (item.body.empty()) {
       ++anonymous;
       continue;
@@ -233,13 +229,10 @@ inline void check_journal(const history& run, const std::string& key, const std:
     EXPECT_FALSE(contains(survivors, listed.back()))
         << where << ": surviving write " << listed.back() << " is listed";
   }
-  const bool may_omit =
-      run.logs_are_compacted &&
-      (node.empty() ? !run.incomplete_journals.empty() : run.incomplete_journals.contains(node));
+  const bool may_omit = run.logs_are_compacted && !run.incomplete_journals.empty();
   std::size_t possibly_lost = 0;
   id_list required;
   for (const auto& write : record.operations) {
-    if (!node.empty() && write.node != node) continue;
     if (contains(survivors, write.id) || contains(listed, write.id)) continue;
     ++possibly_lost;
     const bool is_sibling = std::ranges::any_of(
@@ -261,15 +254,10 @@ inline void check_journal(const history& run, const std::string& key, const std:
 /// docs/reference/recovery.md:
 /// - No write that the final version of a record contains or was built on is listed.
 /// - An acknowledged write that remains as a losing sibling is always listed.
-/// - Every other acknowledged lost write is listed, unless the log was compacted and the node has
+/// - Every other acknowledged lost write is listed, unless the log was compacted and a node has
 ///   logged that its journal may be incomplete.
 inline void check_loss_journals(const history& run) {
-  for (const auto& [key, record] : run.records) {
-    std::set<std::string> nodes;
-    for (const auto& each : record.operations) nodes.insert(run.executes_locally ? each.node : "");
-    for (const auto& each : record.losses) nodes.insert(run.executes_locally ? each.node : "");
-    for (const auto& node : nodes) detail::check_journal(run, key, node);
-  }
+  for (const auto& [key, record] : run.records) detail::check_journal(run, key);
 }
 
 }  // namespace understudy::append_workload

@@ -7,7 +7,9 @@
 /// that is still waiting at the client's timeout is rejected without being executed. If the replica
 /// changes its Raft role, the new role takes over the waiting batches.
 ///
-/// Receives: SubmitBatch, ReadIndexReply. Sends: ReadIndex, ReplyBatch.
+/// A bounded read that has waited for an election timeout also goes to the leader.
+///
+/// Receives: SubmitBatch, ReadIndexReply. Sends: ReadIndex, ReplyBatch, SubmitBatch.
 
 #include "actors/replication/leader_follower/reads/staleness_bound.hpp"
 #include "actors/replication/leader_follower/requests/uncommitted_state.hpp"

@@ -596,7 +596,10 @@ class relay final : public node_actor {
         owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
         [this](auto request) { request.setRebuildIndex(node().entity_host->incarnation()); },
         [this, partition](const outbox_reply* reply) {
-          pacer_.end(partitions_[partition].scan, reply ? 0ms : relay_retry_delay);
+          // During a restore, all partitions reject their scans. At most 1,000 retries per second
+          // leave the node's time to the restore.
+          const auto retry_delay = std::max<duration>(relay_retry_delay, owner_.partitions * 1ms);
+          pacer_.end(partitions_[partition].scan, reply ? 0ms : retry_delay);
           if (reply) rebuild_index(partition);
         });
   }

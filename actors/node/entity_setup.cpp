@@ -54,7 +54,7 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         " can be handled more than once: use replication = \"leader-follower\", or declare `static "
         "constexpr bool tolerates_repeats = true;` in the class " +
         detail::class_name(entity.class_id) +
-        "; a class that uses neither needs a state struct that no other class has"};
+        "; if only another class with its state struct sends or sets timers, give each its own"};
 }
 
 /// Throws if `sender` sends to a class that is not among the `added` class ids. Checks nothing if

@@ -215,16 +215,18 @@ int main(int argc, char** argv, const app_factory& make_app) {
   command_parser parser{application.name, application.description, help_examples(application.name)};
   add_commands(parser, cli, application);
   return parser.execute(argc, argv, [&] {
-    validate_services(application);
-    validate_pages(application);
     program_state initial;
     initial.effect_mask = signal_queue::mask_of_other_threads();
     if (parser.is_selected("run")) program_state::current = &initial;
     const auto reset = kj::defer([] { program_state::current = nullptr; });
     try {
+      validate_services(application);
+      validate_pages(application);
       const auto code = dispatch(parser, cli, application, make_app);
       return code == start_again_code ? start_again(argv, initial) : code;
     } catch (const config_error& refusal) {  // A restart would not help.
+      return report_failure(application.name + ": " + refusal.what(), exit_usage);
+    } catch (const std::invalid_argument& refusal) {  // The program is invalid with these settings.
       return report_failure(application.name + ": " + refusal.what(), exit_usage);
     }
   });

@@ -170,7 +170,11 @@ class Table(StoredCluster):
             if state == "running":  # The node may compact the older copies of these values, because it trusts the file.
                 intact -= self.keys_in(before) - self.keys_in(path.read_bytes() if path.exists() else b"")
         if state == "running":
-            self.await_outcome(victim, kind, intact, is_final=False)
+            if (kind, damage) == ("lock", "delete"):  # A second process could now open the directory, so the node must exit.
+                wait_for("the node's exit", lambda: self.processes[victim].poll() is not None, LIMIT_S)
+                assert "was deleted or replaced while the node was running" in self.output(victim), "the exit names no cause"
+            else:
+                self.await_outcome(victim, kind, intact, is_final=False)
             self.kill(victim)
         self.start([node for node in self.nodes if node not in self.processes])
         return self.await_outcome(victim, kind, intact, is_final=True)

@@ -64,6 +64,11 @@ function(understudy_compile_options target)
   if(UNDERSTUDY_SANITIZE)
     target_compile_options(${target} PRIVATE -fsanitize=${UNDERSTUDY_SANITIZE}
                            -fno-omit-frame-pointer -fno-sanitize-recover=all)
+    # Clang 14 cannot compile a coroutine with UBSan's check of function types. Only programs and tests have coroutines.
+    get_target_property(type ${target} TYPE)
+    if(type STREQUAL EXECUTABLE AND UNDERSTUDY_SANITIZE MATCHES undefined)
+      target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
+    endif()
   endif()
 endfunction()
 

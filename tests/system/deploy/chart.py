@@ -232,7 +232,7 @@ def cluster(work, context):
 
 def check_chart(archives, work, context, load_image):
     """Requires create_certificate(). Without a `context`, starts a cluster. `load_image` is the command that loads an archive."""
-    workstation = work / "workstation"
+    workstation = work / "kubernetes-workstation"
     workstation.mkdir()
     (workstation / "deploy").symlink_to(SOURCE / "deploy")
     for file in (HERE / "load.py", work / "partners.crt", work / "partners.key"):

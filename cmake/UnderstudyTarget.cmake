@@ -40,6 +40,10 @@ function(understudy_warnings target)
                          $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized -Wno-subobject-linkage>
                          $<$<CXX_COMPILER_ID:Clang>:-Wno-sign-conversion -Wno-gnu-statement-expression
                          -Wno-bitwise-instead-of-logical -Wno-for-loop-analysis>)
+  # This warning suspects every reference that a function returns if one of its arguments is a temporary.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+    target_compile_options(${target} PRIVATE -Wno-dangling-reference)
+  endif()
   if(UNDERSTUDY_WERROR AND NOT UNDERSTUDY_SANITIZE)
     set_property(TARGET ${target} PROPERTY CXX_COMPILER_LAUNCHER
                  ${PROJECT_SOURCE_DIR}/cmake/fail-on-warnings.sh ${CMAKE_CXX_COMPILER_LAUNCHER})

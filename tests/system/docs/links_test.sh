@@ -32,6 +32,7 @@ awk '
   pass == 1 {if (/^#+ /) headings[FILENAME "#" name_of($0)] = 1; next}
   {
     rest = $0
+    gsub(/`[^`]*`/, "", rest)  # A C++ lambda looks like a link.
     while (match(rest, /\]\([^)]+\)/)) {
       link = substr(rest, RSTART + 2, RLENGTH - 3)
       rest = substr(rest, RSTART + RLENGTH)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plot.
 
-`make bench` runs this script. It takes about 20 minutes, and needs an otherwise idle machine. The section "failover" needs root.
+`make bench` runs this script. It takes about 25 minutes, and needs an otherwise idle machine. The section "failover" needs root.
 Each run starts a new cluster on loopback, and the systems of a table take turns, so that a change in the machine's speed affects
 all of them. A run with a failed request ends the script, because its rate would mean nothing.
 """

@@ -31,11 +31,11 @@ class Shop(Cluster):
         self.wait_until_ready()
         return self
 
-    def refusal_of(self, release, code=2, node="a"):
+    def refusal_of(self, release, node="a"):
         self.kill_all()
         self.start(node, env=os.environ | {"RELEASE": release})
         actual = self.processes[node].wait(PATIENCE_S)
-        assert actual == code, f"{release} exited with {actual}: {self.output(node)}"
+        assert actual == 2, f"{release} exited with {actual}: {self.output(node)}"
         return self.output(node).splitlines()[-1]
 
     def call(self, path, body=None, node="a"):
@@ -95,7 +95,7 @@ class Annotations(unittest.TestCase):
                 self.assertEqual(target.votes(), {"tea": 301})
 
     def test_a_nested_annotation_is_refused(self):
-        self.assertIn("Person: $Merge.fields would have no effect at Box.content", self.enterContext(Shop()).refusal_of("nested", code=1))
+        self.assertIn("Person: $Merge.fields would have no effect at Box.content", self.enterContext(Shop()).refusal_of("nested"))
 
 
 class Releases(unittest.TestCase):

@@ -26,7 +26,7 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
 TEST_PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang-format doxygen iputils-ping libcap2-bin nftables \
-  python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
+  nginx python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 CLANG_PACKAGES = $(TEST_PACKAGES) clang libclang-rt-dev lld
 
 FUZZ_SECONDS ?= 600
@@ -126,7 +126,7 @@ package:
 OPTIONS =
 check-deploy: package
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target orders
-	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 nginx-light openssl python3 systemd-container
+	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 nginx openssl python3 systemd-container
 	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages $(OPTIONS)
 
 # Needs the history of the repository, which a shallow clone lacks.

@@ -48,10 +48,10 @@ fi
 $sudo apt-get update -q >"$log" 2>&1
 # shellcheck disable=SC2086  # one word per package
 $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends $missing >"$log" 2>&1
-# The tests need only promtool, and start their own unbound, as the benchmarks do with etcd. A server that this script has
-# installed for them must not start at the next boot.
+# The tests need only promtool, and start their own nginx and unbound, as the benchmarks do with etcd. A server that this
+# script has installed for them must not start at the next boot.
 for package in $missing; do
-  case $package in prometheus | etcd-server | unbound)
+  case $package in prometheus | etcd-server | nginx | unbound)
     $sudo update-rc.d "${package%-server}" disable >"$log" 2>&1
     if command -v systemctl >/dev/null; then $sudo systemctl disable "${package%-server}" >"$log" 2>&1; fi ;;
   esac

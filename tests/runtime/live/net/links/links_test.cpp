@@ -93,6 +93,7 @@ TEST_F(Links, StayUpWhileThePeerIsBusy) {
   b.node()->ports.busy_heartbeat->set_incarnation(a.node()->id, a.node()->incarnation);
   auto listener = test::spawn_listener(other, b.node(), "listener", events);
   ASSERT_TRUE(a.log->wait_for("link_up peer=b"));
+  ASSERT_TRUE(b.log->wait_for("link_up peer=a"));
   post(listener, task{[busy_heartbeat = b.node()->ports.busy_heartbeat] {
          busy_heartbeat->on_loop_iteration();
          std::promise<void>{}.get_future().wait_for(std::chrono::milliseconds{2500});

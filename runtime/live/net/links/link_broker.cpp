@@ -1,5 +1,6 @@
 #include "runtime/live/net/links/link_broker.hpp"
 
+#include "runtime/caf/systems.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -54,11 +55,12 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
 link_broker::~link_broker() = default;
 
 caf::behavior link_broker::make_behavior() {
-  // The exit is delayed because CAF leaks a socket that is added and closed in one iteration of the
-  // event loop. For the same reason, the broker adds no connection during the delay.
+  // CAF leaks a socket that is added and closed in one iteration of the event loop. The broker
+  // therefore exits in a later iteration, and adds no connection until then.
   set_exit_handler([this](const caf::exit_msg& message) {
     is_exiting_ = true;
-    after(std::chrono::milliseconds{1}, [this, reason = message.reason] { quit(reason); });
+    post_after_poll(*node_->ports.loop, caf::actor_cast<caf::actor>(this),
+                    task{[this, reason = message.reason] { quit(reason); }});
   });
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
   node_->registry->add(links_key(), caf::actor_cast<caf::actor>(this));

@@ -1,11 +1,14 @@
 // Tests links between two nodes in this process, over loopback TCP. Node "a" dials because its name
 // is smaller.
+#include "runtime/live/net/links/link_broker.hpp"
 #include "runtime/live/net/links/link_network.hpp"
 #include "tests/runtime/live/live_cluster.hpp"
 
 #include <gtest/gtest.h>
 
+#include <fcntl.h>
 #include <future>
+#include <sys/socket.h>
 #include <thread>
 
 namespace understudy {
@@ -109,6 +112,31 @@ TEST_F(Links, StayUpWhileThePeerIsBusy) {
   EXPECT_TRUE(events->wait_for("received 3."));
   EXPECT_EQ(a.log->count("link_down"), 0u);
   test::stop_actors(other, {listener});
+}
+
+// CAF leaks a socket that is added and closed in one iteration of the event loop. Here, one long
+// iteration handles both the end of a dial and the exit.
+TEST_F(Links, CloseASocketThatConnectsJustBeforeTheNodeStops) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+  const auto dialed = std::make_shared<dial_outcome>();
+  dialed->socket = owned_socket{ends[0]};
+  const owned_socket end_of_b{ends[1]};
+  {
+    live_system other;  // ends its event loop before the check
+    std::promise<void> posted;
+    const auto a = test::start_node(other, cluster, "a");
+    ASSERT_TRUE(a.log->wait_for("peer_unreachable"));
+    const auto broker = a.node()->registry->find(links_key());
+    post(broker, task{[&] {
+           post(broker, dial_finished{node_id_of("b"), dialed});
+           caf::anon_send_exit(broker, caf::exit_reason::user_shutdown);
+           post(broker, task{[] { std::this_thread::sleep_for(std::chrono::milliseconds{100}); }});
+           posted.set_value();
+         }});
+    posted.get_future().wait();
+  }
+  EXPECT_EQ(::fcntl(ends[0], F_GETFD), -1);
 }
 
 TEST_F(Links, RejectAFrameAboveThePeersSizeLimit) {

@@ -164,10 +164,6 @@ TEST_F(TlsLinks, ComeUpDuringAFloodOfUnfinishedHandshakes) {
     flood.pop_front();
   }
   EXPECT_EQ(b.log->count("link_down"), 0u);
-  // Waits until b has accepted every connection. CAF leaks a connection that a stopping broker
-  // accepts and closes in one iteration of the event loop.
-  a = {};
-  EXPECT_FALSE(greet_b(cluster.nodes[0].tls).empty());
 }
 
 TEST_F(TlsLinks, ANodeReportsExpiryBadFilesAndRenewal) {

@@ -127,11 +127,12 @@ loop_system::loop_system(unsigned workers)
     : config_(loop_config(workers)), actors_(make_loop_actors(*config_)) {
   // A thread can change only its own nice value. Each of these actors occupies another worker.
   const auto all_running = std::make_shared<std::latch>(workers);
-  for (unsigned i = 0; i < workers; ++i)
-    actors_->spawn([all_running] {
-      [[maybe_unused]] const int niceness = ::nice(10);
-      all_running->arrive_and_wait();
-    });
+  const auto lower_priority = [all_running](int increment) {
+    [[maybe_unused]] const int niceness = ::nice(increment);
+    all_running->arrive_and_wait();
+  };
+  // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
+  for (unsigned i = 0; i < workers; ++i) actors_->spawn(lower_priority, 10);
 }
 
 loop_system::~loop_system() = default;

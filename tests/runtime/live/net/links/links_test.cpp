@@ -3,6 +3,7 @@
 #include "runtime/live/net/links/link_broker.hpp"
 #include "runtime/live/net/links/link_network.hpp"
 #include "tests/runtime/live/live_cluster.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <gtest/gtest.h>
 
@@ -131,7 +132,7 @@ TEST_F(Links, CloseASocketThatConnectsJustBeforeTheNodeStops) {
     post(broker, task{[&] {
            post(broker, dial_finished{node_id_of("b"), dialed});
            caf::anon_send_exit(broker, caf::exit_reason::user_shutdown);
-           post(broker, task{[] { std::this_thread::sleep_for(std::chrono::milliseconds{100}); }});
+           post(broker, task{[] { test::pause_thread(std::chrono::milliseconds{100}); }});
            posted.set_value();
          }});
     posted.get_future().wait();

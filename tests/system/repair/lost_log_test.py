@@ -124,8 +124,9 @@ class LostLog(unittest.TestCase):
             cluster.wait_until_settled()
             with cluster.paused("a"), cluster.paused("b"):
                 images = [cluster.take_image(node) for node in "ab"]
-            cluster.add_keys(20)
-            cluster.check_all_keys("c")
+            for _ in range(2):  # The log of c stores the commit index of the first batch only with the second batch.
+                cluster.add_keys(10)
+                cluster.check_all_keys("c")
             cluster.stop("c")  # A follower may apply committed entries before it has written them.
             cluster.kill_all()
             for each in images:

@@ -71,7 +71,8 @@ function(understudy_compile_options target)
     # Clang 14 cannot compile a coroutine with UBSan's check of function types. Only programs and tests have coroutines.
     get_target_property(type ${target} TYPE)
     if(type STREQUAL EXECUTABLE AND UNDERSTUDY_SANITIZE MATCHES undefined)
-      target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
+      target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function
+                             -fsanitize-ignorelist=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/ubsan-ignorelist.txt>)
     endif()
   endif()
 endfunction()

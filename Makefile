@@ -181,7 +181,7 @@ sanitize: sanitize-address sanitize-thread
 sanitize-address: deps configured
 	@cmake/install-packages.sh $(CLANG_PACKAGES)
 	@$(call configure_sanitized,asan) -DUNDERSTUDY_SANITIZE=address,undefined -DUNDERSTUDY_FUZZERS=ON
-	@cmake --build $(BUILD)-asan -j $(JOBS) --target test_programs system_test_programs fuzzers
+	@cmake --build $(BUILD)-asan -j $(JOBS) --target test_programs system_test_programs fuzzers cluster_hashes
 	@ctest --test-dir $(BUILD)-asan --output-on-failure -j $(JOBS) --timeout 3600 -LE 'net|tools'
 	@$(compile) --target cluster_hashes
 	@tests/system/determinism/compare_hashes.sh $(OUT)/tests/cluster_hashes $(BUILD)-asan/tests/cluster_hashes 20

@@ -313,9 +313,11 @@ def restart_in_turn(program):
                     return node
 
         row.start("abc")
-        row.wait_until("the first holder", holder)
+        first = row.wait_until("the first holder", holder)
         row.wait_until_healthy("a")
-        for node in "abccba":
+        # The first holder stops first. If its election was contested, a granter may have stored a newer epoch than the holder's,
+        # and would have to outwait that epoch after a restart.
+        for node in first + "abccba":
             row.wait_until_ready()
             stopped_at, process = time.monotonic(), row.processes.pop(node)
             process.terminate()

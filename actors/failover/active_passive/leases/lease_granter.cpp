@@ -20,10 +20,12 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       on_change_(std::move(on_change)) {}
 
 bool lease_granter::follow(const cluster_view& view) {
+  const bool needed_merge = needs_merge_;
   needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
                  view.find_assignment(group_->name, 0) != nullptr;
   auto next = rules::granters_of(view, group_->name);
-  if (next == granters_) return false;
+  // The first row of a new group may equal the default that the granter has assumed until now.
+  if (next == granters_ && needs_merge_ == needed_merge) return false;
   granters_ = std::move(next);
   return true;
 }

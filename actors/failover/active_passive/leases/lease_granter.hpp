@@ -34,7 +34,7 @@ class lease_granter {
   lease_granter(node_actor& host, group_ptr group, const lease_record& record,
                 std::function<void()> on_change);
 
-  /// Adopts the group's assignment in `view`. Returns true if the assignment has changed.
+  /// Adopts the group's assignment in `view`. Returns true if the assignment is new or has changed.
   bool follow(const cluster_view& view);
 
   void handle_request(message::LeaseRequest::Reader request, const understudy::sender& from);

@@ -95,6 +95,8 @@ class supervisor : public node_actor, public parent_actor {
   /// Kills a running child that no longer works, and starts the child again after the backoff of
   /// `policy`. Never escalates. Requires the strategy one_for_one.
   void replace_child(std::size_t index, const std::string& reason, const restart_policy& policy);
+  /// Stops all children, and then ends the supervisor with `reason`.
+  void stop_all(caf::error reason);
   /// Returns the child's actor, or null if the child is not running.
   const caf::actor& child_actor(std::size_t index) const { return children_[index].actor; }
 
@@ -124,7 +126,6 @@ class supervisor : public node_actor, public parent_actor {
   void restart_group(std::size_t first, duration delay);
   // Stopping children.
   void on_exit_request(const caf::exit_msg& exit);
-  void stop_all(caf::error reason);
   void stop_next();
   void drain(std::size_t index);
   void escalate(std::size_t index, const caf::error& reason);

@@ -26,6 +26,8 @@ constexpr duration directory_retry_delay = std::chrono::seconds{1};
 /// After so many failures, a deletion no longer waits for the loss journal. A log with a bad
 /// sector, or one that fills the disk, would otherwise stay forever.
 constexpr unsigned loss_journal_attempts_max = 30;
+/// After so many further I/O errors, a node that cannot start its replica gives up.
+constexpr unsigned directory_attempts_max = 10;
 constexpr duration hold_poll_interval = std::chrono::seconds{1};
 
 /// Describes the actor that represents a partition on this node.
@@ -51,7 +53,8 @@ struct managed_partition {
   /// Unset while a job works on the directory, and after a disk error.
   std::optional<directory_state> stored = {};
   bool is_job_pending = false;
-  unsigned failed_jobs = 0;                     ///< The number of jobs that have failed in a row.
+  bool is_deleting = false;  ///< True if the latest job, with its retries, deletes the files.
+  unsigned failed_jobs = 0;  ///< The number of jobs that have failed in a row.
   std::optional<partition_actor> started = {};  ///< The actor that was started last.
   std::weak_ptr<const void> holder = {};        ///< See hold_replica.
 
@@ -294,7 +297,7 @@ class partition_manager final : public supervisor {
     if (partition.directory.empty() || partition.runs_replica() || partition.is_job_pending) return;
     const auto target = target_of(partition);
     if (partition.stored && is_up_to_date(*partition.stored, target)) return;
-    const bool deletes = partition.stored && needs_deletion(*partition.stored, target);
+    if (partition.stored) partition.is_deleting = needs_deletion(*partition.stored, target);
     partition.stored.reset();
     partition.is_job_pending = true;
     const auto journal_losses =
@@ -311,24 +314,36 @@ class partition_manager final : public supervisor {
     // Pass through the log lane first, where a killed replica may still be opening its files.
     run_job(
         lane::log, [] { return understudy::done{}; },
-        [this, index, job, deletes](understudy::done) {
-          run_job(lane::bulk, job, [this, index, deletes](const result<directory_state>& state) {
-            on_directory_updated(index, state, deletes);
+        [this, index, job](understudy::done) {
+          run_job(lane::bulk, job, [this, index](const result<directory_state>& state) {
+            on_directory_updated(index, state);
           });
         });
   }
 
-  void on_directory_updated(std::size_t index, const result<directory_state>& state,
-                            bool has_deleted) {
+  /// Returns true if the node must end, so that the other nodes rebuild its replicas. A dead disk
+  /// usually crashes the replicas until their supervisor gives up. But XFS then fails even the
+  /// listing of a directory, so no replica starts, and none crashes.
+  bool has_dead_disk(const managed_partition& partition, const failure& error) const {
+    if (error.code != errc::io_failed) return false;
+    if (wanted_actor(partition).type != kind::awaits_directory) return false;
+    const auto journal_attempts = partition.is_deleting ? loss_journal_attempts_max : 0;
+    return partition.failed_jobs >= journal_attempts + directory_attempts_max;
+  }
+
+  void on_directory_updated(std::size_t index, const result<directory_state>& state) {
     auto& partition = partitions_[index];
     if (!state)
       node().ports.log->write(severity::warning, "replica_directory_not_updated",
                               {{"directory", partition.directory}, {"reason", state.error().text}});
-    else if (has_deleted)
+    else if (partition.is_deleting)
       node().ports.log->write(severity::info, "replica_deleted",
                               {{"directory", partition.directory}});
     if (state) partition.stored = *state;
     partition.failed_jobs = state ? 0 : partition.failed_jobs + 1;
+    if (!state && has_dead_disk(partition, state.error()))
+      return stop_all(permanent_failure("the disk of " + node().name +
+                                        " keeps failing: " + state.error().text));
     after(state ? duration{0} : directory_retry_delay, [this, index] {
       partitions_[index].is_job_pending = false;
       (void)reconcile(index);

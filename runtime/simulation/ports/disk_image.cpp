@@ -24,6 +24,7 @@ void disk_image::unhang() {
 }
 
 void disk_image::heal() {
+  is_shut_down_ = false;
   capacity_ = 0;
   fail_writes_ = fail_syncs_ = fail_reads_ = flip_bits_ = 0;
   slowdown_ = 1;

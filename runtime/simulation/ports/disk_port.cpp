@@ -14,8 +14,8 @@ failure outside_error(const std::string& path) {
   return {errc::io_failed, path + ": leaves the data directory"};
 }
 
-failure power_lost_error() {
-  return {errc::io_failed, "the simulated node is down"};
+failure dead_disk_error() {
+  return {errc::io_failed, "the simulated node or its file system is down"};
 }
 
 /// Strips leading "./" and trailing '/' from `path`. The empty string denotes the data directory.
@@ -40,19 +40,19 @@ class file_port final : public understudy::file {
 
   result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> buffer) override {
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->read(*content_, offset, buffer);
   }
   status write_at(std::uint64_t offset, std::span<const std::byte> bytes) override {
     if (!writable_) return failure{errc::io_failed, "the file was opened for reading"};
     if (bytes.empty()) return done{};
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->write(*content_, offset, bytes);
   }
   status sync() override {
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     // The executor lets the time pass. This is the mean length of its jobs on lane::log.
     constexpr double sync_ns = 200'000;
     ++access_->syncs;
@@ -61,13 +61,13 @@ class file_port final : public understudy::file {
     return disk->sync(*content_);
   }
   result<std::uint64_t> size() override {
-    if (access_->begin_operation() == nullptr) return power_lost_error();
+    if (access_->begin_operation() == nullptr) return dead_disk_error();
     return content_->current.size();
   }
   status truncate(std::uint64_t size) override {
     if (!writable_) return failure{errc::io_failed, "the file was opened for reading"};
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->truncate(*content_, size);
   }
   status reserve(std::uint64_t size) override {
@@ -92,7 +92,7 @@ class disk_port final : public understudy::disk {
   result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) override {
     if (!is_inside_data_directory(path)) return outside_error(path);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     const auto name = normalize_path(path);
     auto content = disk->find(name);
     if (!content) {
@@ -109,7 +109,7 @@ class disk_port final : public understudy::disk {
   result<std::vector<std::string>> list(const std::string& directory) override {
     if (!is_inside_data_directory(directory)) return outside_error(directory);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     const auto name = normalize_path(directory);
     if (disk->find(name)) return failure{errc::io_failed, directory + ": is not a directory"};
     return disk->list(name);
@@ -117,26 +117,26 @@ class disk_port final : public understudy::disk {
   status make_directory(const std::string& directory) override {
     if (!is_inside_data_directory(directory)) return outside_error(directory);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->make_directory(normalize_path(directory));
   }
   status rename(const std::string& from, const std::string& to) override {
     if (!is_inside_data_directory(from) || !is_inside_data_directory(to))
       return outside_error(from);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->rename(normalize_path(from), normalize_path(to));
   }
   status remove(const std::string& path) override {
     if (!is_inside_data_directory(path)) return outside_error(path);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     return disk->remove(normalize_path(path));
   }
   status sync_directory(const std::string& directory) override {
     if (!is_inside_data_directory(directory)) return outside_error(directory);
     auto* disk = access_->begin_operation();
-    if (disk == nullptr) return power_lost_error();
+    if (disk == nullptr) return dead_disk_error();
     const auto name = normalize_path(directory);
     if (!disk->is_directory(name))
       return failure{errc::not_found, directory + ": no such directory"};
@@ -158,6 +158,10 @@ class disk_port final : public understudy::disk {
 
 disk_image* disk_access::begin_operation() {
   if (image_ == nullptr || operations_left_ == 0) return nullptr;
+  if (image_->is_shut_down_) {
+    ++image_->stats_.errors;
+    return nullptr;
+  }
   if (operations_left_ != UINT64_MAX) --operations_left_;
   return image_;
 }

@@ -62,6 +62,8 @@ class disk_image {
   void fail_syncs(double probability = 1) { fail_syncs_ = probability; }
   /// Makes each read fail with the given probability, from 0 to 1.
   void fail_reads(double probability = 1) { fail_reads_ = probability; }
+  /// Makes every operation fail, even the listing of a directory, as XFS does after an I/O error.
+  void shut_down() { is_shut_down_ = true; }
   /// Makes each read return one flipped bit with the given probability. The stored data is
   /// unchanged.
   void flip_bits_on_read(double probability = 1) { flip_bits_ = probability; }
@@ -168,6 +170,7 @@ class disk_image {
   double flip_bits_ = 0;
   double slowdown_ = 1;
   bool hanging_ = false;
+  bool is_shut_down_ = false;
   std::uint64_t boot_id_ = 1;
   disk_stats stats_;
   std::function<void()> on_unhang_;

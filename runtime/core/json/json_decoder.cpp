@@ -12,6 +12,7 @@
 #include <exception>
 #include <limits>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace understudy {
@@ -229,18 +230,19 @@ class json_decoder {
 
   /// Rejects a number from 2^53 on, because the client may already have rounded the number.
   std::optional<std::int64_t> read_integer(std::size_t position, integer_range range) const {
-    if (document_[position].type != kind::number) return std::nullopt;
-    const auto number = document_[position].number;
-    if (std::trunc(number) != number || std::abs(number) > double{json_format::number_max} ||
-        number < static_cast<double>(range.min) || number > static_cast<double>(range.max))
-      return std::nullopt;
-    return static_cast<std::int64_t>(number);
+    constexpr std::int64_t exact_max = json_format::number_max;
+    const auto number = document_.integer(position);
+    if (!number || *number < -exact_max || *number > exact_max) return std::nullopt;
+    if (*number < range.min || std::cmp_greater(*number, range.max)) return std::nullopt;
+    return number;
   }
 
   scalar read_float(std::size_t position, capnp::Type type) const {
     constexpr double float32_overflow =
         0x1.ffffffp127;  // The least number that rounds to infinity.
     std::optional<double> number;
+    if (document_[position].type == kind::integer)
+      number = static_cast<double>(document_[position].integer);
     if (document_[position].type == kind::number) number = document_[position].number;
     if (document_[position].type == kind::null && unknown_ == unknown_fields::skip)
       number = std::numeric_limits<double>::quiet_NaN();  // See to_json_document().

@@ -5,7 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include <cmath>
+#include <algorithm>
+#include <charconv>
 #include <vector>
 
 namespace understudy {
@@ -13,6 +14,32 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t excerpt_bytes_max = 60;
+
+/// Returns the value of the valid JSON number `text`, unless it has a fraction or is too large.
+std::optional<std::int64_t> exact_integer_of(std::string_view text) {
+  const auto mantissa = text.substr(0, text.find_first_of("eE"));
+  if (mantissa.find_first_of("123456789") == mantissa.npos) return 0;
+
+  int exponent = 0;
+  if (mantissa.size() < text.size()) {
+    text.remove_prefix(text.find_first_not_of("eE+", mantissa.size()));
+    if (std::from_chars(text.begin(), text.end(), exponent).ec != std::errc{}) return std::nullopt;
+  }
+
+  // Move the decimal point, which the parser spells as the locale does, behind the last digit that
+  // is not 0. For example, 1.20e3 becomes 12 with two further zeros.
+  std::string digits{mantissa};
+  const auto point = std::min(digits.find_first_not_of("-0123456789"), digits.size());
+  digits.erase(point, 1);
+  digits.erase(digits.find_last_not_of('0') + 1);
+  const auto zeros = static_cast<std::int64_t>(point) - std::ssize(digits) + exponent;
+  if (zeros < 0 || zeros > std::numeric_limits<std::int64_t>::digits10) return std::nullopt;
+  digits.append(static_cast<std::size_t>(zeros), '0');
+
+  std::int64_t number = 0;
+  const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return parsed.ec == std::errc{} ? std::optional{number} : std::nullopt;
+}
 
 }  // namespace
 
@@ -26,10 +53,17 @@ class json_document::builder {
   bool boolean(bool truth) { return add({kind::boolean, 0, {.boolean = truth}}); }
   /// The parser calls this handler only for a number with a minus sign, so 0 stands for "-0".
   bool number_integer(std::int64_t number) {
-    return add_number(number == 0 ? -0.0 : static_cast<double>(number));
+    return number == 0 ? number_float(-0.0, "-0") : add({kind::integer, 0, {.integer = number}});
   }
-  bool number_unsigned(std::uint64_t number) { return add_number(static_cast<double>(number)); }
-  bool number_float(double number, const std::string&) { return add_number(number); }
+  bool number_unsigned(std::uint64_t number) {
+    if (number > INT64_MAX)
+      return number_float(static_cast<double>(number), std::to_string(number));
+    return add({kind::integer, 0, {.integer = static_cast<std::int64_t>(number)}});
+  }
+  /// Keeps the text, because `number` may be rounded.
+  bool number_float(double number, const std::string& text) {
+    return add({kind::number, static_cast<std::uint32_t>(store(text).offset), {.number = number}});
+  }
   bool string(const std::string& text) { return add(store(text)); }
   bool binary(const nlohmann::json::binary_t&) { return false; }
   bool key(const std::string& name) {
@@ -59,7 +93,6 @@ class json_document::builder {
     document_.values_.push_back(next);
     return true;
   }
-  bool add_number(double number) { return add({kind::number, 0, {.number = number}}); }
   value store(const std::string& text) {
     const auto offset = document_.strings_.size();
     document_.strings_.append(text.c_str(), text.size() + 1);
@@ -108,6 +141,13 @@ std::string_view json_document::string(std::size_t position) const {
   return {strings_.data() + values_[position].offset, values_[position].size};
 }
 
+std::optional<std::int64_t> json_document::integer(std::size_t position) const {
+  const auto& found = values_[position];
+  if (found.type == kind::integer) return found.integer;
+  if (found.type == kind::number) return exact_integer_of(strings_.c_str() + found.size);
+  return std::nullopt;
+}
+
 std::string json_document::excerpt(std::size_t position) const {
   std::string text;
   append_excerpt(position, text);
@@ -122,11 +162,8 @@ void json_document::append_excerpt(std::size_t position, std::string& out) const
   switch (found.type) {
     case kind::null: out += "null"; return;
     case kind::boolean: out += found.boolean ? "true" : "false"; return;
-    case kind::number:
-      // The parser has rounded such a number.
-      if (std::abs(found.number) >= 0x1p53 && std::abs(found.number) < 0x1p64) out += "about ";
-      out += fmt::format("{}", found.number);
-      return;
+    case kind::integer: out += std::to_string(found.integer); return;
+    case kind::number: out += strings_.c_str() + found.size; return;
     case kind::string: out += to_json(string(position).substr(0, 2 * excerpt_bytes_max)); return;
     case kind::array:
     case kind::object: break;

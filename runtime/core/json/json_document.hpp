@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,16 +17,19 @@ namespace understudy {
 
 class json_document {
  public:
-  enum class kind : unsigned char { null, boolean, number, string, array, object };
+  /// An `integer` is written with digits alone, and fits into 64 bits with a sign.
+  enum class kind : unsigned char { null, boolean, integer, number, string, array, object };
 
   /// An array is followed by its elements, and an object by alternating names and values. The root
   /// has the position 0.
   struct value {
     kind type = kind::null;
-    /// The number of bytes of a string, elements of an array, or members of an object.
+    /// The number of bytes of a string, elements of an array, or members of an object. For a
+    /// `number`: the start of its text in `strings_`.
     std::uint32_t size = 0;
     union {
       bool boolean;
+      std::int64_t integer;
       double number;
       std::size_t offset;  ///< The start of a string in `strings_`.
       std::size_t end;     ///< The position after the contents of an array or an object.
@@ -41,6 +45,8 @@ class json_document {
   std::size_t after(std::size_t position) const;
   /// Returns the string at `position`. A zero byte follows the string.
   std::string_view string(std::size_t position) const;
+  /// Returns the value at `position` if it is exactly an integer of 64 bits, such as 12 or 1.2e1.
+  std::optional<std::int64_t> integer(std::size_t position) const;
   /// Returns the start of the value at `position` as JSON, for an error message.
   std::string excerpt(std::size_t position) const;
 

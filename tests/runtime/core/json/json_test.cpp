@@ -75,7 +75,7 @@ TEST(Json, ReadsIntegersFromNumbersAndStrings) {
 TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
   const std::string wanted = "signed: must be an integer (beyond 2^53 in double quotes), is ";
   EXPECT_EQ(parsed{R"({"signed":1.5})"}.error(), wanted + "1.5");
-  EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e+300");
+  EXPECT_EQ(parsed{R"({"signed":1e300})"}.error(), wanted + "1e300");
   EXPECT_FALSE(parsed{R"({"signed":9007199254740993})"}.outcome) << "would be rounded to 2^53";
   EXPECT_TRUE(parsed{R"({"signed":9007199254740991})"}.outcome);
   EXPECT_EQ(parsed{R"({"signed":"12x"})"}.error(), wanted + "\"12x\"");
@@ -83,7 +83,22 @@ TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
             "unsigned: must be an integer of at least 0 (beyond 2^53 in double quotes), is -1");
   EXPECT_FALSE(parsed{R"({"unsigned":"-1"})"}.outcome);
   EXPECT_EQ(parsed{R"({"small":5e9})"}.error(),
-            "small: must be an integer from -2147483648 to 2147483647, is 5000000000");
+            "small: must be an integer from -2147483648 to 2147483647, is 5e9");
+}
+
+TEST(Json, NeverRoundsANumberToAnInteger) {
+  for (const std::string text : {"4503599627370496.5", "0.99999999999999999999", "1e-400",
+                                 "-1.00000000000000000001", "15e-1", "1e-99999999999"}) {
+    EXPECT_TRUE(parsed{"{\"signed\":" + text + "}"}.error().ends_with(", is " + text)) << text;
+    EXPECT_FALSE(parsed{"{\"data\":[" + text + "]}"}.outcome) << text;
+  }
+  const std::pair<std::string, std::int64_t> exact[] = {
+      {"1.0", 1}, {"-1.20e3", -1200}, {"1200E-2", 12}, {"0.05e+2", 5}, {"-0", 0}, {"0e999", 0}};
+  for (const auto& [text, number] : exact) {
+    parsed p{"{\"signed\":" + text + "}"};
+    ASSERT_TRUE(p.outcome) << p.error();
+    EXPECT_EQ(p.value().getSigned(), number);
+  }
 }
 
 TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
@@ -101,7 +116,7 @@ TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
        "null"},
       {R"({"data":[256]})", "data: must be a string or an array of bytes (0 to 255), is [256]"},
       {R"({"text":[65]})", "text: must be a string, is [65]"},
-      {R"({"single":1e39})", "single: must be a number from -3.4e38 to 3.4e38, is 1e+39"},
+      {R"({"single":1e39})", "single: must be a number from -3.4e38 to 3.4e38, is 1e39"},
       {R"({"color":"darkBlue"})",
        "color: must be one of the strings red, dark blue, is \"darkBlue\""},
       {R"({"hex":"0g"})", "hex: must be a string of hexadecimal digits, is \"0g\""},

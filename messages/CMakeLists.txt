@@ -4,7 +4,7 @@ add_library(understudy::capnp ALIAS us_capnp)
 target_link_libraries(us_capnp INTERFACE CapnProto::capnp)
 target_compile_features(us_capnp INTERFACE cxx_std_20)
 
-understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp leader_follower.capnp
+understudy_schemas(TARGET us_schemas FILES frame.capnp crash.capnp link.capnp request.capnp leader_follower.capnp
                    active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp
                    http.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
                    empty.capnp entity.capnp inspection.capnp cluster.capnp schema_catalog.capnp)

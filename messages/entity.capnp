@@ -308,6 +308,7 @@ struct ActorRequest {
   receiverStart @6 :UInt64;  # The ActorLocation.start of the receiving proxy.
   timeoutMillis @7 :UInt32;  # How long the caller still waits. A repetition may shorten the time.
   user @8 :UInt32;           # See Request.user.
+  sender @11 :UInt32;        # See Request.sender.
   actor @2 :Text;
   type @3 :UInt64;
   body @4 :AnyPointer;
@@ -347,8 +348,6 @@ struct RunningEffects {
   names @1 :List(Data);      # The names of the effects' records.
 }
 
-struct CrashReport {
-  work @0 :List(UInt64);     # The ids of the work that crashed the sender, once per crash.
-}
-
-struct ResumeTasks {}        # Asks a node to forget the crashes that periodic tasks have caused.
+# Retired in favor of crash.capnp. These two only reserve their ids.
+struct CrashReport { work @0 :List(UInt64); }
+struct ResumeTasks {}

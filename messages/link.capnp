@@ -2,6 +2,7 @@
 # Messages of the link layer between nodes: connection handshake, cluster id discovery and failure
 # detection.
 
+using Crashes = import "crash.capnp";
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
@@ -96,6 +97,10 @@ struct BusyHeartbeat {
   incarnation @0 :UInt64;
   busyMillis @1 :UInt32;
   # How long the sender's event loop has been running the current task. 0 if no task is running.
+  work @2 :Crashes.Work;     # Set if a single handler keeps the event loop busy.
+  workMillis @3 :UInt32;     # For how long that handler has run.
+  crash @4 :Crashes.Crash;   # Set if the sender's process is about to end in a handler.
+  confirmedCrash @5 :UInt64; # The Crash.incarnation that the receiver has last announced, or 0.
 }
 
 struct Leave {

@@ -123,6 +123,9 @@ struct Request {
   # Leader-follower only. This many of the next sequence numbers must not run before this request.
   isOvertaken @17 :Bool;     # True in a retry if one of the followers already has an outcome.
   acceptsTail @18 :Bool;     # True if the client can read a Reply.bodyTail.
+  sender @19 :UInt32;
+  # A hash of the client's user or else of its address, or 0 for the program's own actors. If the
+  # handler crashes the node, the crash counts against this sender.
 }
 
 struct CancelRequests {
@@ -164,6 +167,7 @@ enum Reason {
   # same idempotency key. This attempt was not executed, and a further one cannot help.
   outOfOrder @21;            # An earlier call of the same actor has failed, or a later one has run.
   unprocessable @22;         # The request exceeds a limit or has no handler. A retry does not help.
+  parked @23;                # A similar request has crashed a node within the last minute.
 }
 
 struct ReplyBatch {

@@ -7,7 +7,7 @@ understudy_schemas(TARGET test_schemas FILES
   actors/failover/active_active/router/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
   apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp
   runtime/service/crdt/merges.capnp runtime/service/crdt/vectors/timeline.capnp runtime/service/ledger.capnp
-  support/record_counter.capnp support/record_tags.capnp swarm/work.capnp)
+  support/fragile.capnp support/record_counter.capnp support/record_tags.capnp swarm/work.capnp)
 set_target_properties(test_schemas PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 add_subdirectory(support)
 

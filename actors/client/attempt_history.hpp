@@ -17,7 +17,8 @@
 /// redirect of a retry is not enough, because the first attempt may still be on its way.
 ///
 /// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
-/// The client then does not send the batch to a third node.
+/// The client then does not send the batch to a third node. This limit matters if the crash ledger
+/// has not learned of the first crash.
 
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"

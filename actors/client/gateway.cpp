@@ -31,6 +31,7 @@ class gateway final : public node_actor {
       : node_actor(config, std::move(node)),
         options_(std::move(settings)),
         partitions_(std::move(partitions)) {
+    options_.keeps_pipelines = false;
     set_stop_handler([this] {
       after(gateway_drain_timeout, [this] { quit(); });
       quit_if_drained();

@@ -11,6 +11,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/node_actor.hpp"
 
 #include <deque>
 

@@ -2,6 +2,8 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
@@ -186,16 +188,13 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
       reject(sequence_at(i), message::Reason::MALFORMED, std::move(placement.error));
       continue;
     }
-    ++pending_count_;
     const bool is_broadcast = placement.merge_replies != nullptr;
-    if (is_broadcast) {
-      auto& entry = scatters_[sequence_at(i)];
-      entry.merge = std::move(placement.merge_replies);
-      entry.replies.resize(partitions_);
-      entry.outstanding = partitions_;
-    }
+    if (is_broadcast && !start_scatter(sequence_at(i), std::move(placement.merge_replies),
+                                       std::bind_front(fill, i), request_options))
+      continue;
+    ++pending_count_;
     const auto begin = is_broadcast ? 0 : placement.partition;
-    const auto end = is_broadcast ? partitions_ : placement.partition + 1;
+    const auto end = is_broadcast && options_.keeps_pipelines ? partitions_ : begin + 1;
     for (auto partition = begin; partition < end; ++partition) batches[partition].push_back(i);
     copies += end - begin;
   }
@@ -262,7 +261,9 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition,
     return report_outcome(sequence, result, partition);
   }
   collect_reply(entry->second, partition, result);
-  if (entry->second.outstanding > 0) return;
+  if (entry->second.held && result.kind == outcome_kind::done)
+    return submit_to_other_partitions(sequence, entry->second);
+  if (!entry->second.held && entry->second.outstanding > 0) return;
   auto scatter = std::move(entry->second);
   scatters_.erase(entry);
   --pending_count_;
@@ -279,6 +280,55 @@ void partitioned_client::report_outcome(request_sequence sequence, const outcome
   tagged.session_token = seen;
   if (indexed) tagged.index = {result.index.value * partitions_max + partition};
   deliver(sequence, tagged);
+}
+
+/// Rejects the request and returns false if it is parked.
+///
+/// A request for all partitions runs on the first one alone, as a canary. If its handler crashed on
+/// all partitions at once, it would end every leader before any of them could warn the others.
+bool partitioned_client::start_scatter(request_sequence sequence,
+                                       request_route::merge_function merge,
+                                       const std::function<void(message::Request::Builder)>& fill,
+                                       const submit_options& request_options) {
+  auto copy = std::make_unique<capnp::MallocMessageBuilder>();
+  auto request = copy->initRoot<message::Request>();
+  fill(request);
+  const auto merging =
+      running_work::of_request(intern_handler_label("merge of replies of " + options_.service), {},
+                               sender_id{request.getSender()}, request.getBody());
+  if (auto parked = check_parked(*node_, merging)) {
+    reject(sequence, parked->reason, std::move(parked->text));
+    return false;
+  }
+  auto& scatter = scatters_[sequence];
+  scatter.merge = std::move(merge);
+  scatter.merging = merging;
+  scatter.replies.resize(partitions_);
+  scatter.outstanding = partitions_;
+  scatter.options = request_options;
+  if (!options_.keeps_pipelines) scatter.held = std::move(copy);
+  return true;
+}
+
+void partitioned_client::submit_to_other_partitions(request_sequence sequence,
+                                                    scatter_request& scatter) {
+  // The last outcome may come within this loop, and destroys `scatter`.
+  const auto held = std::move(scatter.held);
+  const auto request_options = scatter.options;
+  const auto request = held->getRoot<message::Request>().asReader();
+  const auto fill = [&](std::size_t, message::Request::Builder out) {
+    out.setType(request.getType());
+    out.getBody().set(request.getBody());
+    out.setIdempotencyKey(request.getIdempotencyKey());
+    out.setUser(request.getUser());
+    out.setSender(request.getSender());
+    out.setFlow(request.getFlow());
+    out.setCaller(request.getCaller());
+    if (request.hasTrace()) out.setTrace(request.getTrace());
+  };
+  for (std::uint32_t partition = 1; partition < partitions_; ++partition)
+    submit_to_partition(partition, {0}, sequence, fill, 64 + request.totalSize().wordCount,
+                        request_options);
 }
 
 void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition,
@@ -301,6 +351,7 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
 void partitioned_client::finish_scatter(request_sequence sequence, scatter_request scatter) {
   std::string merged;
   if (!scatter.worst_outcome) try {
+      const handler_scope blamed{node_->ports, scatter.merging};
       merged = scatter.merge({scatter.replies.begin(), scatter.replies.end()});
     } catch (const kj::Exception& e) {
       scatter.worst_outcome = outcome_kind::unknown;

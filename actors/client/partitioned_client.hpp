@@ -19,6 +19,7 @@
 /// The client counts each request once in the node's request metrics.
 
 #include "actors/client/service_client.hpp"  // IWYU pragma: export
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/node/telemetry/request_result.hpp"
 
 #include <unordered_map>
@@ -49,6 +50,7 @@ struct request_flow {
   std::uint32_t end_user = 0;   ///< The result of end_user_of().
   std::uint16_t followers = 0;  ///< The number of later requests that must not overtake this one.
   bool caches_reply = false;    ///< If true, a read is logged, so that its retry does not run.
+  sender_id sender = sender_id::program;  ///< Against whom a crash of the handler counts.
 
   /// Returns the value of `user` for the user `name`. Never 0.
   static std::uint32_t user_of(std::string_view name) {
@@ -70,6 +72,7 @@ struct request_flow {
     request.setEndUser(end_user);
     request.setFollowers(followers);
     request.setCacheReply(caches_reply);
+    request.setSender(static_cast<std::uint32_t>(sender));
   }
 };
 
@@ -147,6 +150,10 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
     std::string code;
     /// The highest staleness of any reply, or nullopt if any staleness is unknown.
     std::optional<duration> age = duration{0};
+    /// A copy of the message::Request, while only the first partition has it.
+    std::unique_ptr<capnp::MallocMessageBuilder> held;
+    submit_options options;
+    running_work merging;  ///< What a crash in `merge` counts against.
   };
   partitioned_client(node_ptr node, caf::actor host, actor_key key,
                      service_client::options settings, std::uint32_t partitions,
@@ -165,6 +172,10 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   void on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence,
                             const outcome& result);
   void report_outcome(request_sequence sequence, const outcome& result, std::uint32_t partition);
+  bool start_scatter(request_sequence sequence, request_route::merge_function merge,
+                     const std::function<void(message::Request::Builder)>& fill,
+                     const submit_options& request_options);
+  void submit_to_other_partitions(request_sequence sequence, scatter_request& scatter);
   void collect_reply(scatter_request& scatter, std::uint32_t partition, const outcome& result);
   void finish_scatter(request_sequence sequence, scatter_request scatter);
   void dispatch(const frame& f, const sender& from);

@@ -350,6 +350,9 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
                    rejection_is_conclusive(*batch) ||
                    batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0)) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
+        } else if (reply.getReason() == message::Reason::PARKED) {
+          // The crashed node will never settle its attempt, and a timeout would hide the cause.
+          complete(*batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
         }
         break;
       case message::Outcome::UNKNOWN:

@@ -75,6 +75,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
     partition_id partition = {};
     /// If set, the client rejects the options that this pattern cannot keep.
     std::optional<replication_pattern> replication = {};
+    /// If false, later requests may overtake a request for all partitions. See partitioned_client.
+    bool keeps_pipelines = true;
   };
   /// Receives the sequence number and the outcome of a request. Runs once per request, in any
   /// order, in the context of the actor that owns the client. The callback may call `submit`.

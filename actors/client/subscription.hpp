@@ -5,6 +5,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/calls/running_work.hpp"
 
 #include <capnp/message.h>
 #include <capnp/schema.h>
@@ -52,6 +53,7 @@ class subscription : public std::enable_shared_from_this<subscription> {
 
   /// Belongs to the hub, which sets it after a refused offer, and calls it on `resume_watch`.
   std::function<void()> on_resume;
+  sender_id sender = sender_id::program;  ///< Against whom a crash of the watched query counts.
 };
 
 struct start_watch {

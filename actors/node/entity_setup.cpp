@@ -184,7 +184,7 @@ void validate_entities(const app& application, const cluster_config& config) {
 }
 
 app attach_entities(const app& application, const cluster_config& config, node_context& node,
-                    std::shared_ptr<tracer> spans, bool records_crashes) {
+                    std::shared_ptr<tracer> spans) {
   entities::entity_host::settings settings{
       .services = {},
       .actors = plain_actors_of(application),
@@ -192,8 +192,6 @@ app attach_entities(const app& application, const cluster_config& config, node_c
       .incarnation = node.incarnation,
       .frame_bytes = config.link.max_frame,
       .request_bytes = request_bytes_max(node, config.link.max_frame),
-      .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk,
-                                                records_crashes),
       .tracer = std::move(spans),
       .node = &node};
   for (const auto& each : application.services) {

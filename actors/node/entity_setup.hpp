@@ -20,6 +20,6 @@ void validate_entities(const app& application, const cluster_config& config);
 /// Creates `node.entity_host`, and returns the node's copy of `application`. The copy's services
 /// have the built-in requests, and its commit hook also feeds the work indexes and the watch hub.
 app attach_entities(const app& application, const cluster_config& config, node_context& node,
-                    std::shared_ptr<tracer> spans, bool records_crashes);
+                    std::shared_ptr<tracer> spans);
 
 }  // namespace understudy

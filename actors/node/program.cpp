@@ -5,7 +5,6 @@
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/admin/status/span_exporter.hpp"
 #include "actors/application/calls/actor_proxy.hpp"
-#include "actors/application/entity/crash_reporter.hpp"
 #include "actors/application/entity/relay.hpp"
 #include "actors/application/entity/watch_hub.hpp"
 #include "actors/application/plain/connection_host.hpp"
@@ -20,6 +19,7 @@
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/failover/active_active/router/router_actor.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
+#include "actors/heartbeat/crash_reporter.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 #include "actors/node/cluster_id_actor.hpp"
 #include "actors/node/data_directory_monitor.hpp"
@@ -223,15 +223,12 @@ duration drain_timeout_of(const node_plan& plan) {
   return longest;
 }
 
-/// Returns the actors that the program's entities and periodic tasks need. These
+/// Returns the actors that the program's entities and plain actors need. These
 /// actors start before the heartbeat monitor, so they are running once a peer sees this node alive.
 std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& plan) {
   const auto& services = node->entity_host->services();
   const bool has_entities = std::ranges::any_of(services, &entities::hosted_service::has_entities);
   std::vector<child_spec> children;
-  if (has_entities || !node->entity_host->tasks().empty())
-    children.push_back(
-        {.name = "crash reporter", .start = start_with(entities::spawn_crash_reporter, node)});
   if (!plan->application.actors.empty())
     children.push_back(
         {.name = "job runner",
@@ -289,6 +286,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "heartbeat monitor",
        .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
        .drain_timeout = seconds{1}},
+      {.name = "crash reporter", .start = start_with(spawn_crash_reporter, node)},
       {.name = "partitions",
        .start = start_with(spawn_partition_manager, node, replicas_of_plan(*node, *plan)),
        .drain_timeout = seconds{8}},
@@ -465,7 +463,7 @@ std::vector<service> reported_services(const app& application, const cluster_con
 
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager,
-                          const limits_adjuster& adjust_limits, bool records_crashes) {
+                          const limits_adjuster& adjust_limits) {
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_unique_names(callable_services(application));
@@ -492,7 +490,7 @@ node_program make_program(const app& application, const cluster_config& config,
                          adjust_limits,
                          std::make_shared<const program_schemas>(
                              describe_stored_types(application.services, application.version))};
-  return [shared, records_crashes](caf::actor_system& system, const starting_node_ptr& node) {
+  return [shared](caf::actor_system& system, const starting_node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
     auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
     if (!versions && versions.error().code == errc::invalid_config)
@@ -500,12 +498,12 @@ node_program make_program(const app& application, const cluster_config& config,
     if (!versions) throw std::runtime_error{versions.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));
+    load_crashes(*node);
     auto plan = std::make_shared<node_plan>(shared);
     plan->complete_config = std::make_shared<const cluster_config>(complete);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
     const auto spans = make_tracer(*node, shared.config->tracing, shared.application.on_span);
-    plan->application =
-        attach_entities(shared.application, *shared.config, *node, spans, records_crashes);
+    plan->application = attach_entities(shared.application, *shared.config, *node, spans);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
     plan->rocks = rocks_engine_if_used(*shared.config, *node);

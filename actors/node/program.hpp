@@ -40,13 +40,12 @@ using vip_manager_factory =
     std::function<std::shared_ptr<vip_manager>(const node_ptr&, const std::string& service)>;
 
 /// Returns the program that each node runs. One supervisor owns the heartbeat monitor, the
-/// partition manager, the singleton managers, the frontends and the app's own actors. Without
-/// `records_crashes`, the crash ledger installs no signal handlers.
+/// partition manager, the singleton managers, the frontends and the app's own actors.
 /// @throws std::invalid_argument if a service or page is invalid, if two services have the same
 /// name, or if a service has virtual IP addresses and `make_vip_manager` is empty.
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager = {},
-                          const limits_adjuster& adjust_limits = {}, bool records_crashes = true);
+                          const limits_adjuster& adjust_limits = {});
 
 /// Fails if `config` needs an optional part that this build of Understudy lacks.
 status validate_build(const cluster_config& config);

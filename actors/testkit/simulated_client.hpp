@@ -18,6 +18,8 @@
 #include <understudy/caller.hpp>
 #include <understudy/service.hpp>
 
+#include "runtime/core/config/patterns.hpp"
+
 #include <functional>
 #include <memory>
 #include <optional>

@@ -210,7 +210,7 @@ void add_dead_letters_command(command_parser& parser, dead_letters_options& opti
   for (auto* each : {list, replay, discard})
     each->add_option("-s,--service", options.service, "The service (default: all with entities)");
   parser.add_action(command, "resume",
-                    "Restart the periodic tasks that were parked after two crashes");
+                    "Resume the requests and periodic tasks that were parked after crashes");
 }
 
 void add_entities_command(command_parser& parser, entities_options& options) {

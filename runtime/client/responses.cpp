@@ -86,9 +86,9 @@ attempt_result interpret_failure(const http_response& response) {
     return {{outcome_kind::rejected, reason, std::move(text)},
             reason != Reason::UNKNOWN_TYPE && reason != Reason::UNKNOWN_FIELD};
   }
-  if (reason_or(Reason::NONE) == Reason::INTERNAL_ERROR)  // Every node has the same bug.
-    return {{is_rejected ? outcome_kind::rejected : outcome_kind::unknown, Reason::INTERNAL_ERROR,
-             std::move(text)}};
+  if (const auto reason = reason_or(Reason::NONE); is_handler_bug(reason))
+    return {
+        {is_rejected ? outcome_kind::rejected : outcome_kind::unknown, reason, std::move(text)}};
   if ((status == 403 || status == 412) && body.getOutcome() == "unknown")
     return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}};
   if ((status >= 400 && status < 500) || (status == 507 && is_rejected))

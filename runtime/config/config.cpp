@@ -33,9 +33,9 @@ void read_timing(const toml_reader& from, timing& out) {
   read_duration(from, "election_timeout_min_ms", out.election_timeout_min);
   read_duration(from, "stall_timeout_ms", out.stall_timeout);
   read_duration(from, "request_timeout_ms", out.request_timeout);
-  // The stall timeout must exceed the request timeout. Otherwise a client would retry the request
-  // that stalled one leader on the next leader.
-  if (!from.has("stall_timeout_ms"))
+  // A node must not give up on work for which a client still waits.
+  out.is_stall_timeout_set = from.has("stall_timeout_ms");
+  if (!out.is_stall_timeout_set)
     out.stall_timeout = std::max(out.stall_timeout, 2 * out.request_timeout);
   if (out.stall_timeout <= out.request_timeout)
     from.fail("stall_timeout_ms", "must be more than request_timeout_ms (" +

@@ -8,6 +8,7 @@
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
@@ -352,8 +353,25 @@ bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
   return handler != nullptr && handler->is_read_only;
 }
 
+/// A client that only fetches a reply or the state runs no handler, and so is not parked with one.
+request_class classify_call(const hosted_service& owner, message::Invoke::Reader request) {
+  const auto key = text_of(request.getKey());
+  if (request.getCancels()) return {intern_handler_label("cancellation of " + owner.name()), key};
+  if (request.hasResume() || request.getFindsFirstAttempt()) return {.key = key};
+  const auto* entity = owner.find(request.getEntity().cStr());
+  const auto* handler = entity == nullptr ? nullptr : entity->find(request.getType());
+  return {handler == nullptr ? nullptr : handler->label, key};
+}
+
+/// Separates an operator's replay, which may well crash again, from the relay's deliveries.
+request_class classify_outbox_request(const hosted_service& owner, OutboxRequest::Reader request) {
+  if (!request.isReplayDeadLetter()) return {};
+  return {intern_handler_label("dead-letters replay of " + owner.name()),
+          request.getReplayDeadLetter().cStr()};
+}
+
 template <class Request, class Run, class KeysOf>
-service::request_type builtin_request(const char* label, Run run, KeysOf keys_of) {
+service::request_type builtin_request(const std::string& label, Run run, KeysOf keys_of) {
   return {.id = capnp::typeId<Request>(),
           .request = capnp::Schema::from<Request>(),
           .reply = {},
@@ -362,7 +380,7 @@ service::request_type builtin_request(const char* label, Run run, KeysOf keys_of
           .is_internal = true,
           .keys_of =
               [keys_of](capnp::AnyPointer::Reader body) { return keys_of(body.getAs<Request>()); },
-          .label = label};
+          .label = intern_handler_label(label)};
 }
 
 }  // namespace
@@ -374,13 +392,15 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
     tasks[index].run = [host, &owner, index](record_view& view) {
       const auto work = entity_host::task_work(owner, index, view.partition().index);
       if (host->verdict(owner, work) != crash_verdict::run) return false;
-      const work_scope scope{host->crashes(), work, owner.definition.periodic_tasks()[index].label};
-      return owner.definition.periodic_tasks()[index].run(view);
+      const auto& task = owner.definition.periodic_tasks()[index];
+      const auto background = running_work::of_background(task.label, work);
+      const handler_scope scope{host->node().ports, background};
+      return task.run(view);
     };
   if (!owner.has_entities()) return bound;
   auto& requests = detail::service_access::requests(bound);
   requests.push_back(builtin_request<message::Invoke>(
-      "the call of an entity",
+      "the call of an entity of " + owner.name(),
       [host, &owner](record_view& view, auto request, auto& reply) {
         const auto partition = view.partition().index;
         if (owner.is_watched)
@@ -393,14 +413,17 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
           host->node().ports.log->write(severity::event, each);
       },
       [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
+  bound.classify<message::Invoke>([&owner](auto request) { return classify_call(owner, request); });
   requests.push_back(builtin_request<OutboxRequest>(
-      "the delivery of messages",
+      "the delivery of messages of " + owner.name(),
       [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
         outbox_step{*host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
       },
       [](auto request) { return key_set{.partition = request.getPartition()}; }));
+  bound.classify<OutboxRequest>(
+      [&owner](auto request) { return classify_outbox_request(owner, request); });
   requests.push_back(builtin_request<message::OperatorRequest>(
-      "the request of an operator",
+      "the request of an operator to " + owner.name(),
       [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
         execute_operator_request(*host, owner, view, request,
                                  reply.initRoot<message::OperatorReply>());

@@ -5,7 +5,7 @@
 
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/entity/work/work_tally.hpp"
-#include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/telemetry/trace_context.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -101,6 +101,8 @@ class dispatch_environment {
                          kj::FunctionParam<void()> handler) {
     handler();
   }
+  /// Returns true if each transaction runs an erased_text_check, as it does in tests.
+  virtual bool checks_texts() const { return true; }
   /// Returns null if all handlers of this service run on the event loop.
   virtual entities::speculation* speculation() const { return nullptr; }
   /// Converts the current exception of `handler`, like rejection_from_handler(). `request` is null

@@ -33,7 +33,6 @@ entity_host::entity_host(settings from)
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
       request_bytes_(from.request_bytes),
-      crashes_(std::move(from.crashes)),
       tracer_(std::move(from.tracer)),
       node_(from.node) {
   for (auto& each : from.services) {
@@ -99,7 +98,8 @@ std::size_t entity_host::message_bytes_max() const {
 /// that a message has frozen a, and that b has taken over and is frozen too. The restarted a cannot
 /// tell b from a dead node, and so waits until b would have aborted and reported.
 crash_verdict entity_host::verdict(const hosted_service& owner, work_id work) const {
-  return crashes_->verdict(work, owner.is_multi_writer ? node_->timing.stall_timeout : duration{});
+  const auto extra_wait = owner.is_multi_writer ? node_->timing.handler_timeout() : duration{};
+  return node_->crashes->verdict(work, *node_->ports.clock, extra_wait);
 }
 
 work_id entity_host::task_work(const hosted_service& owner, std::size_t index,
@@ -121,7 +121,7 @@ std::vector<task_instance> entity_host::tasks() const {
 std::vector<std::string> entity_host::parked_tasks() const {
   std::vector<std::string> names;
   for (auto& each : tasks())
-    if (crashes_->is_parked(each.work)) names.push_back(std::move(each.name));
+    if (node_->crashes->is_parked(each.work)) names.push_back(std::move(each.name));
   return names;
 }
 

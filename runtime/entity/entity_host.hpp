@@ -8,7 +8,7 @@
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/work/work_index.hpp"
-#include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <algorithm>
@@ -98,7 +98,6 @@ class entity_host {
     std::uint64_t incarnation = 0;          ///< See node_context::incarnation.
     std::size_t frame_bytes = 64u << 20;    ///< The maximum size of a frame between nodes.
     std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
-    std::shared_ptr<crash_ledger> crashes = {};
     std::shared_ptr<understudy::tracer> tracer = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
   };
@@ -148,7 +147,6 @@ class entity_host {
 
   /// Decides whether a handler of `owner` may run `work` on the event loop now.
   crash_verdict verdict(const hosted_service& owner, work_id work) const;
-  crash_ledger& crashes() const { return *crashes_; }
   /// Returns the tracer, or null if tracing is off.
   understudy::tracer* tracer() const { return tracer_.get(); }
   bool has_app() const { return node_ != nullptr; }  ///< False for make_empty_entity_host().
@@ -170,7 +168,6 @@ class entity_host {
   std::uint64_t incarnation_;
   std::size_t frame_bytes_;
   std::size_t request_bytes_;
-  std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
   mutable handler_reports reports_;

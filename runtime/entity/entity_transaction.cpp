@@ -1,5 +1,6 @@
 #include "runtime/entity/entity_transaction.hpp"
 
+#include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
@@ -126,8 +127,31 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
     if (steps_->has_ended()) requests().on_end_of_flow(steps_->outcome());
     steps_->advance();
   });
+  if (environment_.checks_texts()) check_texts();
   new_state_ = run_.state.edited_bytes();
   check_result();
+}
+
+void entity_transaction::check_texts() {
+  erased_text_check texts;
+  if (stored_state_ && run_.state.has_changes())
+    texts.add_stored(entity_.state, *stored_record<capnp::AnyPointer>{*stored_state_});
+  for (auto& each : tables_) {
+    const auto listed = std::ranges::find(entity_.tables, each.name(), &detail::table_info::name);
+    if (listed != entity_.tables.end() && each.has_edits()) each.add_rows_to(texts, listed->row);
+  }
+  if (!texts.has_stored_texts()) return;
+
+  if (const auto* handler = input_.handler) {
+    texts.add_input(handler->request, run_.body);
+    texts.add_input(handler->reply, run_.answer.reply);
+    texts.add_output(handler->reply, run_.reply.getRoot<capnp::AnyPointer>());
+  }
+  texts.add_output(entity_.state, run_.state.read());
+  for (const auto& each : outgoing_)
+    if (each.builder) texts.add_output(each.type, each.builder->getRoot<capnp::AnyPointer>());
+  if (requests_) requests_->add_replies_to(texts);
+  texts.verify();
 }
 
 capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_message message) {

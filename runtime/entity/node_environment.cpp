@@ -2,6 +2,7 @@
 
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -126,8 +127,18 @@ void node_environment::count_opened_request(const std::string& entity) {
 
 void node_environment::supervise(work_id work, const char* label, std::string_view key,
                                  kj::FunctionParam<void()> handler) {
-  const work_scope scope{host_.crashes(), work, label};
-  host_.node().ports.busy_heartbeat->set_current_handler(label, key);
+  if (work == 0) return run_timed(label, handler);  // execute() has named the request.
+  const auto background = running_work::of_background(label, work, key);
+  const handler_scope scope{host_.node().ports, background};
+  run_timed(label, handler);
+}
+
+bool node_environment::checks_texts() const {
+  return host_.node().is_simulated();
+}
+
+/// Measures the handler if its time decides whether it gets a thread.
+void node_environment::run_timed(const char* label, kj::FunctionParam<void()>& handler) {
   if (speculation() == nullptr) return handler();
   const auto& time = *host_.node().ports.clock;
   const auto started_at = time.now();

@@ -32,6 +32,7 @@ class node_environment final : public dispatch_environment {
   crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
   void supervise(work_id work, const char* label, std::string_view key,
                  kj::FunctionParam<void()> handler) override;
+  bool checks_texts() const override;
   entities::speculation* speculation() const override;
   rejection explain_exception(const detail::handler_info& handler,
                               capnp::AnyPointer::Reader request) override;
@@ -41,6 +42,8 @@ class node_environment final : public dispatch_environment {
   void report_after_commit(log_token& token, work_report report) override;
 
  private:
+  void run_timed(const char* label, kj::FunctionParam<void()>& handler);
+
   const entity_host& host_;
   const hosted_service& owner_;
   std::uint32_t partition_;

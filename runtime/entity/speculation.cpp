@@ -5,6 +5,7 @@
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
 #include <pthread.h>
@@ -110,8 +111,9 @@ class recording_view final : public request_view_base {
 /// One handler of a wave, with a copy of its input.
 class speculation::early_run {
  public:
-  early_run(speculation& wave, const entity_run& of, const handler_input& input)
-      : key(of.key), entity{of.type, key, of.work}, wave_(wave), input_(input) {
+  early_run(speculation& wave, const entity_run& of, const handler_input& input,
+            const running_work& blamed)
+      : key(of.key), entity{of.type, key, of.work}, work(blamed), wave_(wave), input_(input) {
     input_copy_.setRoot(content_of(input));
     if (input.call) input_.call = input_copy_.getRoot<message::Invoke>().asReader();
     if (!input.call) input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
@@ -127,7 +129,7 @@ class speculation::early_run {
   /// kj::Exception aborts the process unless the thread that has thrown it also destroys it.
   void execute(std::size_t bytes_max) try {
     has_started = true;
-    const work_scope scope{wave_.host_.crashes(), entity.work, label()};
+    const work_scope scope{*wave_.host_.node().ports.crash_recorder, work};
     const request_budget budget{{.bytes_max = bytes_max, .free_buffer_bytes = 0}, &reply_};
     run_.body = input_.call ? input_.call->getBody() : *body_.emplace(input_.pending.getBody());
     transaction_.emplace(*wave_.environment_, records_, entity.type, input_, run_);
@@ -156,6 +158,7 @@ class speculation::early_run {
 
   const std::string key;
   const entity_run entity;
+  const running_work work;
   bool has_started = false;
 
  private:
@@ -200,18 +203,26 @@ speculation::run_list::iterator speculation::find(const entity_run& entity) {
 bool speculation::is_worth_a_thread(const entity_run& entity, const handler_input& input) const {
   return entity.type.is_parallel && input.handler != nullptr &&
          host_.handler_time(input.handler->label) >= slow_handler_time &&
-         !host_.crashes().has_crashed(entity.work) &&
+         !host_.node().crashes->has_crashed(entity.work) &&
          (input.call || (input.pending.hasBody() && !is_answer(input.pending))) &&
          content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
 }
 
 bool speculation::add(const entity_run& entity, const handler_input& input) {
+  if (input.handler == nullptr) return false;
+  if (entity.work == 0) return add(entity, input, current_work());  // The request whose turn it is.
+  return add(entity, input,
+             running_work::of_background(input.handler->label, entity.work, entity.key));
+}
+
+bool speculation::add(const entity_run& entity, const handler_input& input,
+                      const running_work& work) {
   const auto size_max = std::min(host_.node().ports.executor->threads() * wave_handlers_per_thread,
                                  host_.handler_bytes_max() / budget_share_bytes_min);
   if (wave_.size() >= size_max || find(entity) != wave_.end() || !is_worth_a_thread(entity, input))
     return false;
   detail::check_entity_key(entity.key);
-  wave_.push_back(std::make_unique<early_run>(*this, entity, input));
+  wave_.push_back(std::make_unique<early_run>(*this, entity, input, work));
   return true;
 }
 
@@ -219,8 +230,14 @@ bool speculation::add(message::Request::Reader request) {
   if (request.getType() != capnp::typeId<message::Invoke>()) return false;
   const auto call = request.getBody().getAs<message::Invoke>();
   const auto* entity = environment_->find_entity(call.getEntity().cStr());
-  return entity != nullptr && !call.hasResume() && !call.getFindsFirstAttempt() &&
-         add({*entity, text_of(call.getKey())}, input_of_call(call, entity->find(call.getType())));
+  if (entity == nullptr || call.hasResume() || call.getFindsFirstAttempt()) return false;
+  const auto* handler = entity->find(call.getType());
+  if (handler == nullptr) return false;
+  // A parked request is rejected at its turn, so it must not run ahead of that turn either.
+  const auto key = text_of(call.getKey());
+  const auto work = running_work::of_request(handler->label, key, sender_id{request.getSender()});
+  if (check_parked(host_.node(), work)) return false;
+  return add({*entity, key}, input_of_call(call, handler), work);
 }
 
 /// Any transaction of an entity uses up that entity's run, whose now_ms() would be too early
@@ -268,8 +285,7 @@ void speculation::run_wave() {
       wave_[job]->execute(host_.handler_bytes_max() / wave_.size());
   };
   const auto supervise = [&](std::size_t job, const std::function<void()>& block) {
-    const work_scope scope{host_.crashes(), wave_[job]->entity.work, wave_[job]->label()};
-    ports.busy_heartbeat->set_current_handler(wave_[job]->label(), wave_[job]->key);
+    const handler_scope scope{ports, wave_[job]->work};
     block();
   };
   const auto lengths = ports.executor->run_parallel({wave_.size(), run, supervise});

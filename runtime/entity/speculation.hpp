@@ -45,6 +45,7 @@ class speculation {
   class early_run;
   using run_list = std::vector<std::unique_ptr<early_run>>;
 
+  bool add(const entity_run& entity, const handler_input& input, const running_work& work);
   run_list::iterator find(const entity_run& entity);
   bool is_worth_a_thread(const entity_run& entity, const handler_input& input) const;
   void start_wave(const entity_run& first, const handler_input& input, outbox& records);

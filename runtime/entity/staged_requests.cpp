@@ -58,8 +58,13 @@ capnp::AnyPointer::Builder staged_requests::add_reply(std::string_view id,
       request->getWantsAnswer() && !records_.can_answer(*request))
     throw unknown_field_error{describe(request->getSender()) +
                               " awaits the reply, but this node lacks its service"};
-  end(id, {std::move(reply)});
+  end(id, {.reply = std::move(reply), .type = type});
   return root;
+}
+
+void staged_requests::add_replies_to(erased_text_check& texts) const {
+  for (const auto& [id, how] : endings_)
+    if (how.reply) texts.add_output(how.type, how.reply->getRoot<capnp::AnyPointer>());
 }
 
 void staged_requests::close(const std::string& id, std::string reason) {

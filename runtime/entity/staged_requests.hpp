@@ -3,6 +3,7 @@
 /// cancellation. Its record is then replaced by an answer to the entity that has sent it, or by a
 /// kept reply that the client can fetch.
 
+#include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/entity/flows/step_runner.hpp"
 
 #include <map>
@@ -52,6 +53,7 @@ class staged_requests {
 
   /// Returns the size of the changes. Throws `rejected` if a reply is too large.
   std::size_t check_changes();
+  void add_replies_to(erased_text_check& texts) const;
   /// Writes the changes. Returns the reply to the request that this transaction has opened, if
   /// there is one already. `trace` is the span of the handler.
   std::optional<std::string> commit(const flow_outcome& flow, const trace_context& trace);
@@ -60,6 +62,7 @@ class staged_requests {
   struct request_end {
     std::unique_ptr<counted_message_builder> reply;  ///< Null after a cancellation.
     std::string reason = {};
+    capnp::StructSchema type = {};  ///< The schema of `reply`.
   };
 
   record_bytes record_of(std::string_view id) const;

@@ -183,6 +183,11 @@ capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
   return root;
 }
 
+void staged_table::add_rows_to(erased_text_check& texts, capnp::StructSchema row) {
+  for (const auto& each : loaded_) texts.add_stored(row, *each);
+  for (auto& each : builders_) texts.add_output(row, each.getRoot<capnp::AnyPointer>());
+}
+
 capnp::AnyPointer::Builder staged_table::replace(std::string_view key) {
   return start_row(key, !find(key));
 }

@@ -10,6 +10,7 @@
 /// The cursor does not contain the id, and so outlives a clear(). The tag alone is the cursor of a
 /// reader that has found the table empty.
 
+#include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/entity/table_access.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
@@ -51,6 +52,8 @@ class staged_table final : public detail::table_access {
   bool has_edits() const { return !builders_.empty(); }
   /// Returns the size of the changes. Throws `rejected` if a row is too large.
   std::size_t check_changes() const;
+  /// Adds the rows that the handler has loaded and written, whose type is `row`, to `texts`.
+  void add_rows_to(erased_text_check& texts, capnp::StructSchema row);
   /// Writes the changes. Call after the fan-outs have been queued.
   void commit();
   /// Writes the table's entry in the entity's summary.

@@ -145,8 +145,11 @@ status live_node::connect(node_context& context, const cluster_config& cluster,
     context.ports.network = options.network;
     return done{};
   }
+  const auto recorder = std::make_shared<live_crash_recorder>(
+      context.id, context.incarnation, disk_->real_path(crash_file_name), options.records_crashes);
+  context.ports.crash_recorder = recorder;
   context.ports.busy_heartbeat = heartbeat_ =
-      std::make_shared<live_busy_heartbeat>(options.on_stall);
+      std::make_shared<live_busy_heartbeat>(recorder, options.on_stall);
   if (!options.local) {
     context.ports.network = std::make_shared<link_network>(context, cluster.link);
     return start_links(cluster, self_config);

@@ -38,7 +38,8 @@ struct live_node_options {
   /// The node's memory limit. If null, the node has no limit.
   std::shared_ptr<memory_limit> memory;
   std::function<void(const std::string&)> on_stall;  ///< See stall_detector.hpp.
-  unsigned threads = 1;  ///< For parallel handlers, including the event loop.
+  bool records_crashes = true;  ///< If false, the node installs no signal handlers.
+  unsigned threads = 1;         ///< For parallel handlers, including the event loop.
 };
 
 class live_node {

@@ -1,5 +1,6 @@
 #include "runtime/node/context.hpp"
 
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -14,6 +15,7 @@ namespace understudy {
 node_context::node_context()
     : memory(std::make_shared<memory_limit>()),
       disk_space(std::make_shared<disk_limit>()),
+      crashes(std::make_shared<crash_ledger>()),
       telemetry(std::make_shared<understudy::telemetry>()) {
   access.users = std::make_shared<user_directory>();
 }

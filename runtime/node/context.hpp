@@ -35,6 +35,7 @@
 namespace understudy {
 
 class certificate_store;
+class crash_ledger;
 class disk_limit;
 class memory_limit;
 class node_settings;
@@ -116,6 +117,7 @@ struct node_context final : node_info {
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   std::shared_ptr<memory_limit> memory;    ///< The node's memory use and limit.
   std::shared_ptr<disk_limit> disk_space;  ///< The node's disk space and reserve.
+  std::shared_ptr<crash_ledger> crashes;   ///< The work that has crashed any node.
   /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// The program's entities, effects, plain actors and tracer on this node.
@@ -130,6 +132,8 @@ struct node_context final : node_info {
   std::int64_t cluster_time_ms() const override;
   random_source& random() const override { return *ports.random; }
 
+  /// Returns true in a simulation, which can afford to check the application for mistakes.
+  bool is_simulated() const { return ports.inspector != nullptr; }
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.

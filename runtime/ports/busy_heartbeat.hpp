@@ -8,13 +8,22 @@
 /// fault "stall" and with simulate_work(). All functions are thread-safe.
 
 #include "messages/ids.hpp"
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <cstdint>
 #include <string>
-#include <string_view>
+#include <vector>
 
 namespace understudy {
+
+/// A handler that has not returned yet, and so blocks the event loop of its node.
+struct blocking_handler {
+  node_id node;
+  std::string handler;
+  work_subject subject;
+  duration length{};  ///< For how long it has run, without pauses and waits for the disk.
+};
 
 /// Sends and receives busy heartbeats, which tell other nodes that a node is alive while its event
 /// loop runs one long operation. This base class sends and receives nothing, so a long operation
@@ -26,13 +35,12 @@ class busy_heartbeat {
   /// Records that the event loop is making progress. The loop must call this function every
   /// timing.heartbeat.
   virtual void on_loop_iteration() {}
-  /// Sets the label of the handler that the event loop is running, or null when the handler has
-  /// returned. The label appears in log messages about slow handlers and must never be freed.
-  /// `key` is the key of the handler's entity, or empty.
-  virtual void set_current_handler(const char* label, std::string_view key) {
-    (void)label;
-    (void)key;
-  }
+  /// Records that the event loop starts `work`. See handler_scope.
+  virtual void begin_handler(const running_work& /*work*/) {}
+  /// Records that the handler has returned to `outer`, or to no handler if `outer` is null.
+  virtual void end_handler(const running_work* /*outer*/) {}
+  /// Returns the handlers that are keeping nodes busy at the moment.
+  virtual std::vector<blocking_handler> blocking_handlers() const { return {}; }
   /// Accepts busy heartbeats ("alive, but in a long operation") from `node` only if they carry
   /// `incarnation`, the id of that node's current process start. If `incarnation` is 0, ignores all
   /// busy heartbeats from `node`.
@@ -46,27 +54,6 @@ class busy_heartbeat {
     (void)node;
     return {};
   }
-};
-
-/// Returns a copy of `label` that is never freed. Equal labels share one copy. Thread-safe.
-const char* intern_handler_label(const std::string& label);
-
-/// A scope guard that labels the running handler. The node reports a labeled handler that is slow,
-/// and exits if the handler does not return within timing.stall_timeout.
-class handler_scope {
- public:
-  /// Publishes `label` as the name of the running message handler, for log messages about slow
-  /// handlers. The label must never be freed.
-  handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) {
-    heartbeat_.set_current_handler(label, {});
-  }
-  /// Clears the label of the current handler.
-  ~handler_scope() { heartbeat_.set_current_handler(nullptr, {}); }
-  handler_scope(const handler_scope&) = delete;
-  handler_scope& operator=(const handler_scope&) = delete;
-
- private:
-  busy_heartbeat& heartbeat_;
 };
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 #include "runtime/ports/application_observer.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/ports/crash_recorder.hpp"
 #include "runtime/ports/disk.hpp"
 #include "runtime/ports/executor.hpp"
 #include "runtime/ports/log_sink.hpp"
@@ -39,6 +40,9 @@ struct ports {
   /// implementation sends nothing.
   std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
       std::make_shared<understudy::busy_heartbeat>();
+  /// Records the work whose handler ends the process.
+  std::shared_ptr<understudy::crash_recorder> crash_recorder =
+      std::make_shared<understudy::crash_recorder>();
   /// Carries the HTTP requests of effects. If null, each such request fails.
   std::shared_ptr<http_transport> http = {};
   /// Measures the CPU time of the event loop and of the HTTP threads.

@@ -2,8 +2,11 @@
 
 #include "messages/text.hpp"
 #include "messages/well_formed.hpp"
+#include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -148,6 +151,54 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
+/// Names the work of one request while it exists.
+class request_blame {
+ public:
+  /// Throws inner_rejection if the request is parked.
+  request_blame(const node_context& node, const service::request_type& type,
+                message::Request::Reader request)
+      : work_(classify(type, request)), scope_(node.ports, require_unparked(node, work_)) {
+    if (type.class_of || !type.keys_of) return;
+    // The function that finds the key can crash too, so it runs within the first scope.
+    const auto declared = type.keys_of(request.getBody());
+    if (declared.keys.empty() || declared.keys.front().empty()) return;
+    keyed_work_ = running_work::of_request(type.label, declared.keys.front(), work_.subject.sender);
+    keyed_scope_.emplace(node.ports, require_unparked(node, *keyed_work_));
+  }
+
+ private:
+  static running_work classify(const service::request_type& type,
+                               message::Request::Reader request) {
+    const auto body = request.getBody();
+    const auto [handler, key] = type.class_of ? type.class_of(body) : request_class{};
+    return running_work::of_request(handler != nullptr ? handler : type.label, key,
+                                    sender_id{request.getSender()}, body);
+  }
+  static const running_work& require_unparked(const node_context& node, const running_work& work) {
+    if (auto parked = check_parked(node, work))
+      throw inner_rejection{{parked->reason, std::move(parked->text)}};
+    return work;
+  }
+
+  const running_work work_;
+  const handler_scope scope_;
+  std::optional<running_work> keyed_work_;
+  std::optional<handler_scope> keyed_scope_;
+};
+
+/// Runs a handler. A simulated node also checks the texts that the handler has stored and returned.
+void run_request_handler(const node_context& node, const service::request_type& type,
+                         record_view& records, capnp::AnyPointer::Reader body,
+                         capnp::MessageBuilder& reply) {
+  if (!node.is_simulated()) return type.run(records, body, reply);
+  erased_text_check texts;
+  type.run(records, body, reply);
+  if (!texts.has_stored_texts()) return;
+  texts.add_input(type.request, body);
+  texts.add_output(type.reply, reply.getRoot<capnp::AnyPointer>());
+  texts.verify();
+}
+
 }  // namespace
 
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
@@ -225,13 +276,13 @@ execution_result execute(const service& target, message::Request::Reader request
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
   try {
-    const handler_scope scope{*node.ports.busy_heartbeat, type->label};
     require_known_fields(type->request, request.getBody());
+    const request_blame blamed{node, *type, request};
     small_message_builder reply;
     request_budget budget{limits, &reply};
     guarded_view guard{target, records, budget, text_of(request.getTrace()),
                        type == &import_request_type()};
-    budget.run([&] { type->run(guard, request.getBody(), reply); });
+    budget.run([&] { run_request_handler(node, *type, guard, request.getBody(), reply); });
     if (guard.foreign_key()) {
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
       return {{}, foreign_write_rejection(target, guard, type->label, declared)};
@@ -250,11 +301,13 @@ periodic_task_result execute(const service& target, const service::periodic_task
                              std::size_t bytes_max) {
   try {
     if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
-    const handler_scope scope{*node.ports.busy_heartbeat, periodic.label};
     request_budget budget{request_limits{bytes_max}};
     guarded_view guard{target, records, budget};
     bool has_more = false;
+    std::optional<erased_text_check> texts;
+    if (node.is_simulated()) texts.emplace();
     budget.run([&] { has_more = periodic.run(guard); });
+    if (texts) texts->verify();
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (...) {

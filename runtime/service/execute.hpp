@@ -17,6 +17,7 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/calls/request_budget.hpp"
+#include "runtime/core/calls/running_work.hpp"
 
 #include <cstddef>
 #include <optional>
@@ -57,6 +58,7 @@ struct execution_result {
 
 /// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the
 /// handler throws or writes outside the partition of `records`, or the handler exceeds `limits`.
+/// Also rejects a request that is parked (crash_ledger.hpp).
 /// The heartbeats of `node` continue while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, const node_context& node,

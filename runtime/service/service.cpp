@@ -1,24 +1,12 @@
 #include <understudy/service.hpp>
 
-#include "runtime/ports/busy_heartbeat.hpp"
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
-
-#include <mutex>
-#include <set>
 
 #include "messages/entity.capnp.h"
 
 namespace understudy {
-
-/// Labels are never freed, because threads that outlive the service may still log a label. The
-/// number of labels is small.
-const char* intern_handler_label(const std::string& label) {
-  static std::mutex mutex;
-  static auto& labels = *new std::set<std::string>;
-  std::lock_guard lock{mutex};
-  return labels.insert(label).first->c_str();
-}
 
 const char* service::intern_label(const std::string& subject) const {
   return intern_handler_label(subject + " of " + name_);

@@ -43,9 +43,15 @@ class incarnation {
   duration busy_until{};
   /// The part of the busy time in which the process sends busy heartbeats ends at this time.
   std::optional<duration> busy_heartbeats_until;
-  /// The running handler, or null, and the virtual time at which that handler has started.
-  const char* handler_label = nullptr;
-  duration handler_started_at{};
+  /// The virtual time at which the running handler has started, or nullopt if none runs.
+  std::optional<duration> handler_started_at;
+  /// A handler that busy heartbeats name. It runs ahead of the time that the peers have reached.
+  struct slow_handler {
+    running_work work;
+    duration from;
+    duration until;
+  };
+  std::vector<slow_handler> slow_handlers;
   duration handler_delay{};  ///< The time that the fault `slow_handlers` adds to each handler.
   /// While an effect or a job runs: receives the time that it takes. Null otherwise.
   duration* blocking_time = nullptr;

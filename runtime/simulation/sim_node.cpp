@@ -3,7 +3,8 @@
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_status.hpp"
-#include "runtime/node/crash_ledger.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/ports/whole_file.hpp"
@@ -191,32 +192,50 @@ void node::defer(event e) {
   deferred_events_.push_back(std::move(e));
 }
 
-void node::freeze() {
+void node::freeze(crash_cause cause) {
   // Whatever the actors do in the rest of this iteration has no effect, as the ports are dead.
   incarnation_->died_at = clock_.now();
   incarnation_->alive = false;
-  const auto* label = incarnation_->handler_label;
-  world_.schedule_call({}, [this, start = start_count_, work = work_scope::current(),
-                            name = std::string{label != nullptr ? label : "without a label"}] {
-    abort_frozen(start, work, name);
+  world_.schedule_call({}, [this, start = start_count_, work = current_work(), cause] {
+    if (incarnation_ && start_count_ == start) abort_frozen(work, cause);
   });
   incarnation_->busy_until += duration{1};  // No event may come before the exit.
 }
 
-void node::abort_frozen(std::uint64_t start, std::uint64_t work, const std::string& label) {
-  if (!incarnation_ || start_count_ != start) return;
-  const auto description = name_ + " aborts, because the handler " + label + " has not returned";
+void node::abort_frozen(const running_work& work, crash_cause cause) {
+  const auto description = name_ + " aborts, because the handler " +
+                           (work.handler != nullptr ? work.handler : "without a label") +
+                           (cause == crash_cause::HANG ? " has not returned" : " has crashed");
+  exit_message_ = description;
   world_.log_event(description, severity::event);
   if (const auto& report = world_.options().on_failure) report("node " + description);
-  if (work != 0) {
-    auto& storage = *incarnation_->context->ports.disk;
-    const auto earlier = read_whole_file(storage, crash_ledger::file_name, 1u << 20);
-    // On a full disk, the evidence is lost.
-    (void)replace_file(storage, crash_ledger::file_name,
-                       (earlier ? *earlier : "") + crash_ledger::encode({work}));
-  }
+  if (work.subject.kind != work_subject::category::none) record_crash(work, cause);
   terminate(exit_kind::process_crash);
   schedule_restart();
+}
+
+/// Does the work of the live_crash_recorder, and of the busy heartbeats.
+void node::record_crash(const running_work& work, crash_cause cause) {
+  crash_entry entry{.node = id_,
+                    .incarnation = context()->incarnation,
+                    .wall_ms = clock_.wall_ms(),
+                    .subject = work.subject,
+                    .cause = cause};
+  std::string_view{work.handler}.copy(entry.handler.data(), entry.handler.size());
+  auto& storage = *context()->ports.disk;
+  const auto earlier = read_whole_file(storage, crash_file_name, crash_file_bytes_max);
+  // On a full disk, the evidence is lost.
+  (void)replace_file(storage, crash_file_name,
+                     (earlier ? *earlier : "") + std::string{entry.bytes()});
+
+  for (const auto& peer : world_.nodes()) {
+    if (!peer->running() || !peer->incarnation_->alive || peer->foreign() || foreign()) continue;
+    if (world_.network().is_cut(index_, peer->index())) continue;
+    const auto& receiver = *peer->context();
+    auto crash = entry.to_record(*receiver.ports.clock);
+    crash.at = receiver.ports.clock->now();
+    accept_announced_crash(receiver, crash);
+  }
 }
 
 void node::upgrade() {

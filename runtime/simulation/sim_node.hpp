@@ -9,6 +9,7 @@
 /// Invariant: no actor of a process is alive after the process has ended.
 
 #include "messages/ids.hpp"
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -21,6 +22,8 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "messages/crash.capnp.h"
 
 namespace understudy {
 class inspectable;
@@ -170,11 +173,11 @@ class node {
   void handle_root_exit();
   /// Returns true if the simulation has given the running process a reason to exit.
   bool has_cause_to_exit();
-  /// Freezes the process in a handler that has reached the stall timeout at the current time, which
-  /// is ahead of the simulation. Once the simulation gets there, the process records the handler's
-  /// work and exits, as the stall detector makes a real process do.
-  void freeze();
-  void abort_frozen(std::uint64_t start, std::uint64_t work, const std::string& label);
+  /// Freezes the process in a handler that crashes at the current time, which may be ahead of the
+  /// simulation. Once the simulation gets there, the process records the handler's work and exits.
+  void freeze(message::Crash::Cause cause);
+  void abort_frozen(const running_work& work, message::Crash::Cause cause);
+  void record_crash(const running_work& work, message::Crash::Cause cause);
   void schedule_restart();
 
   world& world_;

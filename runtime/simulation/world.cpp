@@ -1,6 +1,7 @@
 #include "runtime/simulation/world.hpp"
 
 #include "runtime/core/ensure.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 
@@ -294,14 +295,26 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
 void world::spend_time(incarnation& process, duration length) {
   if (process.blocking_time != nullptr) return (void)(*process.blocking_time += length);
   if (!process.alive) throw handler_frozen{};
-  const auto started_at = process.handler_label != nullptr ? process.handler_started_at : now_;
-  const auto limit = started_at + options_.timing.stall_timeout;
+  const auto started_at = process.handler_started_at.value_or(now_);
+  const auto limit = started_at + process.context->timing.handler_timeout();
   now_ = process.busy_until = std::min(now_ + length, limit);
   if (now_ - iteration_started_at_ > 2 * options_.timing.heartbeat)
     process.busy_heartbeats_until =
         std::min(now_, iteration_started_at_ + options_.timing.stall_timeout);
-  if (now_ < limit) return;
-  nodes_[process.node_index]->freeze();
+  if (process.handler_started_at && now_ - started_at > 2 * options_.timing.heartbeat) {
+    std::erase_if(process.slow_handlers, [&](const auto& each) {
+      return each.until < iteration_started_at_ || each.from == started_at;
+    });
+    process.slow_handlers.push_back({current_work(), started_at, now_});
+  }
+  if (now_ >= limit) crash_in_handler(process, message::Crash::Cause::HANG);
+}
+
+void world::crash_in_handler(incarnation& process, message::Crash::Cause cause) {
+  if (process.alive) {
+    process.busy_until = now_;
+    nodes_[process.node_index]->freeze(cause);
+  }
   throw handler_frozen{};
 }
 
@@ -344,4 +357,9 @@ void world::fail(const std::string& message) {
 
 void understudy::simulate_work(duration length) {
   if (auto* process = sim::running_process) process->sim->spend_time(*process, length);
+}
+
+void understudy::simulate_crash() {
+  if (auto* process = sim::running_process)
+    process->sim->crash_in_handler(*process, message::Crash::Cause::SEGMENTATION_FAULT);
 }

@@ -29,6 +29,8 @@
 #include <utility>
 #include <vector>
 
+#include "messages/crash.capnp.h"
+
 namespace understudy::sim {
 
 /// The callbacks that the user of a `simulation` has registered.
@@ -116,10 +118,13 @@ class world {
 
  private:
   friend void understudy::simulate_work(duration length);
+  friend void understudy::simulate_crash();
   friend bool is_inside_actor(const node& any);
 
   /// Advances the time within the running iteration of `process`. See simulate_work().
   void spend_time(incarnation& process, duration length);
+  /// Ends the running handler of `process` by an exception, and then the process.
+  [[noreturn]] void crash_in_handler(incarnation& process, message::Crash::Cause cause);
   /// Drops the frames that end with `process`: those that have waited for it, and those that a slow
   /// handler would have sent later.
   void drop_frames_of(const incarnation& process);

@@ -26,7 +26,9 @@ struct outside_call {
                             .body = std::make_shared<capnp::MallocMessageBuilder>(16),
                             .callback = [open](call_outcome ended) { open->complete(ended); },
                             .options = options,
-                            .flow = {.user = request_flow::user_of(user), .caller = id},
+                            .flow = {.user = request_flow::user_of(user),
+                                     .caller = id,
+                                     .sender = sender_id_of(user, {})},
                             .node = host};
     fill(request.body->initRoot<Request>());
     post_to_gateway(execute_batch{{std::move(request)}, actor});

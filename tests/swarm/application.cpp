@@ -2,6 +2,7 @@
 
 #include "apps/kv/commands/commands.hpp"
 #include "runtime/simulation/simulate_work.hpp"
+#include "tests/support/fragile.hpp"
 #include "tests/support/record_counter.hpp"
 
 namespace understudy::swarm {
@@ -81,6 +82,7 @@ service make_shop(const cluster_config& config, outside_world& outside) {
   service shop{"shop"};
   shop.add<tally>("tally").add<courier>("courier").add<bank>("bank", &outside);
   shop.add<reminder>("reminder").add<shipper>("shipper").add<carrier>("carrier", &outside);
+  fragile::add_fragile_handlers(shop);
   if (!config.find_service("depot")) shop.add<inbox>("inbox");
   if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;
   shop.add<broker>("broker");
@@ -349,6 +351,8 @@ app make_application(const cluster_config& config, outside_world& outside) {
   if (config.find_service("counter")) made.services.push_back(record_counter_service());
   if (outside.has_parallel_entities) std::ranges::for_each(made.services, make_parallel);
   if (config.find_singleton("desk")) made.actors = {on_one_node<desk>("desk", &outside)};
+  if (config.find_singleton("juggler"))
+    made.actors.push_back(on_one_node<fragile::juggler>("juggler"));
   if (config.tracing.sample)
     made.on_span = [&outside](const span& finished) { outside.spans.push_back(finished); };
   return made;

@@ -39,6 +39,39 @@ TEST(Findings, ASlowLeaderGivesWay) {
   }
 }
 
+TEST(Findings, ANewSingletonStartsAfterARestartOfAllNodes) {
+  for (const auto* nodes : {"a", "abc"}) {
+    auto plan = plan_for(nodes, {{"service.kv", {}}});
+    plan.adds_singleton = true;
+    expect_no_finding(plan, 1);
+  }
+}
+
+TEST(Findings, ANodeEndsIfItsFileSystemHasShutDown) {
+  for (const auto* replication : {"'leader-follower'", "'leader-leader'", "'leaderless'"}) {
+    auto plan = plan_for("abc", {{"service.kv", {{"replication", replication}}}});
+    plan.shuts_disk_down = true;
+    expect_no_finding(plan, 1);
+  }
+}
+
+TEST(Findings, ASlowHandlerMakesNoPeerLookAbsent) {
+  auto plan = plan_for(
+      "abc", {{"cluster", {{"profile", "'fast'"}}},
+              {"timing", {{"election_timeout_min_ms", "120"}, {"leader_heartbeat_ms", "20"}}},
+              {"service.shop", {{"replication", "'leader-leader'"}}}});
+  plan.file.shared["log"] = {{"retain_bytes", "0"},
+                             {"segment_bytes", "65536"},
+                             {"snapshot_bytes", "65536"},
+                             {"snapshot_bytes_per_second", "65536"}};
+  plan.work = {"tallies", "watches", "messages", "timers", "pending_retry"};
+  plan.habits = {"rejections",   "slow_handlers", "retries",    "levels",
+                 "large_values", "hot_key",       "read_backs", "timeouts"};
+  plan.requests = 0;
+  plan.seed = 2193292774;
+  EXPECT_EQ(run_trial(plan).finding, "");
+}
+
 TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
   auto plan = plan_for("ab", {{"service.shop", {}}, {"service.echo", {{"replication", "'none'"}}}});
   plan.habits = {"rejections", "exceptions", "slow_handlers"};

@@ -236,6 +236,10 @@ scenario draw_scenario(choices& draw) {
   if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
   plan.backups_freeze = draw.on("freeze", 0.6);
   plan.waits_to_stop = draw.on("stop_wait", 0.25);
+  plan.poisons_storm = config.find_service("shop") && draw.on("poison_in_storm");
+  plan.adds_singleton = draw.on("new_singleton", 0.15);
+  plan.repeats_poison = draw.on("poison", 0.3);
+  plan.shuts_disk_down = draw.on("dead_disk", 0.1);
   plan.starts_copies = draw.on("copies", 0.25);
   for (const std::string name : {"shop", "kv"})
     if (const auto* service = config.find_service(name);
@@ -286,6 +290,10 @@ std::string to_string(const scenario& plan) {
     text += fmt::format("backups {}, and are restored with the factors {}\n",
                         plan.backups_freeze ? "freeze" : "do not freeze", plan.restore_factors);
   if (plan.waits_to_stop) text += "finally, all hosts but one restart with --stop-wait\n";
+  if (plan.poisons_storm) text += "each kill comes with a request that crashes its node\n";
+  if (plan.adds_singleton) text += "finally, all nodes restart with a further singleton\n";
+  if (plan.repeats_poison) text += "finally, a client repeats a poison request\n";
+  if (plan.shuts_disk_down) text += "finally, a file system shuts down\n";
   if (plan.starts_copies) text += "finally, copies of directories start at other addresses\n";
   if (!plan.unmounted_service.empty()) text += "finally, a majority boots without its volumes\n";
   return text;

@@ -100,6 +100,12 @@ struct scenario {
   std::map<std::string, std::uint32_t> restore_factors;
   /// True if all hosts but one finally restart with `--stop-wait` (majority.hpp).
   bool waits_to_stop = false;
+  /// True if each fault `kill` comes with a request that crashes its node.
+  bool poisons_storm = false;
+  // The final drills of crash_drills.hpp.
+  bool adds_singleton = false;
+  bool repeats_poison = false;
+  bool shuts_disk_down = false;
   /// True if copies of some directories finally start at other addresses (volume_drills.hpp).
   bool starts_copies = false;
   /// A service with several writers that is in use while a majority finally boots without volumes.

@@ -28,13 +28,30 @@ enum class check {
   actors,
   memory,
   restore,
+  poison,
   end,  ///< Progress, truth and leftovers, which need only that the run gets that far.
 };
-inline constexpr auto check_names = std::to_array<std::string_view>(
-    {"invariants of all groups", "messages", "no crashed actor on any node", "outcomes",
-     "a majority serves", "counters", "linearizability", "keys", "renewed keys", "cancelled timers",
-     "background work", "turns of effects", "watches", "spans", "leases", "plain actors", "memory",
-     "restore", "progress, truth and leftovers"});
+inline constexpr auto check_names =
+    std::to_array<std::string_view>({"invariants of all groups",
+                                     "messages",
+                                     "no crashed actor on any node",
+                                     "outcomes",
+                                     "a majority serves",
+                                     "counters",
+                                     "linearizability",
+                                     "keys",
+                                     "renewed keys",
+                                     "cancelled timers",
+                                     "background work",
+                                     "turns of effects",
+                                     "watches",
+                                     "spans",
+                                     "leases",
+                                     "plain actors",
+                                     "memory",
+                                     "restore",
+                                     "poison requests",
+                                     "progress, truth and leftovers"});
 static_assert(check_names.size() == static_cast<std::size_t>(check::end) + 1);
 
 /// What became of an acknowledged write.

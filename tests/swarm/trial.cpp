@@ -3,9 +3,11 @@
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "tests/support/provocation.hpp"
 #include "tests/swarm/actor_trial.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
+#include "tests/swarm/crash_drills.hpp"
 #include "tests/swarm/effect_turns.hpp"
 #include "tests/swarm/majority.hpp"
 #include "tests/swarm/probes.hpp"
@@ -121,6 +123,7 @@ class trial {
       require("stops", find_outage_by_stops(cluster_, draw.stream("stops"), timeout_of(cluster_)));
       require_progress(cluster_, admin_, "stops");
     }
+    run_crash_drills(draw);
     if (plan_.starts_copies)
       require("copies",
               find_dialed_original(cluster_, copies_.emplace(plan_), draw.stream("copies")));
@@ -189,6 +192,19 @@ class trial {
   void run_effect_turns() {
     require("turns", find_starved_effect(cluster_, choices{plan_.seed}.stream("effect_turns")));
     cluster_.stats.mark(check::turns);
+  }
+
+  void run_crash_drills(const choices& draw) {
+    const auto limit = timeout_of(cluster_);
+    const auto conclude = [this](const std::string& check, const std::string& problem) {
+      require(check, problem);
+      require_progress(cluster_, admin_, check);
+    };
+    if (plan_.adds_singleton) conclude("new singleton", find_unstarted_singleton(cluster_, limit));
+    if (plan_.repeats_poison)
+      conclude("poison", find_spreading_poison(cluster_, draw.stream("poison")));
+    if (plan_.shuts_disk_down)
+      conclude("dead disk", find_node_on_dead_disk(cluster_, draw.stream("dead_disk"), limit));
   }
 
   void run_slow_leader() {
@@ -358,6 +374,9 @@ class trial {
       if (!cluster_.try_lose_disk(next.nodes[0], next.lasts)) return;
     }
     record_fault(next);
+    if (plan_.poisons_storm && next.kind == fault_kind::kill)
+      (void)fragile::provocation{.key = next.nodes[0], .bug = fragile::Bug::ABORT}.send(
+          world().node(one_of(random, cluster_.members())));
     if (next.kind != fault_kind::damage_file) return (void)world().play({{next}});
     auto damages = choices{plan_.seed}.stream(fmt::format("damage {}", random.next()));
     cluster_.try_damage_file(next.nodes[0], next.lasts + 1ms, damages);
@@ -429,6 +448,8 @@ class trial {
   }
 
   void check_truth() {
+    for (const auto& name : plan_.poisons_storm ? cluster_.reachable() : names{})
+      fragile::resume_parked(world().node(name));
     const auto& timeouts = cluster_.config().timing;
     cluster_.await([this] { return find_background_work(cluster_); },
                    std::min(backlog(), timeout_of(cluster_)));

@@ -105,8 +105,11 @@ TEST(Includes, FollowTheOrderOfTheFolderTable) {
     ASSERT_NE(own, nullptr) << file.path << ": add its folder to cmake/folders.txt";
     std::set<std::string> includes;
     collect_includes(file, includes);
-    // The one exception: execute() logs the bugs of handlers through the node's context.
-    if (file.path == "runtime/service/execute.cpp") includes.erase("runtime/node/context.hpp");
+    // The one exception: execute() reports the bugs and crashes of handlers to the node.
+    if (file.path == "runtime/service/execute.cpp")
+      std::erase_if(includes, [](const std::string& each) {
+        return each == "runtime/node/context.hpp" || each.starts_with("runtime/node/crashes/");
+      });
     for (const auto& include : includes) {
       const auto* row = row_of(include);
       EXPECT_TRUE(row == nullptr || row <= own)

@@ -14,9 +14,9 @@
 #include "actors/admin/status/readiness.hpp"
 #include "actors/admin/status/resource_status.hpp"
 #include "actors/application/calls/actor_proxy.hpp"
-#include "actors/application/entity/crash_reporter.hpp"
 #include "actors/application/singleton/keys.hpp"
 #include "actors/failover/active_passive/roles.hpp"
+#include "actors/heartbeat/crash_reporter.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -135,8 +135,16 @@ void hand_over_singleton(const routed_request& call) {
   call.reply.send(http_status(202, "accepted"));
 }
 
-void resume_periodic_tasks(const routed_request& call) {
-  post(call.node->registry->find(entities::crash_reporter_key()), entities::resume_parked_tasks{});
+/// Returns a clause that names the handler that is blocking `node`, or an empty string. The only
+/// node of a cluster has no peer that could report that handler.
+std::string describe_silence(const node_context& node) {
+  for (const auto& each : node.ports.busy_heartbeat->blocking_handlers())
+    if (each.node == node.id) return ", and was last seen in the handler " + each.handler;
+  return {};
+}
+
+void resume_parked(const routed_request& call) {
+  post(call.node->registry->find(crash_reporter_key()), resume_parked_work{});
   call.reply.send(http_status(202, "accepted"));
 }
 
@@ -173,7 +181,7 @@ std::vector<route> work_routes() {
       {"GET", "/api/v1/dead-letters/{service}", operate, list_dead_letters, {{"cursor"}}},
       {"POST", "/api/v1/dead-letters/{service}/{id}/replay", operate, replay_dead_letter},
       {"POST", "/api/v1/dead-letters/{service}/{id}/discard", operate, discard_dead_letter},
-      {"POST", "/api/v1/tasks/resume", operate, resume_periodic_tasks}};
+      {"POST", "/api/v1/tasks/resume", operate, resume_parked}};
   // clang-format on
 }
 
@@ -334,10 +342,13 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
 // -- The handlers that need the services
 
 void admin_api::send_status(const routed_request& call) const {
-  with_node_snapshot(call.reply, [this, call](const node_snapshot& view) {
-    call.reply.send(
-        {200, node_status_json(*node_, view, reported_, call.is_true("partitions"), extension_)});
-  });
+  with_node_snapshot(
+      call.reply,
+      [this, call](const node_snapshot& view) {
+        call.reply.send({200, node_status_json(*node_, view, reported_, call.is_true("partitions"),
+                                               extension_)});
+      },
+      describe_silence(*node_));
 }
 
 void admin_api::send_readiness(const routed_request& call) const {
@@ -367,8 +378,10 @@ void admin_api::send_health(const routed_request& call) const {
 }
 
 void admin_api::with_node_snapshot(const http_reply& reply,
-                                   std::function<void(const node_snapshot&)> callback) const {
-  reply.set_fallback(status_timeout, http_error(503, "the node does not respond"));
+                                   std::function<void(const node_snapshot&)> callback,
+                                   const std::string& cause_of_silence) const {
+  reply.set_fallback(status_timeout,
+                     http_error(503, "the node does not respond" + cause_of_silence));
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, node_snapshot_query{
                                 [reply, callback = std::move(callback)](const snapshot_ptr& view) {

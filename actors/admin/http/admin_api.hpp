@@ -79,7 +79,8 @@ class admin_api {
   void transfer_leaders(const routed_request& call) const;
   /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
   void with_node_snapshot(const http_reply& reply,
-                          std::function<void(const node_snapshot&)> callback) const;
+                          std::function<void(const node_snapshot&)> callback,
+                          const std::string& cause_of_silence = {}) const;
   const service* find_service(std::string_view name) const;
   const service_config* find_config(std::string_view service) const;
   /// Returns true if the service is configured with replication. Uses the configuration, because

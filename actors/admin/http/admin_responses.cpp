@@ -47,8 +47,7 @@ http_response rejected_response(message::Reason reason, std::string_view text,
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
-  const bool is_final =
-      reason == message::Reason::INTERNAL_ERROR || reason == message::Reason::FORGOTTEN;
+  const bool is_final = is_handler_bug(reason) || reason == message::Reason::FORGOTTEN;
   return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
                       is_final ? name_of(reason) : "timedOut", text);
 }

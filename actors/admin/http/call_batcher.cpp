@@ -5,6 +5,8 @@
 #include "actors/client/late_reply.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <capnp/dynamic.h>
@@ -123,6 +125,16 @@ key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
   return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
 }
 
+/// Returns what a crash counts against while the application's function finds the keys in `body`.
+/// The handler has another label, because its pause must let the retries of committed requests
+/// pass.
+running_work work_of_key_function(const call_target& target, const call_body& body,
+                                  const http_access& access) {
+  if (!has_keys_in_body(target)) return {};
+  return {std::get<0>(target)->keys_label,
+          {key_hash(body.bytes), access.sender(), work_subject::category::request}};
+}
+
 /// Calls http_access::authorize() for the keys of a call. See declared_keys().
 std::optional<http_response> authorize_keys(const call_target& target, capnp::MessageBuilder* body,
                                             const submit_options& options,
@@ -149,7 +161,8 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .lane = static_cast<std::uint16_t>(lane),
           .caller = caller,
-          .end_user = request_flow::end_user_of(access.user_name(), access.caller().name)};
+          .end_user = request_flow::end_user_of(access.user_name(), access.caller().name),
+          .sender = access.sender()};
 }
 
 /// Returns the response for a request whose outcome never arrives.
@@ -176,12 +189,16 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void add(const call_target& target, const call_body& body, const submit_options& options,
            const http_access& access, const http_reply& reply, std::uint64_t caller,
            const std::string& actor_node) {
-    auto parsed = parse_call(target, body, access);
     const auto counted_as = counted_type_of(target);
     const auto reject = [&](const http_response& response) {
       count_request(*node_, service_, counted_as, request_result::rejected);
       reply.send(response);
     };
+    const auto work = work_of_key_function(target, body, access);
+    if (const auto parked = work.handler ? check_parked(*node_, work) : std::nullopt)
+      return reject(http_failure(500, "rejected", "parked", parked->text));
+    const work_scope blamed{*node_->ports.crash_recorder, work};
+    auto parsed = parse_call(target, body, access);
     if (!parsed) return reject(http_error(400, parsed.error().text));
     // A large request has waited for the worker since execute() checked its key.
     if (has_keys_in_body(target) || body.bytes.size() > small_message_bytes_max)

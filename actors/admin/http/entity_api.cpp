@@ -461,6 +461,7 @@ void stream_entity(const node_context& node, const std::string& service,
   if (!invoke) return reply.send(http_error(400, invoke.error().text));
   const auto stream =
       std::make_shared<event_stream>(node, target, body.accepts_capnp, access, reply);
+  stream->sender = access.sender();
   if (target.handler == nullptr)
     stream->start();
   else

@@ -48,6 +48,10 @@ class http_access {
   }
   /// Returns the name of the user, or an empty string for an anonymous client.
   const std::string& user_name() const { return client_.user; }
+  /// Returns the id of the user, or else of the client's address.
+  sender_id sender() const {
+    return is_program_ ? sender_id::program : sender_id_of(client_.user, peer_);
+  }
   /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and
   /// neither has a user who can no longer vouch for caller(), for example after leaving a group.
   std::shared_ptr<const user> rights() const;

@@ -6,6 +6,7 @@
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/admin/status/resource_status.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/records/key_set.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -113,7 +114,14 @@ void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) 
 }
 
 void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
-  const auto notices = node.notices->all(node.ports.clock->now());
+  auto notices = node.notices->all(node.ports.clock->now());
+  // A blocked node cannot report its status, so its peers speak for it.
+  for (const auto& each : node.ports.busy_heartbeat->blocking_handlers())
+    if (each.node != node.id && each.length >= node.timing.election_timeout_min)
+      notices.push_back({finding_code::node_blocked,
+                         {node.name_of(each.node)},
+                         {each.handler, escape_key(each.subject.shown_key()),
+                          std::to_string(node.timing.handler_timeout().count())}});
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
     const auto& found = notices[i++];

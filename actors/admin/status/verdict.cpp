@@ -415,6 +415,30 @@ void add_notices(const node_health& node, bool has_cluster, findings& found) {
   }
 }
 
+/// Returns true if the node `name` leads a partition, or runs a singleton or holds an address.
+bool leads_any_group(const cluster_health& health, const std::string& name) {
+  for (const auto& service : health.services)
+    for (const auto& partition : service.partitions)
+      if (partition.leader && health.nodes[*partition.leader].name == name) return true;
+  return false;
+}
+
+/// A leader keeps its role while a handler blocks it, so its partitions serve nobody.
+void explain_blocked_nodes(const cluster_health& health, findings& found) {
+  name_list blocked;
+  for (auto& each : found) {
+    if (each.code != finding_code::node_blocked || each.nodes.empty()) continue;
+    blocked.push_back(each.nodes.front());
+    if (leads_any_group(health, blocked.back()))
+      each = {finding_code::leader_blocked, each.nodes, each.values};
+  }
+  // The handler explains the silence, so nobody needs to check the network.
+  const auto is_blocked = [&](const auto& name) { return std::ranges::count(blocked, name) > 0; };
+  std::erase_if(found, [&](const finding& each) {
+    return each.code == finding_code::node_silent && std::ranges::all_of(each.nodes, is_blocked);
+  });
+}
+
 // -- Entities
 
 /// Adds one finding for each missing step, which names the node with the most affected flows.
@@ -549,6 +573,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
     if (node.is_member) add_link_findings(health, node, found);
   }
   add_absent_nodes(health, has_cluster, found);
+  explain_blocked_nodes(health, found);
   if (has_cluster) {
     add_outages(health, found);
     for (const auto& each : health.services)

@@ -11,12 +11,14 @@ namespace understudy {
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, std::uint64_t type,
-                             std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user)
+                             std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
+                             sender_id sender)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
       type_(type),
       user_(user),
+      sender_(sender),
       body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)},
       arrived_at_(now) {}
 
@@ -31,6 +33,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   const auto request = opened->body<message::ActorRequest>();
   type_ = request.getType();
   user_ = request.getUser();
+  sender_ = sender_id{request.getSender()};
   body_ = {request.getBody(), std::move(opened)};
 }
 

@@ -8,6 +8,7 @@
 
 #include "messages/frame.hpp"
 #include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/core/time.hpp"
 
 #include <caf/actor.hpp>
@@ -45,8 +46,8 @@ class actor_request {
  public:
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
-                std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
-                std::uint32_t user);
+                std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
+                sender_id sender);
   /// Creates the request in the ActorRequest frame `received`.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 frame received);
@@ -56,6 +57,7 @@ class actor_request {
   std::uint64_t type() const { return type_; }
   /// Returns the request_flow::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }
+  sender_id sender() const { return sender_; }
   /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
   std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
@@ -88,6 +90,7 @@ class actor_request {
   time_point deadline_;
   std::uint64_t type_;
   std::uint32_t user_;
+  sender_id sender_;
   std::size_t frame_bytes_ = 0;
   request_body body_;
   std::function<void()> on_end_;

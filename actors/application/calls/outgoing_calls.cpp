@@ -118,7 +118,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
                  waiting.previous_attempt()},
       now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
-      waiting.request.body, waiting.request.flow.user);
+      waiting.request.body, waiting.request.flow.user, waiting.request.flow.sender);
   if (request->user() != 0) waiting.sent->local = request;
   post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
 }
@@ -138,6 +138,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setTimeoutMillis(
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
     out.setUser(pending.request.flow.user);
+    out.setSender(static_cast<std::uint32_t>(pending.request.flow.sender));
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());

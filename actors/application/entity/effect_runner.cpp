@@ -6,6 +6,7 @@
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -71,7 +72,7 @@ struct effect_runner::attempt {
   std::string content = "no thread could be started";
   std::string error_code = {};  ///< See rejected::code().
 
-  void run(const entity_host& host, work_id work) try {
+  void run(const entity_host& host, crash_recorder& recorder, work_id work) try {
     const stored_message pending{record};
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{64};
@@ -79,7 +80,8 @@ struct effect_runner::attempt {
     call.attempt = number;
     call.stop = stop;
     call.http = http;
-    const work_scope scope{host.crashes(), work, handler->label};
+    const auto background = running_work::of_background(handler->label, work);
+    const work_scope scope{recorder, background};
     handler->run(call);
     may_have_acted = true;
     if (size_in_bytes(reply) > host.message_bytes_max())
@@ -289,7 +291,7 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   started->number = 1 + std::max(pending->getAttempts(),
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
   const auto work = effect_work(owner_, id.first, id.second);
-  switch (host->crashes().verdict(work)) {
+  switch (relay_.node().crashes->verdict(work, *relay_.node().ports.clock)) {
     case crash_verdict::wait: return defer(id, now_ms, 1s);
     case crash_verdict::park:
       started->result = attempt::result_kind::crashed;
@@ -299,8 +301,10 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   started->trace = attempt_trace::start(relay_.node(), *pending, started->number);
   if (started->trace && started->http) started->http = started->trace;
   relay_.node().ports.executor->run_blocking(
-      [started, host, work] { started->run(*host, work); }, relay_.handle(),
-      task{[this, id, started, started_at = relay_.now()] {
+      [started, host, recorder = relay_.node().ports.crash_recorder, work] {
+        started->run(*host, *recorder, work);
+      },
+      relay_.handle(), task{[this, id, started, started_at = relay_.now()] {
         started->length = relay_.now() - started_at;
         started->is_abandoned = started->stop.stop_requested();
         on_attempt(id, started);

@@ -48,8 +48,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
         return on_reply(nullptr);
       }
       // A scan is expected to fail while the local replica starts.
-      if (is_scan ? is_handler_rejection(result.reason) ||
-                        result.reason == message::Reason::INTERNAL_ERROR
+      if (is_scan ? is_handler_rejection(result.reason) || is_handler_bug(result.reason)
                   : result.reason != message::Reason::STOPPING &&
                         result.code != multi_writer::outdated_replica_code)
         report_blocked(group + ": " + result.text, {}, kind);

@@ -68,6 +68,7 @@ struct repeated_read {
   read_kind kind = read_kind::state;
   const detail::handler_info* handler = nullptr;  ///< Set for a query and a stream.
   std::vector<watcher_slot> watchers = {};
+  sender_id sender = sender_id::program;  ///< The watcher for whom the latest read has run.
   std::uint64_t reads_started = 0;
   std::uint64_t reads_finished = 0;
   std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
@@ -151,7 +152,7 @@ std::uint64_t digest_of_value(const watched_value& value) {
 /// Returns true if the query itself has failed, so that repeating the query would not help.
 bool ends_watch(const repeated_read& read, const call_outcome& result) {
   return read.handler != nullptr &&
-         (is_handler_rejection(result.reason) || result.reason == message::Reason::INTERNAL_ERROR ||
+         (is_handler_rejection(result.reason) || is_handler_bug(result.reason) ||
           result.reason == message::Reason::MALFORMED);
 }
 
@@ -298,6 +299,7 @@ class watch_hub final : public node_actor {
 
   void queue_read(repeated_read& read) {
     read.is_busy = true;
+    if (!read.watchers.empty()) read.sender = read.watchers.front().target->sender;
     const auto invoke = read.invoke();
     auto& lane = lanes_[{read.record->owner->name(), read.record->partition,
                          invoke.getCaller().getUser().cStr(), invoke.getType()}];
@@ -357,6 +359,7 @@ class watch_hub final : public node_actor {
     invoke->setRoot(read.invoke());
     // The replica's scheduler charges a query to its user, like the user's other requests.
     request_flow flow;
+    flow.sender = read.sender;
     if (read.handler != nullptr)
       flow.user = request_flow::user_of(read.invoke().getCaller().getUser().cStr());
     const auto callback = [this, &lane, &read](call_outcome result) {
@@ -470,6 +473,9 @@ class watch_hub final : public node_actor {
     if (ends_watch(failed, result)) {
       remove_watchers(failed, [&](const watcher_slot& slot) {
         if (slot.first_read > failed.reads_finished) return false;
+        // The pause may apply to only one of the callers that share the read.
+        if (result.reason == message::Reason::PARKED && slot.target->sender != failed.sender)
+          return false;
         slot.target->end(result);
         return true;
       });

@@ -5,6 +5,7 @@
 
 #include "actors/application/calls/actor_proxy.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <utility>
@@ -45,6 +46,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
       epoch_(start.epoch) {
   // Slices would split the requests of one poll, and so cost more log entries.
   if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
+  for (auto& each : receiver_.handlers)
+    each.label = intern_handler_label(each.name() + " to " + receiver_.name);
   object_->scope_ = &scope_;
   object_->lifetime_ = &scope_.lifetime();
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
@@ -60,7 +63,7 @@ call_transport& actor_host::replace_transport(call_transport& outer) {
 
 // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
-  const handler_scope labeled{*node().ports.busy_heartbeat, label_};
+  const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
   if (!may_run()) return queue_.clear();  // The message may be the scheduler's turn.
   handle_message();
@@ -74,7 +77,7 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
 }
 
 void actor_host::start_object() {
-  const handler_scope labeled{*node().ports.busy_heartbeat, label_};
+  const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
   auto* const transport = std::exchange(object_->transport_, &*gate_);
   object_->start();
@@ -101,6 +104,7 @@ void actor_host::on_exit() {
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
+  const work_scope blamed{*node().ports.crash_recorder, own_work_};
   const auto running = scope_.enter();
   scope_.close();  // Leaves the handlers that wait for an awaitable of the application.
   while (!frames_.empty()) frames_.extract(frames_.begin()).value().destroy();
@@ -162,6 +166,10 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
                      receiver_.name + " on " + node().name + " has too many suspended handlers"});
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
+  const auto work = running_work::of_request(handler->label, {}, request->sender(), body.first);
+  if (const auto parked = check_parked(node(), work))
+    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
+  const handler_scope blamed{node().ports, work};
   const request_scope on_behalf{request};
   small_message_builder short_reply;
   const auto kept_reply =
@@ -205,8 +213,7 @@ void actor_host::run_step(actor_request& request, const request_body& body,
     outcome.emplace().reply = to_bytes(reply);
     outcome->kind = outcome_kind::done;
   } catch (...) {
-    const auto cause = rejection_from_handler(node(), handler.name() + " to " + receiver_.name,
-                                              handler.request, body.first);
+    const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // Unlike an entity, the object keeps what a stopped handler has changed.
     request.finish(is_bug || budget->has_stopped()

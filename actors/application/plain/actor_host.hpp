@@ -56,6 +56,9 @@ class actor_host : public node_actor, public answering_actor {
   }
   /// Returns true once the watches and reads of the object's start() have delivered.
   bool is_ready() const { return gate_->is_open(); }
+  /// Returns what a crash counts against if no request has started the code.
+  const running_work& own_work() const { return own_work_; }
+  void set_own_work(const running_work& work) { own_work_ = work; }
   actor_scope& scope() { return scope_; }
 
  private:
@@ -77,7 +80,7 @@ class actor_host : public node_actor, public answering_actor {
   void quit_if_drained();
 
   receiver_info receiver_;
-  const char* label_ = intern_handler_label("actor " + receiver_.name);
+  running_work own_work_{intern_handler_label("actor " + receiver_.name)};
   std::optional<actor_transport> transport_;
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::optional<request_gate> gate_;

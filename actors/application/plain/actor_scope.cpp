@@ -2,6 +2,7 @@
 
 #include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/work/outbox.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -47,6 +48,7 @@ void actor_scope::request_wake_up() {
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                           job_callback on_end) {
   if (is_closed()) return;
+  on_end = continue_current_work(node().ports, std::move(on_end));
   const auto request = request_scope::current();
   const auto user = request ? request->user() : default_user;
   auto& own_count = job_counts_[user];
@@ -61,8 +63,9 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   const auto id = ++last_id_;
   jobs_.emplace(id, std::move(on_end));
   ++own_count;
-  const auto body =
-      std::make_shared<job_body>(job_body{std::move(work), stop_.get_token(), observes_stop});
+  const auto body = std::make_shared<job_body>(job_body{std::move(work), current_work(),
+                                                        node().ports.crash_recorder,
+                                                        stop_.get_token(), observes_stop});
   post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
                           task{[this, id, user, body] { finish_job(id, user, *body); }},
                           request && request->is_open() ? request : nullptr, host_.now(), user});

@@ -7,6 +7,7 @@
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 
 #include <fmt/format.h>
 
@@ -167,7 +168,8 @@ actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>();
-  outcome_handler callback = [state](call_outcome&& result) { state->complete(std::move(result)); };
+  outcome_handler callback = continue_current_work(
+      host_.node().ports, [state](call_outcome&& result) { state->complete(std::move(result)); });
   callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
   submit(std::move(request), std::move(callback));
   return state;
@@ -243,6 +245,7 @@ void actor_transport::route(detail::call_request& request,
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  watch->notify = continue_current_work(host_.node().ports, std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
 }
 

@@ -4,11 +4,27 @@
 
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/request_gate.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <caf/send.hpp>
 
 namespace understudy::detail {
+
+namespace {
+
+/// Sends `request` to `child`, and runs `f` on the thread that responds. The sender owns `f`. If
+/// the CAF actor drops its promise, that destroys the request's responder.
+void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf::message request,
+                   caf_host::on_response f) {
+  const auto sender = make_callback_actor(system, [f](caf_mail mail) {
+    if (mail.id.is_response()) f(mail.content);
+  });
+  send_mail(caf::actor_cast<caf::strong_actor_ptr>(child),
+            {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});
+}
+
+}  // namespace
 
 caf_call::~caf_call() {
   fail({is_started_ ? outcome_kind::unknown : outcome_kind::rejected, message::Reason::NONE,
@@ -57,12 +73,12 @@ void caf_host::start() {
     const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
     post(caf::actor_cast<caf::actor>(link.host), task{[text] { throw std::runtime_error{text}; }});
   });
-  hold_requests_until_idle();
+  ask_caf_actor(*link_.system, child_, make_ping(), hold_requests());
 }
 
 void caf_host::forward(caf::message request, on_response on_reply) {
   const auto open = request_scope::current();
-  ask(std::move(request), [this, on_reply, open](const caf::message& response) {
+  const auto on_result = in_host([this, on_reply, open](const caf::message& response) {
     if (!response.match_elements<caf::error>() || !response.get_as<caf::error>(0))
       return on_reply(response);
     auto ended = outcome_of_error(*link_.system, response.get_as<caf::error>(0));
@@ -70,25 +86,33 @@ void caf_host::forward(caf::message request, on_response on_reply) {
     ended.code = checked_error_code(std::move(ended.code));
     open->finish(std::move(ended));
   });
-  hold_requests_until_idle();
+  const auto work =
+      std::make_shared<unscoped_work>(context_of(node()).ports.crash_recorder, current_work());
+  const auto on_idle = [work, release = hold_requests()](const caf::message& response) {
+    work->end();
+    release(response);
+  };
+  // The actor is running while it responds, so it takes the request next, on the same thread.
+  const auto on_running = [=, system = link_.system, child = child_](const caf::message& response) {
+    if (!response.match_elements<caf::error>()) work->begin();
+    ask_caf_actor(*system, child, request, on_result);
+    ask_caf_actor(*system, child, make_ping(), on_idle);
+  };
+  ask_caf_actor(*link_.system, child_, make_ping(), on_running);
 }
 
 // An error means that the CAF actor has ended. The requests then wait for the next instance.
-void caf_host::hold_requests_until_idle() {
-  ask(make_ping(), [release = gate_->hold(message::Reason::OVERLOADED, "its CAF actor")](
-                       const caf::message& response) {
+caf_host::on_response caf_host::hold_requests() {
+  return in_host([release = gate_->hold(message::Reason::OVERLOADED, "its CAF actor")](
+                     const caf::message& response) {
     if (!response.match_elements<caf::error>()) release();
   });
 }
 
-// The sender owns `f`. If the CAF actor drops its promise, that destroys the request's responder.
-void caf_host::ask(caf::message request, on_response f) {
-  const auto sender = make_callback_actor(*link_.system, [host = link_.host, f](caf_mail mail) {
-    if (mail.id.is_response())
-      post(caf::actor_cast<caf::actor>(host), task{[f, content = mail.content] { f(content); }});
-  });
-  send_mail(caf::actor_cast<caf::strong_actor_ptr>(child_),
-            {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});
+caf_host::on_response caf_host::in_host(on_response f) const {
+  return [host = link_.host, f](const caf::message& response) {
+    post(caf::actor_cast<caf::actor>(host), task{[f, response] { f(response); }});
+  };
 }
 
 }  // namespace understudy::detail

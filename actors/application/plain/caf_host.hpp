@@ -9,6 +9,10 @@
 /// A CAF mailbox has no limit, and knows no deadlines. The host therefore follows each request with
 /// a ping, and closes its request_gate until the ping's response. Waiting for the request's own
 /// response would block an actor that keeps promises.
+///
+/// CAF has no hook around a handler, but the response to a ping is delivered on the thread that
+/// runs the actor. A further ping therefore precedes each request, and a crash of that thread
+/// between the two responses counts against the request.
 
 #include <understudy/plain_actor.hpp>
 
@@ -108,9 +112,10 @@ class caf_host : public actor {
       : takes_requests_(takes_requests), spawn_(std::move(spawn)) {}
 
  private:
-  /// Sends `request` to the CAF actor, and runs `f` in this actor.
-  void ask(caf::message request, on_response f);
-  void hold_requests_until_idle();
+  /// Returns a function for any thread, which passes a response on to `f` in this actor.
+  on_response in_host(on_response f) const;
+  /// Closes the gate. Returns the function that opens it upon the response to a ping.
+  on_response hold_requests();
 
   bool takes_requests_;
   std::function<caf::actor(const caf_context&)> spawn_;

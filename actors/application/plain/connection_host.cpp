@@ -2,6 +2,8 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/client/gateway.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"
 #include "runtime/supervision/restart_report.hpp"
@@ -17,6 +19,15 @@ static caf::error exit_reason_of(const std::exception_ptr& thrown) try {
   return caf::make_error(caf::sec::runtime_error, std::string{e.what()});
 } catch (...) {
   return caf::make_error(caf::sec::runtime_error, std::string{"unknown exception"});
+}
+
+/// Returns what a crash in the actor of a connection counts against. The node cannot tell the
+/// requests of a protocol apart, so the whole connection is one, with the client's address as key.
+static running_work work_of_connection(const receiver_info& receiver,
+                                       const accepted_socket& socket) {
+  return running_work::of_request(intern_handler_label("actor " + receiver.name),
+                                  client_address_of(socket.peer),
+                                  sender_id_of(socket.certificate_login.user, socket.peer));
 }
 
 /// Is also the transport of its object, in order to count the pending calls.
@@ -36,6 +47,7 @@ class connection_host final : public actor_host, private call_transport {
     // number, so a round would never end if new connections got higher numbers.
     set_sender_key({socket_->id});
     scope().default_user = static_cast<std::uint32_t>(~socket_->id);
+    set_own_work(work_of_connection(receiver, *socket_));
     set_exception_handler([](std::exception_ptr& thrown) { return exit_reason_of(thrown); });
     set_stop_handler([this] { scope().after(gateway_drain_timeout, task{[this] { finish(); }}); });
   }
@@ -127,6 +139,9 @@ class connection_host final : public actor_host, private call_transport {
     const auto kept = std::exchange(input_, {});
     std::string_view rest = kept;
     if (rest.empty()) rest = socket_->read(read_bytes_max);
+    if (rest.empty()) return;
+    // The client may have opened this connection before it crashed another node.
+    if (const auto parked = check_parked(node(), own_work())) return socket_->abort(parked->text);
     while (!rest.empty() && takes_input()) {
       const auto piece = rest.substr(0, is_port_busy() ? short_piece_bytes : piece_bytes_max);
       rest.remove_prefix(piece.size());
@@ -194,6 +209,9 @@ class connection_listener final : public node_actor {
  private:
   void accept(const std::shared_ptr<accepted_socket>& socket) try {
     if (is_stopping()) return socket->close();
+    const auto work = work_of_connection(*definition_.connection, *socket);
+    if (const auto parked = check_parked(node(), work)) return socket->abort(parked->text);
+    const handler_scope blamed{node().ports, work};  // For the constructor of the object.
     const auto host =
         system().spawn<connection_host>(shared_node(), *definition_.connection,
                                         definition_.make_instance(), socket, nullptr, port_calls_);

@@ -1,5 +1,7 @@
 #include "actors/application/plain/job_runner.hpp"
 
+#include "runtime/node/crashes/work_scope.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -12,6 +14,7 @@ namespace {
 
 /// Runs on the job's thread, which also destroys the job's inputs.
 void run_job_body(job_body& body) {
+  const work_scope blamed{*body.recorder, body.origin};
   auto work = std::move(body.work);
   body.has_run = true;
   try {

@@ -39,6 +39,8 @@ namespace understudy::detail {
 /// refers to no actor.
 struct job_body {
   kj::Function<void(std::stop_token)> work;
+  running_work origin;  ///< What has started the job, and is blamed if the job crashes.
+  std::shared_ptr<crash_recorder> recorder;
   std::stop_token stop;        ///< Is stopped when the owner ends.
   bool observes_stop = false;  ///< True if the user's function takes the token.
   bool has_run = false;

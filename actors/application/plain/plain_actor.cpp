@@ -4,6 +4,7 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/actor_scope.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <stdexcept>
@@ -61,7 +62,9 @@ time_point actor::now() const {
 }
 
 timer_handle actor::after(duration delay, shared_function<void()> f) {
-  return timer_handle{scope_for_callback("after()").after(delay, task{std::move(f)})};
+  auto& own = scope_for_callback("after()");
+  return timer_handle{
+      own.after(delay, task{continue_current_work(own.node().ports, std::move(f))})};
 }
 
 void actor::log(std::string_view text) const {

@@ -44,8 +44,8 @@ struct embedded_node_options {
   std::string accepted_schema_change = {};
   /// The file descriptors that the node may use. 0 selects half of the process's limit.
   std::size_t descriptors_max = 0;
-  /// Installs handlers for SIGABRT, SIGSEGV, SIGBUS, SIGFPE and SIGILL, which record the message or
-  /// timer that has crashed the process, print its name, and pass the signal on. Without that
+  /// Installs handlers for SIGABRT, SIGSEGV, SIGBUS, SIGFPE and SIGILL, which record the work
+  /// that has crashed the process, print its name, and pass the signal on. Without that
   /// record, each new leader would run the same work, and crash in turn.
   bool records_crashes = false;
   /// The lowest severity that `on_log` receives.
@@ -54,8 +54,8 @@ struct embedded_node_options {
   /// block.
   shared_function<void(severity, const std::string& line)> on_log = {};
   /// Is called at most once, on the thread of the callbacks, if the node has failed permanently or
-  /// a handler has not returned within `stall_timeout_ms`. The node serves no further call. A
-  /// handler cannot be interrupted, so the program should exit and be restarted.
+  /// a handler has not returned within timing::handler_timeout(). The node serves no further call.
+  /// A handler cannot be interrupted, so the program should exit and be restarted.
   shared_function<void(const std::string& reason)> on_failure = {};
 };
 

@@ -75,8 +75,7 @@ class app_assembly final : public node_assembly {
                                                              const std::string& service) {
       return managers.at(service);
     };
-    const bool records_crashes = !options_.embedding || options_.embedding->records_crashes;
-    return make_program(application_, config_, make_vip_manager, {}, records_crashes)(system, node);
+    return make_program(application_, config_, make_vip_manager)(system, node);
   }
 
   std::shared_ptr<admin_api> make_api(const node_ptr& node) override {
@@ -270,7 +269,10 @@ result<bool> node_runner::prepare(const node_config& node,
   n.assembly = std::move(assembly);
   live_node_options options;
   options.style = {options_.log.json, options_.log.level, node.name, options_.log.on_line};
-  if (options_.embedding) options.on_stall = options_.embedding->on_stall;
+  if (options_.embedding) {
+    options.on_stall = options_.embedding->on_stall;
+    options.records_crashes = options_.embedding->records_crashes;
+  }
   if (options_.node.empty()) options.local = local_;
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());

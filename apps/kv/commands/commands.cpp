@@ -240,6 +240,22 @@ std::string_view destructive_name(Command::Reader request) {
   return spec != nullptr && is_destructive(*spec) ? spec->name : std::string_view{};
 }
 
+/// Makes each command a handler of its own, so that a crash in one command parks no other.
+understudy::request_class classify_command(Command::Reader request) {
+  static const auto& labels = *new auto([] {
+    std::vector<std::string> all;
+    for (const auto& each : command_table) all.push_back(std::string{each.name} + " of kv");
+    return all;
+  }());
+  const auto arguments = request.getArguments();
+  const auto* spec = arguments.size() > 0 ? find_command(as_text(arguments[0])) : nullptr;
+  if (spec == nullptr) return {};
+  const auto* label = labels[static_cast<std::size_t>(spec - command_table)].c_str();
+  const auto first_key = static_cast<unsigned>(spec->first_key);
+  if (first_key == 0 || first_key >= arguments.size()) return {label};
+  return {label, as_text(arguments[first_key])};
+}
+
 bool is_scripting_command(std::string_view name) {
   constexpr std::string_view names[] = {"EVAL",   "EVAL_RO", "EVALSHA",  "EVALSHA_RO",
                                         "SCRIPT", "FCALL",   "FCALL_RO", "FUNCTION"};
@@ -306,6 +322,7 @@ understudy::service make_service_with(std::function<bool()> refuses_conditions) 
   });
   service.declare_keys<Command>(
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
+  service.classify<Command>(classify_command);
   service.audit<Command>(destructive_name);
   service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
     return make_key_paginator(request, partitions, next_random_seed() * 0x9e3779b97f4a7c15u);

@@ -91,6 +91,7 @@ void client_io::add(std::shared_ptr<understudy::accepted_socket> socket) {
   session initial;
   initial.id = socket->id;
   initial.peer = socket->peer;
+  initial.address_id = understudy::sender_id_of({}, socket->peer);
   initial.reads = server_.default_reads;
   initial.connected_at = context_.now();
   initial.login = initial.certificate_login = socket->certificate_login;

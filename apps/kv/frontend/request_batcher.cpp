@@ -35,7 +35,8 @@ understudy::request_flow flow_of(client_id id, const session& client,
   return {.user = understudy::request_flow::user_of(client.login.user),
           .flow = static_cast<std::uint32_t>(command.value),
           .lane = static_cast<std::uint16_t>(id),
-          .caller = id};
+          .caller = id,
+          .sender = client.sender()};
 }
 
 /// Ignores `reads.min_index`, because a batch uses the maximum over its commands.
@@ -69,6 +70,7 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
     case Reason::UNPROCESSABLE:
     case Reason::FORBIDDEN:
     case Reason::INTERNAL_ERROR:
+    case Reason::PARKED:
     case Reason::MALFORMED:
     case Reason::UNKNOWN_TYPE: return "ERR " + outcome.text;
     default: return "TRYAGAIN " + outcome.text + "; the command was not executed";

@@ -35,6 +35,11 @@ constexpr bool is_handler_rejection(message::Reason reason) {
          reason == message::Reason::UNPROCESSABLE;
 }
 
+/// Returns true if the handler has a bug, which a retry at another node would meet as well.
+constexpr bool is_handler_bug(message::Reason reason) {
+  return reason == message::Reason::INTERNAL_ERROR || reason == message::Reason::PARKED;
+}
+
 /// Returns true if `reason` comes from a partition that responds, but admits no requests for now.
 /// Such a rejection says nothing against the node that has passed it on.
 constexpr bool is_admission_refusal(message::Reason reason) {
@@ -122,7 +127,7 @@ constexpr int http_status_of(outcome_kind kind, message::Reason reason) {
   if (kind == outcome_kind::done) return 200;
   if (kind == outcome_kind::accepted) return 202;
   if (kind == outcome_kind::cancelled) return 410;
-  if (reason == message::Reason::INTERNAL_ERROR) return 500;
+  if (is_handler_bug(reason)) return 500;
   if (kind == outcome_kind::unknown) return reason == message::Reason::FORGOTTEN ? 412 : 504;
   switch (reason) {
     case message::Reason::FAILED:

@@ -1,8 +1,15 @@
 #include "runtime/core/config/timing.hpp"
 
+#include <algorithm>
+
 namespace understudy {
 
 using std::chrono::milliseconds;
+
+milliseconds timing::handler_timeout() const {
+  if (is_stall_timeout_set || stall_timeout != timing{}.stall_timeout) return stall_timeout;
+  return std::max(2 * request_timeout, milliseconds{10'000});
+}
 
 std::optional<timing> timing::profile(std::string_view name) {
   if (name == "local") return timing{};

@@ -24,13 +24,17 @@ struct timing {
   /// The lower bound of the election timeout. A follower campaigns after receiving nothing from a
   /// leader for a random time between this value and twice this value.
   std::chrono::milliseconds election_timeout_min{150};
-  /// How long a node's event loop may be stalled, for example in a handler that never returns,
-  /// before the node counts as failed. The value exceeds `request_timeout`, so that a client gives
-  /// up before the failover. Otherwise the client would resend the request that caused the stall
-  /// and also stall the next leader.
+  /// How long a node's event loop or a replica may make no progress before it counts as failed.
+  /// The value exceeds `request_timeout`. See also handler_timeout().
   std::chrono::milliseconds stall_timeout{30'000};
   /// How long a client waits for a reply before reporting the request's outcome as unknown.
   std::chrono::milliseconds request_timeout{5000};
+  /// True if the configuration names `stall_timeout`, even if only with its default value.
+  bool is_stall_timeout_set = false;
+
+  /// Returns how long one handler may run before its node aborts: `stall_timeout` if that is set,
+  /// and otherwise twice `request_timeout`, but at least 10 s.
+  std::chrono::milliseconds handler_timeout() const;
 
   /// Returns the default intervals and timeouts of the named preset: "fast", "local", "lan" or
   /// "wan". Returns nullopt for any other name.

@@ -1,6 +1,7 @@
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/request_budget.hpp"
+#include "runtime/core/records/erased_text_check.hpp"
 
 #include <capnp/any.h>
 
@@ -228,6 +229,8 @@ void raw_record::discard() {
 
 void raw_record::flush() {
   if (!builder_) return;
+  if (auto* texts = erased_text_check::current())
+    texts->add_output(type_, builder_->getRoot<capnp::AnyPointer>());
   reader_.reset();  // The reader may point into the bytes that are replaced below.
   // Keep the message, because the handler may continue to use its Builder. The next flush stores
   // the message again.
@@ -258,8 +261,11 @@ std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
   return result;
 }
 
-capnp::MessageBuilder& raw_record::new_builder(bool overwrites) {
+capnp::MessageBuilder& raw_record::new_builder(bool overwrites, capnp::StructSchema type) {
   require_write_access();
+  type_ = type;
+  if (auto* texts = erased_text_check::current(); texts != nullptr && reader_)
+    texts->add_stored(type, reader_->getRoot<capnp::AnyPointer>());
   overwrites_ = overwrites;
   return builder_.emplace();
 }

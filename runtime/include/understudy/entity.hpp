@@ -212,9 +212,10 @@ class entity {
   bool exists() const { return run_->state.exists(); }
   /// Returns the state with the changes of this handler, or the default values of `State` if the
   /// entity does not exist. A Reader from before the first edit() keeps showing the old state. A
-  /// later Reader points into the Builder, so a text, list or struct that it has returned becomes
-  /// empty when the handler sets or initializes that field. Change lists with append() and
-  /// erase_if().
+  /// later Reader points into the Builder, so a text, list or struct that it has returned is
+  /// overwritten with zeros when the handler sets or initializes that field. Copy such a text
+  /// first, and change lists with append() and erase_if(). Tests fail a handler that uses an erased
+  /// text.
   typename State::Reader read() const { return run_->state.read().template getAs<State>(); }
   /// Returns a Builder for changing the state. Creates the state if the entity does not exist.
   typename State::Builder edit() { return run_->state.edit().template getAs<State>(); }

@@ -21,6 +21,7 @@
 #include "runtime/core/records/scan_budget.hpp"  // IWYU pragma: export
 
 #include <capnp/message.h>
+#include <capnp/schema.h>
 #include <capnp/serialize.h>
 
 #include <cstdint>
@@ -277,8 +278,8 @@ class raw_record {
   std::vector<capnp::MessageReader*> sibling_readers();
   /// @internal Discards the record's buffered new value and returns an empty builder for another
   ///   value. `overwrites` is true if that value will not be derived from the stored value (a blind
-  ///   write).
-  capnp::MessageBuilder& new_builder(bool overwrites);
+  ///   write). `type` is the schema of the value.
+  capnp::MessageBuilder& new_builder(bool overwrites, capnp::StructSchema type);
   /// @internal Returns the builder that holds the record's new value until flush(), or null if the
   ///   record has not been modified.
   capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
@@ -290,6 +291,7 @@ class raw_record {
   record_bytes stored_ = std::nullopt;  ///< The bytes that `reader_` points into.
   std::optional<capnp::FlatArrayMessageReader> reader_;
   std::optional<small_message_builder> builder_;
+  capnp::StructSchema type_;  ///< The schema of the value in `builder_`.
   bool loaded_ = false;
   /// True if the new value in `builder_` is not derived from the stored value (a blind write).
   bool overwrites_ = false;
@@ -329,14 +331,16 @@ class record : public raw_record {
   typename T::Builder edit() {
     if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>();
     capnp::MessageReader* stored = reader();
-    capnp::MessageBuilder& building = new_builder(false);
+    capnp::MessageBuilder& building = new_builder(false, capnp::Schema::from<T>());
     if (stored == nullptr) return building.initRoot<T>();
     building.setRoot(stored->getRoot<T>());
     return building.getRoot<T>();
   }
   /// Returns a Builder for replacing the record. The Builder starts with the default values of `T`,
   /// and the old value is neither read nor copied.
-  typename T::Builder reset() { return new_builder(true).template initRoot<T>(); }
+  typename T::Builder reset() {
+    return new_builder(true, capnp::Schema::from<T>()).template initRoot<T>();
+  }
 };
 
 /// All records of type `T` in one partition, for handlers that access several records.

@@ -22,8 +22,8 @@
 ///
 /// A handler runs to completion on the node's event loop and blocks all other partitions and
 /// clients of the node. A handler that takes 100 ms or longer is logged and counted. A slow handler
-/// causes neither a leader change nor a second execution, unless the handler exceeds
-/// `timing.stall_timeout_ms`.
+/// causes neither a leader change nor a second execution, unless it runs for so long that
+/// the node aborts (timing::handler_timeout()).
 ///
 /// Only records are durable and replicated. State that a handler captures is lost when the process
 /// ends. Programs and simulated clusters therefore take a factory function, and create the service
@@ -113,6 +113,15 @@ class paginator {
   /// Returns the combined reply to the client's large request, as a Cap'n Proto stream message.
   /// Called after the last of the smaller requests has completed.
   virtual std::string final_reply() = 0;
+};
+
+/// What a node blames if a request crashes it. See service::classify().
+struct request_class {
+  /// The name of the handler, such as "incr of kv", which must stay valid until the process exits.
+  /// Null selects the name of the request type.
+  const char* handler = nullptr;
+  /// The key, which points into the request. If it is empty, the whole request stands for the key.
+  std::string_view key = {};
 };
 
 /// A named set of request handlers and periodic tasks over a set of records.
@@ -247,6 +256,8 @@ class service {
   service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
       throw std::logic_error{"declare_keys() must follow on() for the same request type"};
+    requests_.back().keys_label =
+        intern_label("keys of " + std::string{requests_.back().request.getShortDisplayName()});
     requests_.back().keys_of = [keys_of](capnp::AnyPointer::Reader request) {
       return keys_of(request.getAs<Request>());
     };
@@ -264,6 +275,20 @@ class service {
       throw std::logic_error{"audit() must follow on() for the same request type"};
     requests_.back().audited_action = [action_of](capnp::AnyPointer::Reader request) {
       return std::string{action_of(request.getAs<Request>())};
+    };
+    return *this;
+  }
+  /// Tells the commands within the type `Request` apart, so that a command that crashes a node does
+  /// not get the others parked. By default, a crash counts against the type and the first declared
+  /// key.
+  /// @param class_of a function `class_of(Request::Reader)` that returns a request_class.
+  /// @throws std::logic_error unless the most recently registered handler is for `Request`.
+  template <class Request, class ClassOf>
+  service& classify(ClassOf class_of) {
+    if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
+      throw std::logic_error{"classify() must follow on() for the same request type"};
+    requests_.back().class_of = [class_of](capnp::AnyPointer::Reader request) {
+      return class_of(request.getAs<Request>());
     };
     return *this;
   }
@@ -367,6 +392,10 @@ class service {
     const char* label = "";
     /// See service::audit(). May be null.
     std::function<std::string(capnp::AnyPointer::Reader)> audited_action = {};
+    /// See service::classify(). May be null.
+    std::function<request_class(capnp::AnyPointer::Reader)> class_of = {};
+    /// Like `label`, for the function `keys_of`.
+    const char* keys_label = "";
   };
   /// A task that was registered with service::every().
   struct periodic_task {

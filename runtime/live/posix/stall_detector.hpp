@@ -11,25 +11,23 @@
 /// delayed. A very long gap between two samples means that the whole process or machine was paused.
 /// The detector reports such a gap as a pause and does not charge a handler.
 ///
-/// A C++ handler cannot be interrupted. Once one handler has been charged `stall_timeout`, the
-/// detector therefore ends the process, by sending SIGABRT to the event loop's thread. The crash
-/// ledger then records the handler's work, and a core file shows where the handler was stuck. Time
-/// in which the handler waits for the records on disk (disk_wait.hpp) does not count toward this.
-/// For an embedded node, the detector records the work itself, and calls `on_stall` instead.
+/// A C++ handler cannot be interrupted. Once one handler has been charged
+/// timing::handler_timeout(), the detector therefore records it as a crash, and sends SIGABRT to
+/// the event loop's thread, so that a core file shows where the handler was stuck. Time in which
+/// the handler waits for the records on disk (disk_wait.hpp) does not count toward this. For an
+/// embedded node, the detector calls `on_stall` in place of the signal.
 
 #include "runtime/node/context.hpp"
-#include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
 #include <pthread.h>
 
-#include <algorithm>
 #include <array>
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <optional>
 #include <string>
-#include <string_view>
 
 namespace understudy {
 
@@ -47,59 +45,47 @@ class stall_detector {
   void on_loop_iteration(time_point now) {
     last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
-  /// Publishes the label of the running handler, or null if no handler is running, and the key
-  /// of the handler's entity. Called on the event loop thread.
-  void set_current_handler(const char* label, std::string_view key = {}) {
-    const auto sequence = sequence_.load(std::memory_order_relaxed);
-    sequence_.store(sequence + 1, std::memory_order_relaxed);
-    std::atomic_thread_fence(std::memory_order_release);
-    current_handler_.store(label, std::memory_order_relaxed);
-    key_size_.store(key.size(), std::memory_order_relaxed);
-    for (std::size_t i = 0; i < std::min(key.size(), key_.size()); ++i)
-      key_[i].store(key[i], std::memory_order_relaxed);
-    loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
-    loop_work_.store(&work_scope::of_this_thread(), std::memory_order_release);
-    is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
-    sequence_.store(sequence + 2, std::memory_order_release);
-  }
+  /// Publishes the running handler, or null if no handler is running. Called on the event loop
+  /// thread.
+  void set_current_handler(const running_work* work);
 
   // Samples the event loop and logs stalls. The watchdog thread must call this function every
   // `check_interval`.
   // @returns the time since the last loop iteration, or 0 if the loop has run within two heartbeat
   //   intervals or has not started.
   std::chrono::milliseconds check(const node_context& node);
+  /// Returns the handler that has been blocking the event loop at the last check(), if any. Only
+  /// for the watchdog thread.
+  std::optional<blocking_handler> find_blocking_handler(const node_context& node) const;
 
  private:
-  /// One observed invocation of a handler. `label` is null if no handler was running.
+  /// One observed invocation of a handler. `work.handler` is null if no handler was running.
   struct handler_sample {
     std::uint64_t sequence = 0;
-    const char* label = nullptr;
+    running_work work;
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
     duration disk_wait{};   ///< The part of length() in which the handler waited for the disk.
     duration cpu_time{};    ///< The CPU time of the event loop's thread at `last_seen`.
-    /// The number of checks since the handler has exceeded the stall timeout.
-    unsigned overdue_checks = 0;
-    std::string key = {};  ///< Ends with "..." if it was cut.
     duration length() const { return last_seen - first_seen; }
+    duration charged() const { return length() - disk_wait; }
   };
 
   handler_sample sample_handler(time_point now) const;
   void check_process_pause(const node_context& node, time_point now);
   void check_slow_handler(const node_context& node, time_point now);
   void check_endless_handler(const node_context& node);
+  void continue_abort();
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
-  /// A seqlock counter that is odd while `current_handler_` and the key are being updated.
+  /// A seqlock counter that is odd while `current_handler_` and `subject_` are being updated.
   std::atomic<std::uint64_t> sequence_{0};
   std::atomic<const char*> current_handler_{nullptr};
-  /// A copy of the start of the key, which the handler may free while the watchdog reads.
-  std::array<std::atomic<char>, 64> key_{};
-  std::atomic<std::size_t> key_size_{0};
+  /// A copy of the work_subject, which the handler may free while the watchdog reads.
+  std::array<std::atomic<std::uint64_t>, sizeof(work_subject) / sizeof(std::uint64_t)> subject_{};
   // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
-  std::atomic<const std::atomic<work_id>*> loop_work_{nullptr};
   std::atomic<const std::atomic<bool>*> is_loop_reading_disk_{nullptr};
 
   // The remaining fields are used only by the watchdog thread.
@@ -109,6 +95,9 @@ class stall_detector {
   /// When the process last resumed after a pause of the whole process or machine.
   time_point resumed_at_;
   handler_sample sample_;
+  /// The number of checks since a handler was recorded as a crash, or nullopt before that.
+  std::optional<unsigned> overdue_checks_;
+  std::string abort_cause_;
   std::chrono::milliseconds next_report_{0};
 };
 

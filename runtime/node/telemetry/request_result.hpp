@@ -33,7 +33,7 @@ constexpr request_result result_of(outcome_kind kind, message::Reason reason) {
   if (kind == outcome_kind::done || kind == outcome_kind::accepted ||
       kind == outcome_kind::cancelled)
     return request_result::done;
-  if (reason == message::Reason::INTERNAL_ERROR) return request_result::error;
+  if (is_handler_bug(reason)) return request_result::error;
   if (kind == outcome_kind::unknown) return request_result::unknown;
   switch (reason) {
     case message::Reason::FAILED:

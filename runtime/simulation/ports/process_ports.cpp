@@ -92,11 +92,33 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
   explicit busy_heartbeat_port(std::shared_ptr<incarnation> process)
       : incarnation_(std::move(process)) {}
 
-  void set_current_handler(const char* label, std::string_view) override {
-    incarnation_->handler_label = label;
+  void begin_handler(const running_work& work) override {
+    // The scopes of one request may nest, but each message of a delivery is a handler of its own.
+    const bool is_new = !incarnation_->handler_started_at ||
+                        work.subject.kind == work_subject::category::background;
     incarnation_->handler_started_at = incarnation_->sim->now();
-    if (label != nullptr && incarnation_->handler_delay > duration{})
+    if (is_new && incarnation_->handler_delay > duration{})
       simulate_work(incarnation_->handler_delay);
+  }
+
+  void end_handler(const running_work* outer) override {
+    incarnation_->handler_started_at.reset();
+    if (outer != nullptr) incarnation_->handler_started_at = incarnation_->sim->now();
+  }
+
+  std::vector<blocking_handler> blocking_handlers() const override {
+    std::vector<blocking_handler> found;
+    if (!incarnation_->alive) return found;
+    auto& sim = *incarnation_->sim;
+    for (const auto& other : sim.nodes()) {
+      if (!other->running()) continue;
+      for (const auto& [work, from, until] : other->current_incarnation()->slow_handlers) {
+        const bool is_running = from <= sim.now() && sim.now() < until;
+        if (is_running && !other->foreign() && last_busy_at(other->id()) != time_point{})
+          found.push_back({other->id(), work.handler, work.subject, sim.now() - from});
+      }
+    }
+    return found;
   }
 
   void set_incarnation(node_id node, std::uint64_t incarnation) override {

@@ -37,6 +37,10 @@ struct StallDetector : testing::Test {
     time->move_to(time->now() + after);
     (void)detector.check(*node);
   }
+  void begin_handler(const char* label, std::string_view key = {}) {
+    const auto work = running_work::of_request(label, key, sender_id::program);
+    detector.set_current_handler(&work);
+  }
   void check_repeatedly_for(duration length) {
     for (duration passed{0}; passed < length; passed += 50ms) advance_and_check();
   }
@@ -49,10 +53,10 @@ struct StallDetector : testing::Test {
 };
 
 TEST_F(StallDetector, ReportsTheSlowHandler) {
-  detector.set_current_handler("Add of kv");
+  begin_handler("Add of kv");
   check_repeatedly_for(1200ms);
   detector.set_current_handler(nullptr);
-  detector.set_current_handler("Get of kv");
+  begin_handler("Get of kv");
   detector.set_current_handler(nullptr);
   detector.on_loop_iteration(time->now());
   check_repeatedly_for(200ms);
@@ -63,7 +67,7 @@ TEST_F(StallDetector, ReportsTheSlowHandler) {
 
 TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {
   for (const auto& key : {std::string{"lot-7"}, std::string(65, 'k')}) {
-    detector.set_current_handler("Bid to auction", key);
+    begin_handler("Bid to auction", key);
     check_repeatedly_for(200ms);
   }
   detector.set_current_handler(nullptr);
@@ -76,10 +80,10 @@ TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {
 // On a busy machine, the detector's own thread runs late. A short handler that happens to be
 // running at that time must not be reported.
 TEST_F(StallDetector, DoesNotBlameAHandlerForItsOwnDelay) {
-  detector.set_current_handler("Get of kv");
+  begin_handler("Get of kv");
   advance_and_check();
   detector.set_current_handler(nullptr);
-  detector.set_current_handler("Add of kv");
+  begin_handler("Add of kv");
   detector.on_loop_iteration(time->now());
   advance_and_check(300ms);
   detector.set_current_handler(nullptr);
@@ -95,22 +99,22 @@ TEST_F(StallDetector, DistinguishesAProcessPauseFromASlowHandler) {
   advance_and_check();
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a did not run for 20000 ms")));
   detector.on_loop_iteration(time->now());
-  detector.set_current_handler("Add of kv");
+  begin_handler("Add of kv");
   advance_and_check();
   advance_and_check(700ms);
   detector.set_current_handler(nullptr);
   advance_and_check();
   EXPECT_EQ(log->lines.size(), 1u) << log->lines.back();
-  detector.set_current_handler("Add of kv");
+  begin_handler("Add of kv");
   check_repeatedly_for(1200ms);
   EXPECT_THAT(log->lines.back(), HasSubstr("a has been busy with Add of kv for 1"));
 }
 
-TEST_F(StallDetector, EndsTheProcessWhenOneHandlerReachesTheStallTimeout) {
-  detector.set_current_handler("Add of kv");
-  check_repeatedly_for(29s);
-  detector.set_current_handler("Add of kv");  // The next invocation starts from zero.
-  check_repeatedly_for(29s);
+TEST_F(StallDetector, EndsTheProcessWhenOneHandlerReachesItsTimeout) {
+  begin_handler("Add of kv");
+  check_repeatedly_for(9s);
+  begin_handler("Add of kv");  // The next invocation starts from zero.
+  check_repeatedly_for(9s);
   EXPECT_EQ(aborts, 0u);
   check_repeatedly_for(2s);
   EXPECT_EQ(aborts, 1u);
@@ -119,14 +123,14 @@ TEST_F(StallDetector, EndsTheProcessWhenOneHandlerReachesTheStallTimeout) {
 
 TEST_F(StallDetector, DoesNotEndTheProcessForAPauseASlowDiskOrItsOwnWork) {
   check_repeatedly_for(40s);
-  detector.set_current_handler("Add of kv");
-  check_repeatedly_for(20s);
+  begin_handler("Add of kv");
+  check_repeatedly_for(5s);
   advance_and_check(60s);
   {
     const disk_wait_scope reading;
     check_repeatedly_for(60s);
   }
-  check_repeatedly_for(9s);
+  check_repeatedly_for(4s);
   EXPECT_EQ(aborts, 0u);
   check_repeatedly_for(2s);
   EXPECT_EQ(aborts, 1u);
@@ -134,7 +138,7 @@ TEST_F(StallDetector, DoesNotEndTheProcessForAPauseASlowDiskOrItsOwnWork) {
 
 TEST_F(StallDetector, ChargesReadsThatTakeCpuTimeInsteadOfWaiting) {
   std::const_pointer_cast<node_context>(node)->timing.stall_timeout = 50ms;
-  detector.set_current_handler("Sweep of kv");
+  begin_handler("Sweep of kv");
   const disk_wait_scope reading;
   for (int i = 0; i < 15; ++i) {
     const auto until = std::clock() + CLOCKS_PER_SEC / 80;
@@ -147,7 +151,7 @@ TEST_F(StallDetector, ChargesReadsThatTakeCpuTimeInsteadOfWaiting) {
 // A single loop iteration runs many short handlers.
 TEST_F(StallDetector, ReportsManyShortHandlersWithoutNamingOne) {
   for (int i = 0; i < 22; ++i) {
-    detector.set_current_handler("Get of kv");
+    begin_handler("Get of kv");
     advance_and_check();
     detector.set_current_handler(nullptr);
   }

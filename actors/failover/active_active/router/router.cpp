@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 bool is_final_rejection(message::Reason reason) {
   return is_handler_rejection(reason) || reason == message::Reason::MALFORMED ||
          reason == message::Reason::UNKNOWN_TYPE || reason == message::Reason::UNKNOWN_FIELD ||
-         reason == message::Reason::INTERNAL_ERROR;
+         is_handler_bug(reason);
 }
 
 outcome routed_outcome(outcome_kind kind, message::Reply::Reader reply) {

@@ -46,6 +46,7 @@ class router_actor final : public node_actor {
         [&](message::Request::Builder to) {
           to.setType(body.getType());
           to.setUser(body.getUser());
+          to.setSender(body.getSender());
           to.setFlow(body.getFlow());
           to.setLane(body.getLane());
           to.setCaller(body.getCaller());

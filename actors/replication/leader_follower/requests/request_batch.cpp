@@ -319,6 +319,10 @@ request_batch::reply_type request_batch::run_handler(session_id session,
                                  {limits.request_bytes, limits.read_only, request.getAcceptsTail()},
                                  limits.replied_bytes);
   });
+  // An open request can outlast its key. Its retry needs no handler, and so is never parked.
+  if (outcome.error && outcome.error->reason == message::Reason::PARKED)
+    if (const auto lookup = make_late_reply_lookup(request, {}))
+      return find_late_reply(session, *lookup, std::move(*outcome.error), limits);
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && !view.is_read_only())
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});

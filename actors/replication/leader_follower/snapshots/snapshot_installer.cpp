@@ -1,5 +1,6 @@
 #include "actors/replication/leader_follower/snapshots/snapshot_installer.hpp"
 
+#include "actors/replication/leader_follower/group.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
 
 #include <span>

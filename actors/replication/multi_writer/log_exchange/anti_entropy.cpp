@@ -107,8 +107,10 @@ void anti_entropy::tick() {
   if (const bool idle = can_quiesce(); std::exchange(quiescent_, idle) != idle)
     status_changed_heartbeat_ = history_.number();
   peers_.set_quiescent(quiescent_);
-  gate_.expect_next_check(quiescent_ ? peers_.quiescent_interval()
-                                     : self_.node().timing.leader_heartbeat);
+  const duration interval =
+      quiescent_ ? peers_.quiescent_interval() : self_.node().timing.leader_heartbeat;
+  gate_.expect_next_check(interval);
+  peers_.expect_next_tick(interval);
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
     if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);

@@ -43,7 +43,9 @@ progress_mark entry_sender::progress() const {
 // -- Sending
 
 bool entry_sender::can_receive() const {
-  return to_.vector_known_since && peers_.is_reachable(to_) && !is_paused_ && !needs_snapshot();
+  // If a slow handler on either side held an entry back, a compaction could force a snapshot.
+  const bool is_present = peers_.is_presumed_reachable(to_) || peers_.is_busy(to_);
+  return to_.vector_known_since && is_present && !is_paused_ && !needs_snapshot();
 }
 
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {

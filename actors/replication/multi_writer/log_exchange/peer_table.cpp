@@ -183,11 +183,38 @@ bool peer_table::is_recent(time_point when) const {
 
 /// A quiescent peer may stay silent for longer. After the local replica has left quiescence, the
 /// peer must answer within the normal timeout.
-bool peer_table::is_reachable(const peer_state& remote) const {
+bool peer_table::was_reachable(const peer_state& remote, time_point when) const {
   if (remote.incarnation == 0) return false;
-  return is_recent(remote.last_contact) ||
-         (remote.quiescent && is_recent(remote.last_contact + quiescent_interval()) &&
-          (quiescent_ || is_recent(quiescence_changed_at_)));
+  const auto was_recent = [&](time_point event) {
+    return event != time_point{} && when - event <= contact_timeout(node_.timing);
+  };
+  return was_recent(remote.last_contact) ||
+         (remote.quiescent && was_recent(remote.last_contact + quiescent_interval()) &&
+          (quiescent_ || was_recent(quiescence_changed_at_)));
+}
+
+bool peer_table::is_reachable(const peer_state& remote) const {
+  return was_reachable(remote, now());
+}
+
+bool peer_table::was_reachable_before_stall(const peer_state& remote) const {
+  const bool has_stalled = now() - contact_timeout(node_.timing) / 2 > tick_due_;
+  return has_stalled && was_reachable(remote, tick_due_);
+}
+
+/// An excuse needs a contact before the stall, so even endless overload hides no dead peer.
+void peer_table::expect_next_tick(duration interval) {
+  for (auto& each : peers_)
+    if (was_reachable_before_stall(each)) each.excused_at = now();
+  tick_due_ = now() + interval;
+}
+
+bool peer_table::is_presumed_reachable(const peer_state& remote) const {
+  return is_reachable(remote) || was_reachable_before_stall(remote) || is_recent(remote.excused_at);
+}
+
+bool peer_table::is_busy(const peer_state& remote) const {
+  return is_recent(node_.ports.busy_heartbeat->last_busy_at(remote.id));
 }
 
 /// Each of the two replicas may be quiescent.
@@ -218,9 +245,7 @@ bool peer_table::is_reachable_origin(crdt::origin_id origin) const {
 bool peer_table::is_first_reachable() const {
   const auto position = std::ranges::find(group_.replicas(), node_.id) - group_.replicas().begin();
   return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
-    const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
-    const bool is_busy = busy_at != time_point{} && is_recent(busy_at);
-    return (is_reachable(each) || is_busy) && each.initialized && !each.outdated;
+    return (is_reachable(each) || is_busy(each)) && each.initialized && !each.outdated;
   });
 }
 
@@ -323,7 +348,7 @@ std::vector<peer_progress> peer_table::progress() const {
     if (each.role == replica_role::replica)
       all.push_back({.node = each.id,
                      .incarnation = each.incarnation,
-                     .reachable = is_reachable(each),
+                     .reachable = is_presumed_reachable(each),
                      .serving = each.serving && !each.rolled_back,
                      .counts_for_writes = counts_for_writes(each),
                      .disk_full = each.disk_full,

@@ -41,6 +41,7 @@ struct peer_state {
   replica_role role = replica_role::replica;  ///< According to the local assignment.
   std::uint64_t incarnation = 0;              ///< 0 until the first status arrives.
   time_point last_contact{};
+  time_point excused_at{};  ///< The end of a local stall in which the peer could not be heard.
   /// When the peer last acknowledged a new heartbeat, or became reachable.
   time_point acked_at{};
   crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
@@ -107,6 +108,8 @@ class peer_table {
   void record_contact(std::size_t index) { peers_[index].last_contact = now(); }
   /// Records whether the local replica is quiescent. Quiescent peers may then stay silent longer.
   void set_quiescent(bool quiescent);
+  /// Records a tick of the replica. If the next comes later than `interval`, the loop has stalled.
+  void expect_next_tick(duration interval);
   /// Returns the heartbeat interval of quiescent replicas.
   duration quiescent_interval() const;
 
@@ -114,6 +117,13 @@ class peer_table {
   duration answer_timeout() const;
 
   bool is_reachable(const peer_state& remote) const;
+  /// Like is_reachable(), but excuses the silence during a stall of the local event loop. Suppose
+  /// that a handler on node b takes longer than the contact timeout. The messages of its peers are
+  /// then still unread, but b must send them the write, and wait for them. This presumption is no
+  /// reason to trust their earlier acknowledgements.
+  bool is_presumed_reachable(const peer_state& remote) const;
+  /// Returns true if the peer is silent because one handler keeps its node busy.
+  bool is_busy(const peer_state& remote) const;
   /// Returns true if the peer is reachable and also hears this replica. Over a one-way link, a
   /// reachable peer neither receives nor sends entries.
   bool is_in_touch(const peer_state& remote) const;
@@ -168,6 +178,8 @@ class peer_table {
  private:
   time_point now() const { return node_.ports.clock->now(); }
   bool is_recent(time_point when) const;
+  bool was_reachable(const peer_state& remote, time_point when) const;
+  bool was_reachable_before_stall(const peer_state& remote) const;
   bool counts_for_writes(const peer_state& remote) const;
   void reset(peer_state& remote, std::uint64_t new_incarnation) const;
   void update_flags(peer_state& remote, message::SyncStatus::Reader status) const;
@@ -182,6 +194,7 @@ class peer_table {
   time_point opened_at_;
   std::vector<peer_state> peers_;  ///< The replicas come first, in the order of preference.
   replica_role local_role_ = replica_role::none;
+  time_point tick_due_ = time_point::max();
   bool quiescent_ = false;
   time_point quiescence_changed_at_{};
   mutable log_index majority_index_;  ///< Caches the last result of majority_index().

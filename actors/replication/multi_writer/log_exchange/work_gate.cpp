@@ -22,9 +22,7 @@ bool work_gate::check() {
   bool is_open = true;
   for (const auto& each : peers_.all()) {
     if (each.role == replica_role::joining) continue;
-    if (const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
-        busy_at != time_point{} && now() - busy_at <= contact_timeout(node_.timing))
-      on_peer_occupied(each.id);
+    if (peers_.is_busy(each)) on_peer_occupied(each.id);
     is_open &= update(contacts_[each.id], each);
   }
   return is_open;

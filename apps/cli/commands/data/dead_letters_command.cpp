@@ -118,12 +118,12 @@ class dead_letter_client {
   std::string service_;
 };
 
-int resume_tasks(const cluster_config& config) {
+int resume_parked(const cluster_config& config) {
   const auto response = call_first_reachable(
       config, admin_nodes(config), {"POST", "/api/v1/tasks/resume", ""}, call_timeout(config));
   if (!response) return report_failure(response.error().text);
   if ((*response).status != 202) return print_response(*response);
-  print_line("the reachable nodes run their parked periodic tasks again");
+  print_line("the reachable nodes run their parked requests and periodic tasks again");
   return exit_ok;
 }
 
@@ -133,7 +133,7 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
                              const dead_letters_options& options) {
   if (admin_nodes(config).empty())
     return usage_error(config.file + ": no node has an admin address");
-  if (options.action == "resume") return resume_tasks(config);
+  if (options.action == "resume") return resume_parked(config);
   std::vector<std::string> names;
   for (const auto& each : application.services)
     if (options.service.empty()

@@ -6,6 +6,7 @@
 
 #include "actors/client/partitioned_client.hpp"
 #include "apps/kv/commands/transaction.hpp"
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/node/limits/connection_limits.hpp"
 
 #include <algorithm>
@@ -48,7 +49,8 @@ struct session_settings {
 
 struct session : session_settings {
   std::uint64_t id = 0;
-  std::string peer;  ///< The client's address, for example "127.0.0.1:50568".
+  std::string peer;                    ///< The client's address, for example "127.0.0.1:50568".
+  understudy::sender_id address_id{};  ///< The result of sender() without a login.
   understudy::time_point connected_at{};
   /// The login that the client's certificate proves, if any. RESET returns to this login.
   understudy::login certificate_login;
@@ -67,6 +69,11 @@ struct session : session_settings {
 
   /// Returns the user's name. Redis calls the anonymous user "default".
   std::string user_name() const { return login.user.empty() ? "default" : login.user; }
+
+  /// Returns the id of the user, or else of the client's address.
+  understudy::sender_id sender() const {
+    return login.user.empty() ? address_id : understudy::sender_id_of(login.user, peer);
+  }
 
   /// Returns true if the connection counts against the share of `user`.
   bool has_share_of(const std::string& user) const { return share && *share == user; }

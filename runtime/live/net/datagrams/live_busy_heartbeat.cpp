@@ -1,12 +1,11 @@
 #include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
 
 #include "runtime/live/net/links/link_connection.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 
 #include <algorithm>
 #include <sys/socket.h>
 #include <utility>
-
-#include "messages/link.capnp.h"
 
 namespace understudy {
 
@@ -87,6 +86,32 @@ time_point live_busy_heartbeat::last_busy_at(node_id node) const {
   return it == peers_.end() ? time_point{} : it->second.last_busy_at;
 }
 
+std::vector<blocking_handler> live_busy_heartbeat::blocking_handlers() const {
+  std::vector<blocking_handler> found;
+  if (!is_any_node_blocked_) return found;
+  std::lock_guard lock{mutex_};
+  for (const auto& [node, peer] : peers_)
+    if (peer.blocked_by) found.push_back(*peer.blocked_by);
+  return found;
+}
+
+milliseconds live_busy_heartbeat::check_stalls(const node_context& node) {
+  const auto busy = stall_detector_.check(node);
+  const auto now = node.ports.clock->now();
+  std::lock_guard lock{mutex_};
+  const auto own = stall_detector_.find_blocking_handler(node);
+  const bool has_returned = peers_[node.id].blocked_by && !own;
+  for (auto& [id, peer] : peers_) {
+    // The peers hold similar requests back, so they should not wait for the next keepalive.
+    if (has_returned) peer.sent_at = {};
+    if (now >= peer.blocked_until) peer.blocked_by.reset();
+  }
+  peers_[node.id].blocked_by = own;
+  is_any_node_blocked_ = std::ranges::any_of(
+      peers_, [](const auto& each) { return each.second.blocked_by.has_value(); });
+  return busy;
+}
+
 /// Handles a received BusyHeartbeat. The incarnation check filters out foreign nodes, because a
 /// peer discloses its incarnation over the established link.
 void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) {
@@ -98,45 +123,90 @@ void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) 
   if (it == peers_.end() || heartbeat.getIncarnation() == 0) return;
   auto& peer = it->second;
   if (peer.incarnation != heartbeat.getIncarnation()) return;
+  if (!peer.has_contact) peer.sent_at = {};  // The peer repeats itself until it gets a datagram.
   peer.has_contact = true;
   peer.address = from;
+  record_work(it->first, peer, heartbeat);
   const milliseconds busy{heartbeat.getBusyMillis()};
   const auto now = node_->ports.clock->now();
   if (now - peer.link_data_at > node_->timing.stall_timeout) return;
   if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = now;
-  if (busy > 0ms && !stalled_) send(it->first, from, 0ms);
+  if (busy > 0ms && !stalled_) send(it->first, peer, 0ms);
+}
+
+/// Takes note of the handler that blocks or ends `sender`. The caller holds the mutex.
+void live_busy_heartbeat::record_work(node_id sender, peer_state& peer,
+                                      message::BusyHeartbeat::Reader heartbeat) {
+  const auto now = node_->ports.clock->now();
+  if (heartbeat.getConfirmedCrash() == node_->incarnation) peer.has_confirmed_crash = true;
+  if (heartbeat.hasCrash()) {
+    accept_announced_crash(*node_, read_crash(heartbeat.getCrash(), now));
+    // Only news gets an immediate reply, or two dying nodes would answer each other without end.
+    const bool is_news = peer.announced_crash != peer.incarnation;
+    peer.announced_crash = peer.incarnation;
+    if (is_news) send(sender, peer, 0ms);
+  }
+  peer.blocked_by.reset();
+  if (!heartbeat.hasWork()) return;
+  peer.blocked_by = {sender, read_handler(heartbeat.getWork()), read_subject(heartbeat.getWork()),
+                     milliseconds{heartbeat.getWorkMillis()}};
+  peer.blocked_until = now + node_->timing.heartbeat_timeout;
+}
+
+/// Sends this node's crash, if there is one, to the peers that have not confirmed it.
+void live_busy_heartbeat::announce_crash() {
+  if (!recorder_->unconfirmed_crash(*node_->ports.clock)) return;
+  std::lock_guard lock{mutex_};
+  bool is_confirmed = true;
+  for (const auto& [node, peer] : peers_) {
+    if (peer.incarnation == 0 || peer.has_confirmed_crash) continue;
+    is_confirmed = false;
+    if (peer.address) send(node, peer, 0ms);
+  }
+  if (is_confirmed) recorder_->confirm();
 }
 
 bool live_busy_heartbeat::is_congested(node_id to) const {
   return sources_.queued_bytes(to) >= congested_bytes;
 }
 
-void live_busy_heartbeat::send(node_id receiver, const resolved_address& to,
-                               milliseconds busy) const {
+void live_busy_heartbeat::send(node_id receiver, const peer_state& peer, milliseconds busy) const {
+  const auto& time = *node_->ports.clock;
   const auto f = make_frame<message::BusyHeartbeat>(
       {0, {node_->id, {}}, {}, {}},
       [&](message::BusyHeartbeat::Builder heartbeat) {
         heartbeat.setIncarnation(node_->incarnation);
         heartbeat.setBusyMillis(static_cast<std::uint32_t>(busy.count()));
+        heartbeat.setConfirmedCrash(peer.announced_crash);
+        if (const auto crash = recorder_->unconfirmed_crash(time))
+          write_crash(heartbeat.initCrash(), *crash, time.now());
+        // A handler that has crashed must not count twice, although a sanitizer may hold it up.
+        const auto blocking = stall_detector_.find_blocking_handler(*node_);
+        if (!blocking || recorder_->has_crashed()) return;
+        write_work(heartbeat.initWork(), blocking->handler, blocking->subject);
+        heartbeat.setWorkMillis(static_cast<std::uint32_t>(blocking->length / 1ms));
       },
-      8);
-  (void)transport_.send(0, receiver, to, f);
+      16);
+  (void)transport_.send(0, receiver, *peer.address, f);
 }
 
 void live_busy_heartbeat::send_heartbeats() {
   const auto now = node_->ports.clock->now();
-  const auto busy = stall_detector_.check(*node_);
+  const auto busy = check_stalls(*node_);
+  announce_crash();
   stalled_ = busy > node_->timing.stall_timeout || (busy > 0ms && sources_.is_blocked_on_disk());
   if (stalled_) return;
   std::unique_lock lock{mutex_};
   if (busy > 0ms) peers_[node_->id].last_busy_at = now;
   for (auto& [node, peer] : peers_) {
     const auto reported = std::max(busy, is_congested(node) ? 1ms : 0ms);
-    const bool due =
-        reported > 0ms || now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
+    // A peer that has just started needs this node's address before it can announce a crash.
+    const bool is_new = peer.incarnation != 0 && !peer.has_contact && !peer.silence_logged;
+    const bool due = reported > 0ms || is_new ||
+                     now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
     if (!peer.address || !due) continue;
     peer.sent_at = now;
-    send(node, *peer.address, reported);
+    send(node, peer, reported);
   }
   const auto unreachable = newly_unreachable(now);
   lock.unlock();

@@ -17,6 +17,10 @@
 /// timing.stall_timeout: a peer counts as busy only for that long after the last data on its link.
 /// Without TLS, forged datagrams can therefore delay a failover, but cannot prevent one.
 ///
+/// A datagram also names the handler that blocks the event loop. If a handler is ending the
+/// process, the thread repeats that crash until each peer has confirmed it
+/// (live_crash_recorder.hpp).
+///
 /// An event loop that is blocked on the disk does not count as busy, so another node takes over as
 /// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
 /// failure, and a warning is logged once.
@@ -24,6 +28,7 @@
 #include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "runtime/live/net/datagrams/datagram_transport.hpp"
 #include "runtime/live/posix/live_clock.hpp"
+#include "runtime/live/posix/live_crash_recorder.hpp"
 #include "runtime/live/posix/stall_detector.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
@@ -33,6 +38,8 @@
 #include <optional>
 #include <unordered_map>
 #include <vector>
+
+#include "messages/link.capnp.h"
 
 namespace understudy {
 
@@ -47,12 +54,14 @@ class live_busy_heartbeat final : public busy_heartbeat {
     /// Returns the bytes that are queued for a peer but not yet written to the link's socket.
     std::function<std::size_t(node_id)> queued_bytes;
   };
-  explicit live_busy_heartbeat(std::function<void(const std::string&)> on_stall)
-      : stall_detector_({}, std::move(on_stall)) {}
+  live_busy_heartbeat(std::shared_ptr<live_crash_recorder> recorder,
+                      std::function<void(const std::string&)> on_stall)
+      : recorder_(std::move(recorder)), stall_detector_({}, std::move(on_stall)) {}
   /// Binds the UDP socket to `local` and starts the heartbeat thread, which calls `inputs`.
   status start(node_ptr node, const endpoint& local, sources inputs);
-  /// Runs the stall detector of a node that has no heartbeat thread. See stall_detector::check().
-  void check_stalls(const node_context& node) { (void)stall_detector_.check(node); }
+  /// Runs stall_detector::check(), and returns its result. A node without the heartbeat thread must
+  /// call this function itself.
+  std::chrono::milliseconds check_stalls(const node_context& node);
   /// Stops the heartbeat thread and releases the reference to the node.
   void stop();
   /// Takes the keys for `other` from a new link, and also the address if this node has dialed.
@@ -63,9 +72,13 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_link_data(node_id node);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
-  void set_current_handler(const char* label, std::string_view key) override {
-    stall_detector_.set_current_handler(label, key);
+  void begin_handler(const running_work& work) override {
+    stall_detector_.set_current_handler(&work);
   }
+  void end_handler(const running_work* outer) override {
+    stall_detector_.set_current_handler(outer);
+  }
+  std::vector<blocking_handler> blocking_handlers() const override;
   void set_incarnation(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;
 
@@ -81,12 +94,18 @@ class live_busy_heartbeat final : public busy_heartbeat {
     time_point last_busy_at;
     time_point link_data_at;  ///< When data from the peer last arrived on the link.
     time_point sent_at;
+    std::optional<blocking_handler> blocked_by;
+    time_point blocked_until;           ///< When `blocked_by` expires, unless the peer repeats it.
+    std::uint64_t announced_crash = 0;  ///< The incarnation whose crash the peer has announced.
+    bool has_confirmed_crash = false;   ///< True if the peer knows of this node's crash.
   };
 
   void receive(const resolved_address& from, const frame& f);
   void send_heartbeats();
   bool is_congested(node_id to) const;
-  void send(node_id receiver, const resolved_address& to, std::chrono::milliseconds busy) const;
+  void record_work(node_id sender, peer_state& peer, message::BusyHeartbeat::Reader heartbeat);
+  void announce_crash();
+  void send(node_id receiver, const peer_state& peer, std::chrono::milliseconds busy) const;
   /// Returns the live peers from which no UDP datagram has arrived within 15 s after
   /// set_incarnation() registered the peer's current process. Each process start (incarnation) of a
   /// peer is returned only once.
@@ -94,7 +113,10 @@ class live_busy_heartbeat final : public busy_heartbeat {
 
   node_ptr node_;
   sources sources_;
+  std::shared_ptr<live_crash_recorder> recorder_;
   stall_detector stall_detector_;
+  /// False if no element of `peers_` has `blocked_by`. Spares each request the mutex.
+  std::atomic<bool> is_any_node_blocked_{false};
   /// True if the event loop has made no progress for longer than timing.stall_timeout or is blocked
   /// on the disk. The node then sends no heartbeat datagrams, so that the other nodes treat the
   /// node as failed.

@@ -343,53 +343,14 @@ TEST(Effects, ThatRejectAreNotRetried) {
   EXPECT_EQ(cluster.state<source>("k").getLastError(), "told to reject");
 }
 
-/// Emulates a handler that ends its process. The handler stops its replica, and the test then kills
-/// the node and writes the file that the signal handler would have written.
-class simulated_crashes {
- public:
-  explicit simulated_crashes(courier_cluster& cluster) : cluster_(cluster) {
-    crash_process = [this] {
-      work_ = us::work_scope::current();
-      victim_ = cluster_.leader();
-      throw us::state_failure{{us::errc::io_failed, "the handler has crashed"}};
-    };
-  }
-  ~simulated_crashes() {
-    crash_process = [] { std::abort(); };
-  }
-
-  /// Runs the cluster for `length`, restarts each crashed node after 500 ms, and returns the number
-  /// of crashes.
-  unsigned run_for(us::duration length) {
-    unsigned count = 0;
-    for (const auto end = cluster_.now() + length;
-         count < 10 && cluster_.advance_until([this] { return work_ != 0; }, end - cluster_.now());
-         ++count) {
-      auto& crashed = cluster_.node(victim_);
-      const auto disk = crashed.context()->ports.disk;
-      auto& own = crashes_[victim_];
-      own.push_back(std::exchange(work_, 0));
-      EXPECT_TRUE(
-          us::replace_file(*disk, us::crash_ledger::file_name, us::crash_ledger::encode(own)));
-      crashed.kill();
-      cluster_.world().after(500ms, [&crashed] { crashed.start(); });
-    }
-    return count;
-  }
-
- private:
-  courier_cluster& cluster_;
-  us::work_id work_ = 0;
-  std::string victim_;
-  std::map<std::string, std::vector<us::work_id>> crashes_;
-};
-
 TEST(PoisonWork, BecomesADeadLetterAfterTwoCrashes) {
   courier_cluster cluster;
-  simulated_crashes crashes{cluster};
+  cluster.allow_failure("has crashed");
+  crash_process = us::simulate_crash;
   cluster.arm("k", 100, "poison", Behavior::CRASH);
   cluster.arm("k", 200, "harmless");
-  EXPECT_EQ(crashes.run_for(10s), 2u);
+  cluster.advance(10s);
+  EXPECT_EQ(cluster.world().timeline().count("aborts, because"), 2u);
   EXPECT_EQ(cluster.dead_letter_count(), 1u);
   EXPECT_EQ(cluster.state<source>("k").getRings(), 1u);
 }

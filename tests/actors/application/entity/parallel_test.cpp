@@ -252,7 +252,10 @@ TEST_F(ParallelHandlers, RunAloneAfterAChangeOfWhatTheyHaveReadOrAfterACrash) {
   records.put(us::entities::stored_entity_key("wallet", "b"),
               us::entities::serialize<Notes>([](auto state) { state.setCount(7); }));
   EXPECT_EQ(count_after_call("b"), 8u);
-  host.crashes().set_crashes(host.node().id, {work_of_b});
+  host.node().crashes->add({.node = host.node().id,
+                            .handler = {},
+                            .subject = us::running_work::of_background("", work_of_b).subject},
+                           {});
   handler_runs = 0;
   EXPECT_EQ(count_after_call("a"), 2u);
   EXPECT_EQ(handler_runs, 1u) << "another handler could get b blamed again, and so parked";

@@ -198,6 +198,25 @@ TEST(SlowHandler, BelowTheStallTimeoutCausesNoElectionAndRunsOnce) {
   EXPECT_EQ(cluster.leader(), leader);
 }
 
+// The peers' messages are unread when the handler returns, but that does not make the peers absent.
+TEST(SlowHandler, StillWaitsForAllReachableReplicas) {
+  us::service slow{"slow"};
+  slow.on<Ping, Pong>([](Ping::Reader) { return std::string{"k"}; },
+                      [](us::record<Pong>& calls, Ping::Reader, Pong::Builder) {
+                        us::simulate_work(1500ms);
+                        calls.edit().setNumber(1);
+                      });
+  us::simulated_cluster cluster{{.replication = us::replication_pattern::leader_leader,
+                                 .acknowledge = us::acknowledgement::all},
+                                slow};
+  cluster.advance(3s);
+  const auto call = cluster.client_at("b").call<Ping, Pong>(us::service_ref{"slow"});
+  cluster.network().clog("c", "b", 1800ms);
+  const auto sent_at = cluster.now();
+  EXPECT_TRUE(call.wait().done());
+  EXPECT_GE(cluster.now() - sent_at, 1800ms);
+}
+
 /// Ten effects of 2 s each, which have just started.
 class ten_effects {
  public:

@@ -1,0 +1,237 @@
+#include "actors/heartbeat/crash_reporter.hpp"
+
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/crashes/pause_rules.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/ports/whole_file.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <set>
+
+namespace understudy {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+class crash_reporter final : public node_actor {
+ public:
+  crash_reporter(caf::actor_config& config, node_ptr context)
+      : node_actor(config, std::move(context)) {
+    register_as(crash_reporter_key());
+  }
+
+  const char* name() const override { return "crash reporter"; }
+
+  caf::behavior make_behavior() override {
+    post(node().registry->find(monitor_key()), watch_nodes{.watcher = handle()});
+    if (!ledger().all()->empty()) on_ledger_changed();
+    return serve(dispatch_table{{on<message::CrashLedger>(
+                                     std::bind_front(&crash_reporter::on_peer_ledger, this)),
+                                 on<message::CrashLedgerReceived>(
+                                     std::bind_front(&crash_reporter::on_received, this))}},
+                 {[this](const crash_announced&) { on_ledger_changed(); },
+                  [this](const resume_parked_work&) { resume_work(); },
+                  [this](const node_status_changed& change) { on_node_status(change); }});
+  }
+
+ private:
+  crash_ledger& ledger() const { return *node().crashes; }
+
+  void on_node_status(const node_status_changed& change) {
+    if (change.state != node_state::alive) return;
+    heard_.insert(change.node);
+    ledger().forget_relayed_handler(change.node);
+    start_round();
+  }
+
+  void on_peer_ledger(message::CrashLedger::Reader report, const understudy::sender& from) {
+    const auto crashes = report.getCrashes();
+    if (!node().has_node(from.node) || crashes.size() > 2 * crash_ledger::crashes_per_kind_max)
+      return;
+    bool has_changed = false;
+    for (const auto each : crashes) has_changed |= ledger().add(read_crash(each, now()), now());
+    for (const auto each : report.getBlocking()) note_blocking_handler(each);
+    (void)send_frame<message::CrashLedgerReceived>(
+        from.reply_address(), {}, [&](auto reply) { reply.setNonce(report.getNonce()); });
+    if (has_changed) on_ledger_changed();
+  }
+
+  void note_blocking_handler(message::CrashLedger::Blocking::Reader relayed) {
+    const node_id blocked{relayed.getNode()};
+    if (heard_.contains(blocked) || !node().has_node(blocked)) return;
+    const std::chrono::milliseconds length{relayed.getMillis()};
+    // The news of the abort then takes the same way as this message.
+    const auto abort_at = now() + node().timing.handler_timeout() - length;
+    ledger().add_relayed_handler(
+        {blocked, read_handler(relayed.getWork()), read_subject(relayed.getWork()), length}, now(),
+        abort_at + node().timing.heartbeat_timeout);
+  }
+
+  void on_received(message::CrashLedgerReceived::Reader reply, const understudy::sender& from) {
+    if (reply.getNonce() == nonce_) informed_.insert(from.node);
+  }
+
+  void resume_work() {
+    // Other background work keeps its crashes, which lead to a dead letter.
+    const auto tasks = node().entity_host->tasks();
+    const auto crashes = ledger().all();
+    bool has_changed = false;
+    for (auto crash : *crashes) {
+      crash.is_resumed =
+          crash.subject.kind == work_subject::category::request ||
+          std::ranges::count(tasks, crash.subject.id, &entities::task_instance::work) > 0;
+      has_changed |= ledger().add(crash, now());
+    }
+    if (has_changed) on_ledger_changed();
+  }
+
+  void on_ledger_changed() {
+    start_round();
+    store_ledger();
+    report_parked_tasks();
+    report_parked_requests();
+  }
+
+  // -- Telling the peers
+
+  void start_round() {
+    if (ledger().all()->empty() && node().ports.busy_heartbeat->blocking_handlers().empty()) return;
+    nonce_ = node().ports.random->next();
+    informed_ = {node().id};
+    send_ledger();
+  }
+
+  /// Sends the ledger to each peer until that peer confirms it.
+  void send_ledger() {
+    auto peers = node().nodes();
+    std::erase_if(peers, [this](const peer& each) { return informed_.contains(each.id); });
+    if (peers.empty()) return;
+    for (const auto& each : peers)
+      (void)send_frame<message::CrashLedger>({each.id, key()}, {},
+                                             [this](auto out) { write_ledger(out); });
+    after(node().timing.election_timeout_min, [this, round = nonce_] {
+      if (round == nonce_) send_ledger();
+    });
+  }
+
+  void write_ledger(message::CrashLedger::Builder out) const {
+    out.setNonce(nonce_);
+    const auto crashes = ledger().all();
+    auto listed = out.initCrashes(static_cast<unsigned>(crashes->size()));
+    for (unsigned i = 0; i < listed.size(); ++i) write_crash(listed[i], (*crashes)[i], now());
+
+    const auto blocking = node().ports.busy_heartbeat->blocking_handlers();
+    auto relayed = out.initBlocking(static_cast<unsigned>(blocking.size()));
+    for (unsigned i = 0; i < relayed.size(); ++i) {
+      relayed[i].setNode(blocking[i].node.value);
+      write_work(relayed[i].initWork(), blocking[i].handler, blocking[i].subject);
+      relayed[i].setMillis(static_cast<std::uint32_t>(blocking[i].length / 1ms));
+    }
+  }
+
+  void store_ledger() {
+    run_job(
+        lane::bulk,
+        [storage = node().ports.disk, time = node().ports.clock, known = node().crashes] {
+          return replace_file(*storage, crash_file_name, encode_crash_file(*known->all(), *time));
+        },
+        [this](const status& written) {
+          if (!written)
+            node().ports.log->write(severity::error, "crash_file_not_written",
+                                    {{"reason", written.error().text}});
+        });
+  }
+
+  // -- Telling the operator
+
+  void report_parked_tasks() {
+    auto parked = node().entity_host->parked_tasks();
+    for (const auto& each : parked)
+      if (std::ranges::count(parked_tasks_, each) == 0)
+        log_sentence(each +
+                     " is parked, because it crashed a node twice; fix the task, then run "
+                     "`dead-letters resume`");
+    for (const auto& each : parked_tasks_)
+      if (std::ranges::count(parked, each) == 0) log_sentence(each + " runs again");
+    parked_tasks_ = std::move(parked);
+    tasks_gauge_.set(static_cast<double>(parked_tasks_.size()));
+  }
+
+  void report_parked_requests() {
+    const auto crashes = ledger().all();
+    std::map<std::string, std::uint64_t> parked;
+    std::vector<finding> notices;
+    for (const auto& each : *crashes) {
+      const auto pause = find_pause(*crashes, each.handler, now());
+      if (!pause || pause->latest != &each) continue;
+      notices.push_back(finding_of(*pause));
+      parked[each.handler] = each.incarnation;
+      if (parked_handlers_[each.handler] != each.incarnation) log_sentence(notices.back().reason);
+    }
+    for (const auto& [handler, crash] : parked_handlers_)
+      if (!parked.contains(handler))
+        log_sentence("the handler " + handler + " is no longer parked");
+    parked_handlers_ = std::move(parked);
+    handlers_gauge_.set(static_cast<double>(parked_handlers_.size()));
+    node().notices->replace(name(), std::move(notices));
+    schedule_expiry();
+  }
+
+  finding finding_of(const request_pause& pause) const {
+    const auto& crash = *pause.latest;
+    return {finding_code::handler_parked,
+            {node().name_of(crash.node)},
+            {crash.handler, escape_key(crash.subject.shown_key()),
+             describe_crash_cause(crash.cause), describe_scope(pause)}};
+  }
+
+  /// Pauses end by time alone. This timer only keeps the reports and the memory up to date.
+  void schedule_expiry() {
+    if (!ledger().has_crashed_requests() || is_expiry_scheduled_) return;
+    is_expiry_scheduled_ = true;
+    after(1s, [this] {
+      is_expiry_scheduled_ = false;
+      ledger().expire(now());
+      if (!ledger().has_crashed_requests()) store_ledger();
+      report_parked_requests();
+    });
+  }
+
+  void log_sentence(const std::string& text) const {
+    node().ports.log->write(severity::event, text);
+  }
+
+  std::uint64_t nonce_ = 0;             ///< Identifies the current round of sending.
+  std::set<node_id> informed_;          ///< The nodes that have confirmed that round.
+  std::set<node_id> heard_{node().id};  ///< The nodes whose busy heartbeats this node accepts.
+  bool is_expiry_scheduled_ = false;
+  std::vector<std::string> parked_tasks_;
+  /// The crash_record::incarnation of the latest crash, by parked handler.
+  std::map<std::string, std::uint64_t> parked_handlers_;
+  metrics::gauge tasks_gauge_ = node().metrics->make_gauge(
+      "understudy_parked_tasks",
+      "Periodic tasks that no longer run because they crashed a node twice");
+  metrics::gauge handlers_gauge_ = node().metrics->make_gauge(
+      "understudy_parked_handlers",
+      "Handlers that reject some requests because they crashed a node within the last minute");
+};
+
+}  // namespace
+
+void load_crashes(const node_context& node) {
+  // A node whose file is unreadable learns the crashes from its peers.
+  const auto content = read_whole_file(*node.ports.disk, crash_file_name, crash_file_bytes_max);
+  if (!content) return;
+  for (const auto& each : decode_crash_file(*content, *node.ports.clock))
+    node.crashes->add(each, node.ports.clock->now());
+}
+
+caf::actor spawn_crash_reporter(caf::actor_system& system, const node_ptr& node) {
+  return system.spawn<crash_reporter>(node);
+}
+
+}  // namespace understudy

@@ -1,0 +1,117 @@
+#include "runtime/core/calls/running_work.hpp"
+
+#include "messages/text.hpp"
+#include "runtime/core/records/key_hash.hpp"
+
+#include <algorithm>
+#include <arpa/inet.h>
+#include <mutex>
+#include <set>
+
+namespace understudy {
+
+namespace {
+
+/// Hashes the values in a message, whatever their positions in its segments. Unlike
+/// capnp::canonicalize(), it copies nothing, and visits a bounded number of objects.
+class content_hasher {
+ public:
+  void add(capnp::AnyPointer::Reader pointer) {
+    if (pointer.isStruct()) return add(pointer.getAs<capnp::AnyStruct>());
+    if (pointer.isList()) return add(pointer.getAs<capnp::AnyList>());
+    add_bytes({});
+  }
+  std::uint64_t hash() const { return hash_; }
+
+ private:
+  static constexpr unsigned objects_max = 256;
+
+  void add(capnp::AnyStruct::Reader value) {
+    add_bytes(text_of(value.getDataSection()));
+    add_each(value.getPointerSection());
+  }
+  void add(capnp::AnyList::Reader list) {
+    switch (list.getElementSize()) {
+      case capnp::ElementSize::POINTER:
+      case capnp::ElementSize::INLINE_COMPOSITE:
+        // A list of pointers also reads as a list of structs with one field.
+        add_bytes({});
+        return add_each(list.as<capnp::List<capnp::AnyStruct>>());
+      default: return add_bytes(text_of(list.getRawBytes()));
+    }
+  }
+  template <class List>
+  void add_each(List list) {
+    for (unsigned i = 0; i < list.size() && object_count_ < objects_max; ++i) add(list[i]);
+  }
+  void add_bytes(std::string_view bytes) {
+    ++object_count_;
+    hash_ = hash_ * 31 + key_hash(bytes);
+  }
+
+  std::uint64_t hash_ = 0;
+  unsigned object_count_ = 0;
+};
+
+std::uint64_t hash_content(capnp::AnyPointer::Reader body) {
+  content_hasher hasher;
+  try {
+    hasher.add(body);
+  } catch (const kj::Exception&) {
+    // The handler reports a malformed part if it reads that part.
+  }
+  return hasher.hash();
+}
+
+}  // namespace
+
+std::string client_address_of(std::string_view peer) {
+  if (!peer.starts_with('[')) return std::string{peer.substr(0, peer.find(':'))};
+  std::string host{peer.substr(1, peer.find_first_of("%]") - 1)};
+  std::array<unsigned char, 16> address{};
+  if (::inet_pton(AF_INET6, host.c_str(), address.data()) != 1) return host;
+  std::fill(address.begin() + 8, address.end(), 0);
+  std::array<char, INET6_ADDRSTRLEN> prefix{};
+  ::inet_ntop(AF_INET6, address.data(), prefix.data(), prefix.size());
+  return std::string{prefix.data()} + "/64";
+}
+
+sender_id sender_id_of(std::string_view user, std::string_view peer) {
+  const auto hash = user.empty() ? key_hash(client_address_of(peer)) : key_hash(user);
+  return sender_id{static_cast<std::uint32_t>(hash) | 1};  // Never sender_id::program.
+}
+
+/// Labels are never freed, because threads that outlive the service may still log a label. The
+/// number of labels is small.
+const char* intern_handler_label(const std::string& label) {
+  static std::mutex mutex;
+  static auto& labels = *new std::set<std::string>;
+  std::lock_guard lock{mutex};
+  return labels.insert(label).first->c_str();
+}
+
+void work_subject::set_key(std::string_view key) {
+  key.copy(key_start.data(), key_start.size());
+  key_size = static_cast<std::uint8_t>(std::min(key.size(), key_start.size() + 1));
+}
+
+std::string work_subject::shown_key() const {
+  if (key_size <= key_start.size()) return {key_start.data(), key_size};
+  return std::string{key_start.data(), key_start.size()} + "...";
+}
+
+running_work running_work::of_request(const char* handler, std::string_view key, sender_id sender,
+                                      capnp::AnyPointer::Reader body) {
+  const auto id = key.empty() ? hash_content(body) : key_hash(key);
+  running_work work{handler, {id, sender, work_subject::category::request}};
+  work.subject.set_key(key);
+  return work;
+}
+
+running_work running_work::of_background(const char* handler, work_id id, std::string_view key) {
+  running_work work{handler, {.id = id, .kind = work_subject::category::background}};
+  work.subject.set_key(key);
+  return work;
+}
+
+}  // namespace understudy

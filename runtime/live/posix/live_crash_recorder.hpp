@@ -1,0 +1,48 @@
+#pragma once
+/// Records the work of a thread that receives SIGABRT, SIGSEGV, SIGBUS, SIGFPE or SIGILL, or calls
+/// exit(). See runtime/node/crashes/crash_ledger.hpp.
+///
+/// A signal handler can neither build nor sign a message. It therefore only appends the crash to
+/// the file and leaves it here, where the thread of the busy heartbeats finds and announces it. The
+/// handler waits for that, but not for long, because the crashed thread may hold a lock that the
+/// other thread needs. It then passes the signal on, so core dumps and sanitizers still work.
+
+#include "runtime/node/crashes/crash_record.hpp"
+#include "runtime/ports/crash_recorder.hpp"
+
+#include <atomic>
+#include <optional>
+
+namespace understudy {
+
+class live_crash_recorder final : public crash_recorder {
+ public:
+  /// `path` names the file of crashes. Without `handles_signals`, the recorder installs no signal
+  /// handlers, and so learns only of handlers that hang.
+  live_crash_recorder(node_id node, std::uint64_t incarnation, std::string path,
+                      bool handles_signals)
+      : entry_{.node = node, .incarnation = incarnation},
+        path_(std::move(path)),
+        handles_signals_(handles_signals) {}
+
+  void watch_this_thread() override;
+  void record(const running_work& work, crash_cause cause) override;
+  void await_peers() const override;
+
+  bool has_crashed() const { return phase_ != phase::running; }
+  /// Returns the recorded crash until confirm() is called, and otherwise nullopt.
+  std::optional<crash_record> unconfirmed_crash(const clock& time) const;
+  /// Ends await_peers(), because all peers know of the crash.
+  void confirm() { phase_ = phase::confirmed; }
+
+ private:
+  enum class phase : unsigned char { running, recording, recorded, confirmed };
+
+  std::atomic<phase> phase_{phase::running};
+  std::atomic<bool> is_written_{false};  ///< True once the append to the file has returned.
+  crash_entry entry_;                    ///< Immutable from phase::recorded on.
+  const std::string path_;
+  const bool handles_signals_;
+};
+
+}  // namespace understudy

@@ -1,0 +1,188 @@
+#include "runtime/node/crashes/crash_ledger.hpp"
+
+#include "runtime/caf/post.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/node/crashes/pause_rules.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+bool is_request_crash(const crash_record& crash) {
+  return crash.subject.kind == work_subject::category::request;
+}
+
+std::ptrdiff_t count_background_crashes(const std::vector<crash_record>& crashes, work_id work) {
+  return std::ranges::count_if(crashes, [work](const crash_record& each) {
+    return !is_request_crash(each) && !each.is_resumed && each.subject.id == work;
+  });
+}
+
+}  // namespace
+
+bool crash_ledger::add(const crash_record& crash, time_point now) {
+  // expire() waits longer than this, so that nodes cannot hand an expired crash back and forth.
+  const bool counts = is_request_crash(crash)
+                          ? now - crash.at < crash_evidence_length
+                          : crash.subject.kind == work_subject::category::background;
+  if (!counts) return false;
+
+  const std::lock_guard lock{mutex_};
+  const auto is_same = [&](const crash_record& each) {
+    return each.node == crash.node && each.incarnation == crash.incarnation;
+  };
+  if (const auto known = std::ranges::find_if(*crashes_, is_same); known != crashes_->end()) {
+    // A resumed crash stays as a tombstone, or a node that was down would bring the crash back.
+    if (known->is_resumed || !crash.is_resumed) return false;
+    auto next = *crashes_;
+    std::ranges::find_if(next, is_same)->is_resumed = true;
+    publish(std::move(next));
+    return true;
+  }
+
+  relayed_.erase(crash.node);
+  auto next = *crashes_;
+  next.insert(std::ranges::lower_bound(next, crash.at, {}, &crash_record::at), crash);
+  // Each kind has its own bound, so that clients cannot push a parked task out of the ledger.
+  const auto has_same_kind = [&](const auto& each) {
+    return each.subject.kind == crash.subject.kind;
+  };
+  if (std::ranges::count_if(next, has_same_kind) > crashes_per_kind_max)
+    next.erase(std::ranges::find_if(next, has_same_kind));
+  publish(std::move(next));
+  return std::ranges::any_of(*crashes_, is_same);
+}
+
+void crash_ledger::expire(time_point now) {
+  const std::lock_guard lock{mutex_};
+  auto next = *crashes_;
+  std::erase_if(next, [now](const crash_record& each) {
+    return is_request_crash(each) && now - each.at >= crash_evidence_length + request_pause_length;
+  });
+  if (next.size() < crashes_->size()) publish(std::move(next));
+}
+
+/// The caller holds the mutex.
+void crash_ledger::publish(std::vector<crash_record> next) {
+  std::erase_if(second_attempt_at_,
+                [&](const auto& each) { return count_background_crashes(next, each.first) == 0; });
+  has_crashes_ = !next.empty();
+  has_crashed_requests_ = std::ranges::any_of(next, is_request_crash);
+  crashes_ = std::make_shared<std::vector<crash_record>>(std::move(next));
+}
+
+std::shared_ptr<const std::vector<crash_record>> crash_ledger::all() const {
+  const std::lock_guard lock{mutex_};
+  return crashes_;
+}
+
+void accept_announced_crash(const node_context& node, const crash_record& crash) {
+  // The reporter's turn may come only after the request has been resent to this node.
+  if (!node.crashes->add(crash, node.ports.clock->now())) return;
+  const auto reporter = node.registry->find(crash_reporter_key());
+  if (!reporter) return;
+  // Through the clock, a simulation runs the reporter in its own node.
+  node.ports.clock->after({}, reporter, task{[address = reporter.address()] {
+                            post(caf::actor_cast<caf::actor>(address), crash_announced{});
+                          }});
+}
+
+// -- Background work
+
+std::ptrdiff_t crash_ledger::count_crashes(work_id work) const {
+  return has_crashes_ ? count_background_crashes(*all(), work) : 0;
+}
+
+crash_verdict crash_ledger::verdict(work_id work, const clock& time, duration extra_wait) {
+  if (const auto count = count_crashes(work); count != 1)
+    return count == 0 ? crash_verdict::run : crash_verdict::park;
+  const std::lock_guard lock{mutex_};
+  const auto now = time.now();
+  const auto attempt_at =
+      second_attempt_at_.try_emplace(work, now + second_attempt_delay + extra_wait).first;
+  return now < attempt_at->second ? crash_verdict::wait : crash_verdict::run;
+}
+
+// -- Requests
+
+void crash_ledger::add_relayed_handler(blocking_handler handler, time_point now,
+                                       time_point expires_at) {
+  const std::lock_guard lock{mutex_};
+  relayed_[handler.node] = {handler, now - handler.length, expires_at};
+  has_relayed_handlers_ = true;
+}
+
+void crash_ledger::forget_relayed_handler(node_id node) {
+  const std::lock_guard lock{mutex_};
+  relayed_.erase(node);
+}
+
+void crash_ledger::append_relayed_handlers(std::vector<blocking_handler>& out, const clock& time) {
+  if (!has_relayed_handlers_) return;
+  const std::lock_guard lock{mutex_};
+  const auto now = time.now();
+  std::erase_if(relayed_, [now](const auto& each) { return now >= each.second.expires_at; });
+  has_relayed_handlers_ = !relayed_.empty();
+  for (const auto& [node, each] : relayed_)
+    out.emplace_back(each.handler).length = now - each.started_at;
+}
+
+namespace {
+
+std::optional<parked_request> check_crashes(const node_context& node, const running_work& request) {
+  const auto now = node.ports.clock->now();
+  const auto crashes = node.crashes->all();
+  const auto pause = find_pause(*crashes, request.handler, now);
+  if (!pause || !pause->covers(request.subject)) return std::nullopt;
+  // The text omits the key of the crash, which may belong to another user.
+  return parked_request{
+      message::Reason::PARKED,
+      fmt::format("the handler {} has crashed node {} ({}), and is parked {}; retry in {} s",
+                  request.handler, node.name_of(pause->latest->node),
+                  describe_crash_cause(pause->latest->cause), describe_scope(*pause),
+                  std::chrono::ceil<std::chrono::seconds>(pause->end() - now).count())};
+}
+
+/// Treats a handler that has long been blocking a peer as a crash, until it returns. Suppose that a
+/// request hangs node a. Its client gives up well before the abort, and tries node b, and then node
+/// c. With several writers, all three would hang before the first had reported a crash.
+std::optional<parked_request> check_blocked_peers(const node_context& node,
+                                                  const running_work& request,
+                                                  std::vector<blocking_handler> blocking) {
+  // The C++ client tries the next node after a third of the request timeout.
+  std::erase_if(blocking, [&](const blocking_handler& each) {
+    return each.node == node.id || each.length < node.timing.request_timeout / 4 ||
+           each.handler != request.handler;
+  });
+  if (blocking.empty()) return std::nullopt;
+
+  const auto now = node.ports.clock->now();
+  auto evidence = *node.crashes->all();
+  for (const auto& each : blocking)
+    evidence.push_back(
+        {.node = each.node, .handler = each.handler, .subject = each.subject, .at = now});
+  const auto pause = find_pause(evidence, request.handler, now);
+  if (!pause || !pause->covers(request.subject)) return std::nullopt;
+  // The handler may only be slow, so the client may retry soon.
+  return parked_request{
+      message::Reason::OVERLOADED,
+      fmt::format("the handler {} is blocking node {}, and might block node {} too; retry later",
+                  request.handler, node.name_of(blocking.front().node), node.name)};
+}
+
+}  // namespace
+
+std::optional<parked_request> check_parked(const node_context& node, const running_work& request) {
+  if (node.crashes->has_crashed_requests())
+    if (auto parked = check_crashes(node, request)) return parked;
+  auto blocking = node.ports.busy_heartbeat->blocking_handlers();
+  node.crashes->append_relayed_handlers(blocking, *node.ports.clock);
+  if (blocking.empty()) return std::nullopt;
+  return check_blocked_peers(node, request, std::move(blocking));
+}
+
+}  // namespace understudy

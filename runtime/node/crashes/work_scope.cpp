@@ -1,0 +1,48 @@
+#include "runtime/node/crashes/work_scope.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+// Plain pointers, because a signal handler must not run the constructor of a thread's variable.
+thread_local const thread_work* innermost_work = nullptr;
+thread_local const unscoped_work* latest_unscoped_work = nullptr;
+
+/// Keeps `latest_unscoped_work` valid.
+struct unscoped_work_owner {
+  ~unscoped_work_owner() { latest_unscoped_work = nullptr; }
+  std::shared_ptr<const unscoped_work> owned;
+};
+
+}  // namespace
+
+const thread_work* work_of_this_thread() {
+  if (innermost_work != nullptr) return innermost_work;
+  const auto* unscoped = latest_unscoped_work;
+  return unscoped != nullptr && unscoped->is_running_ ? &unscoped->own_ : nullptr;
+}
+
+running_work current_work() {
+  const auto* current = work_of_this_thread();
+  return current != nullptr ? current->work : running_work{};
+}
+
+work_scope::work_scope(crash_recorder& recorder, const running_work& work)
+    : own_{work, recorder}, outer_(std::exchange(innermost_work, &own_)) {
+  recorder.watch_this_thread();
+}
+
+work_scope::~work_scope() {
+  innermost_work = outer_;
+}
+
+void unscoped_work::begin() {
+  thread_local unscoped_work_owner owner;
+  latest_unscoped_work = this;
+  owner.owned = shared_from_this();
+  recorder_->watch_this_thread();
+}
+
+}  // namespace understudy

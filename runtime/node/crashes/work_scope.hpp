@@ -1,0 +1,89 @@
+#pragma once
+/// The scope guards that name the work of a thread while it runs the application's code. A crash is
+/// blamed on the innermost scope of the crashing thread. See crash_ledger.hpp.
+
+#include "runtime/ports/ports.hpp"
+
+#include <atomic>
+#include <memory>
+#include <optional>
+
+namespace understudy {
+
+/// The work of a thread, and the recorder of the node for which the thread does that work.
+struct thread_work {
+  const running_work& work;
+  crash_recorder& recorder;
+};
+
+/// Returns what the calling thread is doing, or null. Async-signal-safe.
+const thread_work* work_of_this_thread();
+/// Returns a copy of the calling thread's work, whose `handler` is null if there is none.
+running_work current_work();
+
+/// Blames a crash of the calling thread on `work`. Both arguments must outlive the scope.
+class work_scope {
+ public:
+  work_scope(crash_recorder& recorder, const running_work& work);
+  work_scope(crash_recorder&, running_work&&) = delete;
+  work_scope(const work_scope&) = delete;
+  ~work_scope();
+
+  /// Returns the work of the enclosing scope, or null.
+  const running_work* outer() const { return outer_ != nullptr ? &outer_->work : nullptr; }
+
+ private:
+  const thread_work own_;
+  const thread_work* const outer_;
+};
+
+/// A work_scope for the event loop. The node also reports the handler if it is slow, and aborts if
+/// it does not return within timing::handler_timeout().
+class handler_scope {
+ public:
+  handler_scope(const ports& node, const running_work& work)
+      : heartbeat_(*node.busy_heartbeat), scope_(*node.crash_recorder, work) {
+    heartbeat_.begin_handler(work);
+  }
+  handler_scope(const ports&, running_work&&) = delete;
+  ~handler_scope() { heartbeat_.end_handler(scope_.outer()); }
+
+ private:
+  busy_heartbeat& heartbeat_;
+  const work_scope scope_;
+};
+
+/// Returns a function that runs `callback` on the event loop of `node` as a part of the current
+/// request, if there is one. A crash thus counts against the request even after its handler has
+/// returned.
+template <class Callback>
+auto continue_current_work(const ports& node, Callback callback) {
+  return [&node, work = current_work(), callback = std::move(callback)](auto&&... results) mutable {
+    std::optional<handler_scope> scope;
+    if (work.subject.kind == work_subject::category::request) scope.emplace(node, work);
+    callback(std::forward<decltype(results)>(results)...);
+  };
+}
+
+/// Takes the place of a work_scope if the code runs between two callbacks, and not within a
+/// function of ours, as the handler of an ordinary CAF actor does.
+class unscoped_work : public std::enable_shared_from_this<unscoped_work> {
+ public:
+  unscoped_work(std::shared_ptr<crash_recorder> recorder, const running_work& work)
+      : recorder_(std::move(recorder)), work_(work) {}
+
+  /// Blames the crashes of the calling thread on the work, except within a work_scope.
+  void begin();
+  /// Ends the blame. May be called on any thread.
+  void end() { is_running_ = false; }
+
+ private:
+  friend const thread_work* work_of_this_thread();
+
+  const std::shared_ptr<crash_recorder> recorder_;
+  const running_work work_;
+  const thread_work own_{work_, *recorder_};
+  std::atomic<bool> is_running_{true};
+};
+
+}  // namespace understudy

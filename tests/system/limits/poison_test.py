@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""Usage: poison_test.py FRAGILE [TEST...]
+
+Sends requests that crash or hang their node to three processes, and counts the processes that end.
+"""
+
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import pathlib
+import resource
+import signal
+import socket
+import sys
+import unittest
+
+sys.dont_write_bytecode = True
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import PATIENCE_S, Cluster, free_port, wait_for
+
+PROGRAM = sys.argv.pop(1)
+ENTITY, RECORD, SINGLETON, CAF_ACTOR = "shop/vase/{key}", "shop", "juggler", "clown"
+ANN, BOB = "127.0.0.1", "127.0.0.2"
+
+
+class FragileCluster(Cluster):
+    def __init__(self, replication="leader-follower", nodes="abc"):
+        self.parrots = {node: free_port() for node in nodes}
+        super().__init__(PROGRAM, f'profile = "lan"\n[service.other]\n[service.shop]\nreplication = "{replication}"\n', nodes,
+                         node_settings={node: f'parrot = "127.0.0.1:{port}"' for node, port in self.parrots.items()})
+        self.exit_codes = []
+
+    def __enter__(self):
+        self.start(self.ports)
+        self.wait_until_healthy("a")
+        return self
+
+    def provoke(self, node, receiver, key="x", client=ANN, **fields):
+        """Returns the JSON of the response, or None if there is none."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.ports[node], PATIENCE_S, (client, 0))
+        with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+            connection.request("POST", f"/api/v1/services/{receiver.format(key=key)}/Provoke", json.dumps({"key": key, **fields}))
+            response = connection.getresponse()
+            return {"status": response.status, **json.load(response)}
+
+    def serves(self, *arguments, **options):
+        return (self.provoke(*arguments, **options) or {}).get("status") == 200
+
+    def ended(self):
+        return [node for node, process in self.processes.items() if process.poll() is not None]
+
+    def restart_ended(self):
+        for node in self.ended():
+            self.exit_codes.append(self.processes[node].returncode)
+            self.start(node)
+
+    def repeat_until_parked(self, receiver, keys, **fields):
+        """Sends a request for each key through the nodes in turn, each until it is rejected as parked."""
+        for i, key in enumerate(keys):
+            def is_parked():
+                self.restart_ended()
+                reply = self.provoke("abc"[i % 3], receiver, key, **fields) or {}
+                return (reply.get("outcome"), reply.get("reason")) == ("rejected", "parked")
+            wait_for("a rejection", is_parked)
+
+    def status(self):
+        return self.run("status", "--config", self.config.name)
+
+    def resume(self):
+        self.wait_until_ready()
+        self.run("dead-letters", "resume", "--config", self.config.name, check=True)
+        for node in self.ports:
+            self.wait_until("the end of the pause", lambda: "\nunderstudy_parked_handlers 0" in self.get(node, "/metrics"))
+
+    def leader(self):
+        services = self.request("a", "GET", "/api/v1/status")[1]["services"]
+        return next(each["leader"] for each in services if each["name"] == "shop")
+
+
+class PoisonRequests(unittest.TestCase):
+    def test_the_peers_learn_of_a_crash_without_a_restart(self):
+        with FragileCluster() as cluster:
+            for bug, cause, code in (("division", "SIGFPE", -signal.SIGFPE), ("overflow", "SIGSEGV", -signal.SIGSEGV),
+                                     ("abort", "SIGABRT", -signal.SIGABRT), ("exit", "it called exit()", None)):
+                entry = "b" if cluster.leader() == "a" else "a"
+                cluster.provoke(entry, ENTITY, bug=bug)
+                (victim,) = wait_for("the crash", cluster.ended)
+                entry = "b" if victim == "a" else "a"
+                wait_for("the other service", lambda: cluster.serves(entry, "other"))
+                wait_for("another key", lambda: cluster.serves(entry, ENTITY, "y"))
+                self.assertIn(f"Provoke to vase of shop has crashed node {victim}", cluster.provoke(entry, ENTITY, bug=bug)["text"])
+                self.assertIn(f'has crashed node {victim} with the key "x" ({cause})', cluster.status())
+                self.assertEqual(cluster.ended(), [victim])
+                self.assertIn(code, (None, cluster.processes[victim].returncode))
+                cluster.restart_ended()
+                cluster.resume()
+
+    def test_one_client_ends_one_node_with_one_key_and_two_with_many(self):
+        for replication, receiver in (("leader-follower", RECORD), ("leader-leader", ENTITY), ("leaderless", ENTITY),
+                                      ("leader-follower", SINGLETON)):
+            with self.subTest(replication=replication, receiver=receiver), FragileCluster(replication) as cluster:
+                cluster.repeat_until_parked(receiver, "x" * 24, bug="division")
+                self.assertEqual(len(cluster.exit_codes), 1)
+                cluster.repeat_until_parked(receiver, map(str, range(24)), bug="division")
+                self.assertEqual(len(cluster.exit_codes), 2)
+                self.assertNotEqual(cluster.provoke("a", receiver, "y", BOB).get("reason"), "parked")
+
+    def test_a_crash_on_another_thread_counts_against_its_request(self):
+        with FragileCluster() as cluster:
+            for count, (receiver, place) in enumerate(((SINGLETON, "job"), (CAF_ACTOR, "handler"), (RECORD, "keyFunction")), 1):
+                cluster.repeat_until_parked(receiver, "x" * 6, bug="overflow", place=place)
+                self.assertEqual(cluster.exit_codes, [-signal.SIGSEGV] * count)
+                cluster.wait_until_ready()
+
+    def test_a_connection_is_parked_by_its_address(self):
+        def echo(connection, text):
+            with connection, contextlib.suppress(OSError):
+                connection.sendall(text)
+                return connection.recv(1)
+
+        with FragileCluster() as cluster:
+            connect = lambda node, client: socket.create_connection(("127.0.0.1", cluster.parrots[node]), PATIENCE_S, (client, 0))
+            for connection in [connect(node, ANN) for node in "abc"]:
+                self.assertFalse(echo(connection, b"!"))
+            for node in "bc":
+                self.assertEqual(echo(connect(node, BOB), b"?"), b"?")
+            self.assertEqual(wait_for("the crash", cluster.ended), ["a"])
+
+    def test_the_status_names_a_handler_that_hangs(self):
+        for nodes in ("abc", "a"):
+            with FragileCluster(nodes=nodes) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+                pool.submit(cluster.provoke, "a", ENTITY, bug="loop")
+                cluster.wait_until("the verdict", lambda: any(line.startswith("unavailable") and "Provoke to vase of shop" in line
+                                                              for line in cluster.status().splitlines()))
+                wait_for("the abort", cluster.ended)
+                cluster.repeat_until_parked(ENTITY, "x" * len(nodes), bug="loop")
+                self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+
+    def test_a_client_that_moves_on_hangs_no_second_writer(self):
+        with FragileCluster("leader-leader") as cluster:
+            cluster.provoke("c", ENTITY, bug="loop")
+            cluster.repeat_until_parked(ENTITY, "xxx", bug="loop")
+            self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+
+
+if __name__ == "__main__":
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    unittest.main(warnings="ignore")

@@ -302,6 +302,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'understudy_parked_handlers{job="understudy",instance="a:8101"}'
+        values: 0x4 1 0x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyHandlerCrashed}
+      - eval_time: 8m
+        alertname: UnderstudyHandlerCrashed
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: "A request has crashed a node."
+              description: "The events of each node name the handler, the key and the signal. See docs/reference/entities.md."
+      - {eval_time: 20m, alertname: UnderstudyHandlerCrashed}
+
+  - interval: 1m
+    input_series:
       - series: 'understudy_dead_letters{job="understudy",instance="a:8101",service="kv"}'
         values: 0x4 1x20
     alert_rule_test:

@@ -139,6 +139,7 @@ std::string find_node_on_dead_disk(deployment& cluster, sim::random_stream rando
   const auto* row = view->find_assignment(cluster.config().find_service("kv") ? "kv" : "shop", 0);
   auto& node = cluster.world().node(view->find(one_of(random, row->replicas))->name);
   cluster.note("the file system of " + node.name() + " shuts down");
+  cluster.damage.failing_disks.insert(node.name());
   node.disk().shut_down();
   const auto problem = cluster.await(
       [&, start = node.start_count()] {

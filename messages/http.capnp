@@ -32,7 +32,7 @@ struct HttpStatus {          # The response of a probe, or to a request that the
 
 struct ServiceList @0xac6a56279d9c8d12 {  # The response to GET /api/v1/services.
   services @0 :List(Service);
-  nodes @1 :List(Node);      # The nodes that have an admin address.
+  nodes @1 :List(Node);      # The nodes that have the port of the request, `admin` or `http`.
 
   struct Service {
     name @0 :Text;

@@ -88,6 +88,8 @@ struct Heartbeat {
     recordBytes @2 :UInt64;
     keyBytes @3 :UInt64;
     keyShareBytes @4 :UInt64 = 0xffffffffffffffff;  # An older node reports no share.
+    largestKeyUser @5 :UInt32;
+    largestUserKeyBytes @6 :UInt64;
   }
 }
 

@@ -115,8 +115,7 @@ struct Request {
   trace @13 :Data;
   # The trace_context of a sampled call. Not part of the body, because a retry under the same
   # idempotencyKey belongs to another span, but must count as the same request.
-  endUser @14 :UInt32;
-  # A hash of the name of the end user for whom `user` acts, or 0. See key_owner().
+  endUser @14 :UInt32;       # Never written.
   temporaryKeySeconds @15 :UInt16;
   # Leader-follower only. The lifetime of idempotencyKey, or 0 for `idempotency_seconds`.
   followers @16 :UInt16;

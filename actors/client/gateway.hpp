@@ -42,6 +42,8 @@ struct execute_request {
   /// Calls with the same value, other than 0, keep their order: see ordered_calls and call_order.
   std::uint64_t order = 0;
   bool is_query = false;  ///< True if the request cannot write, whatever its options say.
+  /// Identifies the port whose connection makes the call, or is 0. Each port has room of its own.
+  std::uint64_t port = 0;
 };
 
 /// Returns true if the unsent calls that are ordered behind a call with `result` must not run.
@@ -95,10 +97,12 @@ actor_key gateway_key(const std::string& service);
 
 /// Spawns the actor that submits the node's requests to `service`. The parameters `target`,
 /// `final_rejections` and `replication` set the fields of the same names in
-/// service_client::options.
+/// service_client::options. `port_calls_max` is the most that all ports of on_each_connection() can
+/// have pending. It is added to the gateway's limit, so that no port can use up the room of others.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
                          actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {},
-                         std::optional<replication_pattern> replication = {});
+                         std::optional<replication_pattern> replication = {},
+                         std::size_t port_calls_max = 0);
 
 }  // namespace understudy

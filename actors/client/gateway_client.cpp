@@ -50,12 +50,26 @@ void gateway_client::submit(const std::string& name, execute_request request) {
   waiting.requests.push_back(std::move(request));
 }
 
+std::size_t gateway_client::send_or_drop_queued() {
+  std::size_t dropped = 0;
+  while (!queues_.empty())
+    if (const auto name = queues_.begin()->first; !try_send(name))
+      dropped += queues_.extract(name).mapped().requests.size();
+  return dropped;
+}
+
+bool gateway_client::try_send(const std::string& name) {
+  const auto receiver = host_.node().registry->find(gateway_key(name));
+  if (!receiver) return false;
+  auto requests = std::move(queues_.extract(name).mapped().requests);
+  for (auto& each : requests) each.callback = deliver_in(host_, std::move(each.callback));
+  post(receiver, execute_batch{std::move(requests), name});
+  return true;
+}
+
 void gateway_client::flush(const std::string& name) {
+  if (try_send(name)) return;
   auto& waiting = queues_.at(name);
-  if (const auto receiver = host_.node().registry->find(gateway_key(name))) {
-    for (auto& each : waiting.requests) each.callback = deliver_in(host_, std::move(each.callback));
-    return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests), name});
-  }
   const auto end = waiting.requests.end();
   std::set<std::uint64_t> failed;  // The calls that are ordered behind a late call end with it.
   const auto late = std::stable_partition(waiting.requests.begin(), end, [&](const auto& each) {

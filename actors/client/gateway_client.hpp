@@ -33,6 +33,9 @@ class gateway_client {
   void join_last_two(const std::string& name) {
     queues_.at(name).requests.back().flow.joins_previous = true;
   }
+  /// Sends the queued requests now, for a host that will run no further task. Returns the number
+  /// of requests that are dropped because their gateway is not running.
+  std::size_t send_or_drop_queued();
 
  private:
   struct queue {
@@ -40,6 +43,7 @@ class gateway_client {
     time_point since;  ///< When the first request was queued.
   };
 
+  bool try_send(const std::string& name);
   void flush(const std::string& name);
 
   node_actor& host_;

@@ -47,7 +47,6 @@ struct request_flow {
   /// If true, no other request runs between the previous request and this one.
   bool joins_previous = false;
   std::uint64_t caller = 0;     ///< The id for partitioned_client::cancel(), or 0 for an actor.
-  std::uint32_t end_user = 0;   ///< The result of end_user_of().
   std::uint16_t followers = 0;  ///< The number of later requests that must not overtake this one.
   bool caches_reply = false;    ///< If true, a read is logged, so that its retry does not run.
   sender_id sender = sender_id::program;  ///< Against whom a crash of the handler counts.
@@ -57,11 +56,6 @@ struct request_flow {
     return static_cast<std::uint32_t>(actor_key_of(name).value) | 1;
   }
 
-  /// Returns the value of `end_user` if the user `user_name` acts for `caller_name`.
-  static std::uint32_t end_user_of(std::string_view user_name, std::string_view caller_name) {
-    return caller_name == user_name ? 0 : user_of(caller_name);
-  }
-
   /// Sets the fields of `request`.
   void write_to(message::Request::Builder request) const {
     request.setUser(user);
@@ -69,7 +63,6 @@ struct request_flow {
     request.setLane(lane);
     request.setJoinsPrevious(joins_previous);
     request.setCaller(caller);
-    request.setEndUser(end_user);
     request.setFollowers(followers);
     request.setCacheReply(caches_reply);
     request.setSender(static_cast<std::uint32_t>(sender));

@@ -283,7 +283,7 @@ void heartbeat_monitor::send_heartbeats() {
   ++sequence_;
   const auto unheard = unheard_nodes();
   const auto deaf = node().observed->links.reporters_deaf_to(node().id);
-  const auto report = node().memory->report();
+  const auto report = node().memory->report_for_peers(node().cluster_time_ms());
   const auto addresses = node().observed->address_reports.all_of(node().id);
   const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
     builder.setSequence(sequence_);
@@ -309,6 +309,8 @@ void heartbeat_monitor::send_heartbeats() {
     memory.setRecordBytes(report.records);
     memory.setKeyBytes(report.keys);
     memory.setKeyShareBytes(report.key_share);
+    memory.setLargestKeyUser(report.largest_key_user);
+    memory.setLargestUserKeyBytes(report.largest_user_keys);
   };
   for (const auto& target : nodes_)
     (void)node().send(target.identity.id,
@@ -382,7 +384,7 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
   node().memory->on_peer_report(
       target.identity.id, target.identity.name,
       {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes(), memory.getKeyBytes(),
-       memory.getKeyShareBytes()});
+       memory.getKeyShareBytes(), memory.getLargestKeyUser(), memory.getLargestUserKeyBytes()});
 }
 
 // Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed

@@ -9,6 +9,7 @@
 #include "actors/application/entity/watch_hub.hpp"
 #include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
+#include "actors/application/plain/port_calls.hpp"
 #include "actors/application/singleton/singleton.hpp"
 #include "actors/client/gateway.hpp"
 #include "actors/cluster/backup/backup_agent.hpp"
@@ -26,6 +27,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
@@ -86,14 +88,16 @@ child_spec router_child(const node_ptr& node, const service& definition) {
 }
 
 child_spec gateway_child(const node_ptr& node, const service& definition,
-                         const service_config& settings) {
+                         const service_config& settings, const app& application) {
+  const std::size_t ports = std::ranges::count_if(
+      application.actors, [](const app_actor& each) { return each.connection.has_value(); });
   const auto& name = definition.name();
   const bool is_stateless = settings.replication == replication_pattern::none;
   return {.name = "gateway " + name,
-          .start =
-              start_with(spawn_gateway, node, name, is_stateless ? router_key(name) : actor_key{},
-                         /*final_rejections=*/is_stateless,
-                         make_partitioning(definition, settings.partitions), settings.replication)};
+          .start = start_with(
+              spawn_gateway, node, name, is_stateless ? router_key(name) : actor_key{},
+              /*final_rejections=*/is_stateless, make_partitioning(definition, settings.partitions),
+              settings.replication, ports * detail::port_calls::pending_max)};
 }
 
 singleton_config singleton_settings(const node_context& node, const node_plan& plan,
@@ -180,7 +184,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     const auto settings = settings_of(config, service.name());
     if (settings.replication == replication_pattern::none)
       spec.children.push_back(router_child(node, service));
-    spec.children.push_back(gateway_child(node, service, settings));
+    spec.children.push_back(gateway_child(node, service, settings, application));
   }
   for (const auto& service : node->entity_host->services())
     if (service.has_entities())
@@ -408,6 +412,10 @@ status validate_build(const cluster_config& config) {
 }
 
 void validate_services(const app& application) {
+  for (const auto& each : application.actors)
+    if (each.connection && (each.name == http_key || each.name == "admin"))
+      throw std::invalid_argument{"on_each_connection(): the key " + each.name +
+                                  " belongs to the built-in HTTP server; choose another key"};
   for (const auto& each : callable_services(application)) {
     if (const auto error = each.validate(); !error.empty()) throw std::invalid_argument{error};
     // Validate the merge rules even if the configured pattern never merges.

@@ -103,7 +103,7 @@ caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const no
   context->ports.log = std::make_shared<log_line_recorder>(node->ports.log, log_lines_);
   call_transport* transport = this;
   auto spawned =
-      socket_ ? spawn_connection(system, context, receiver_, std::move(object), socket_, transport)
+      socket_ ? spawn_connection(system, context, receiver_, std::move(object), socket_, *transport)
       : options.is_singleton ? system.spawn<lone_singleton_host>(
                                    context, receiver_, std::move(object), options.start, transport)
                              : spawn_plain_actor(system, context, receiver_, std::move(object),

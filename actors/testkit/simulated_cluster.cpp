@@ -315,9 +315,10 @@ simulated_client& simulated_cluster::client_for(std::string_view name, std::stri
   return *client;
 }
 
-simulated_connection simulated_cluster::connect(std::string_view node, const std::string& key) {
+simulated_connection simulated_cluster::connect(std::string_view node, const std::string& key,
+                                                const std::string& address) {
   require_actor(actors_, key);
-  return {sim_.node(node), key};
+  return {sim_.node(node), key, /*is_exact=*/false, address};
 }
 
 std::shared_ptr<detail::probe_state> simulated_cluster::probe_at(

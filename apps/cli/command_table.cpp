@@ -2,6 +2,7 @@
 
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 
 #include <algorithm>
 
@@ -42,7 +43,9 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   add_key("admin", "The address of the HTTP API, HOST:PORT");
   const auto language = config_language_of(application);
   for (const auto& key : language.frontend_keys)
-    add_key(key, "The address for the clients of this protocol, HOST:PORT");
+    add_key(key, key == http_key
+                     ? "The address for the calls and pages of the application, HOST:PORT"
+                     : "The address for the clients of this protocol, HOST:PORT");
   add_key("listen", "The local address for the other nodes, if it differs from --address");
   add_key("zone", "The node's failure domain, such as a rack");
   add_key("host", "The name of a machine that several nodes share");

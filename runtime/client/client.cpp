@@ -40,15 +40,17 @@ cluster_config read_client_keys(const toml_reader& root, const std::string& file
     timeout = std::chrono::milliseconds{
         table->integer_or("request_timeout_ms", 1, hour_ms, timeout.count())};
   for (const auto& from : root.elements_of("node")) {
-    if (!from.has("admin")) continue;
+    const auto* key = from.has(http_key) ? http_key : "admin";
+    if (!from.has(key)) continue;
     auto& node = config.nodes.emplace_back();
     node.name = from.string("name");
-    node.admin = endpoint_at(from, "admin");
+    node.admin = endpoint_at(from, key);
     if (is_wildcard(node.admin)) node.address = endpoint_at(from, "address");
     node.tls = from.tolerating_unset_variables("tls").string_or("tls", "");
     node.certificate_name = from.string_or("certificate_name", "");
   }
-  if (config.nodes.empty()) root.fail("node", "no node has the key admin, which a client needs");
+  if (config.nodes.empty())
+    root.fail("node", "no node has the key http or admin, which a client needs");
   return config;
 }
 

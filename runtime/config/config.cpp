@@ -253,8 +253,9 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
     node.threads = static_cast<unsigned>(from.integer_or("threads", 1, 1024, 0));
     node.http_threads = static_cast<unsigned>(from.integer_or("http_threads", 1, 64, 0));
-    if (node.http_threads != 0 && node.admin.port == 0)
-      from.fail("http_threads", "the node serves no HTTP; add the key admin, or remove this key");
+    if (node.http_threads != 0 && !serves_http(node))
+      from.fail("http_threads",
+                "the node serves no HTTP; add the key admin or http, or remove this key");
     checks.add(from, node);
   }
 }
@@ -573,6 +574,9 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   node.certificate_name = from.string_or("certificate_name", "");
   for (const auto& key : endpoint_keys)
     if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
+  // The HTTP server tells its two ports apart by their numbers.
+  if (node.frontends.contains(http_key) && node.frontends[http_key].port == node.admin.port)
+    from.fail(http_key, "has the same port as admin; choose another port");
   return node;
 }
 

@@ -79,8 +79,9 @@ class vip_manager {
   /// earlier than the current release deadline. Has no effect while this node does not hold the
   /// addresses.
   virtual void hold_until(time_point until) = 0;
-  /// Removes the virtual IP addresses from the network interface. Also succeeds if this node does
-  /// not hold the addresses. Fails with io_failed if the kernel cannot remove an address.
+  /// Ends the connections of the virtual IP addresses, and removes the addresses from the network
+  /// interface. Also succeeds if this node does not hold the addresses. Fails with io_failed if the
+  /// kernel cannot remove an address.
   virtual void release(caf::actor receiver, status_callback on_done) = 0;
   /// Announces the addresses with gratuitous ARP and unsolicited neighbour advertisements. Has no
   /// effect while the addresses are not held.

@@ -73,7 +73,7 @@ class Cluster:
     """
 
     def __init__(self, program, settings, nodes="abc", *, name="test", redis=False, tls=False, node_settings=None, joiners=(),
-                 ports_per_address=1):
+                 ports_per_address=1, http_port=False):
         """`settings` continues the table [cluster], and `node_settings` maps a node to further lines of its table.
         The file does not list the `joiners`, which start with `run --join`. With `tls`, the caller creates certs/NODE."""
         self.program, self.processes, self.seed = pathlib.Path(program).resolve(), {}, nodes[0]
@@ -82,6 +82,7 @@ class Cluster:
         self.config, self.joiners, self.has_tls = self.directory / "cluster.toml", joiners, tls
         self.link_ports, self.ports = ({node: free_ports(ports_per_address) for node in (*nodes, *joiners)} for _ in range(2))
         self.redis_ports = {node: free_ports(ports_per_address) for node in self.ports if redis}
+        self.http_ports = {node: free_ports(ports_per_address) for node in self.ports if http_port}
         text = f'[cluster]\nname = "{name}"\n{settings}\n'
         for node in nodes:
             text += f'[[node]]\nname = "{node}"\n' + "".join(f'{key} = "{value}"\n' for key, value in self._locations(node))
@@ -101,7 +102,7 @@ class Cluster:
         assert not stalls, stalls
 
     def _locations(self, node):
-        for key, ports in (("address", self.link_ports), ("admin", self.ports), ("redis", self.redis_ports)):
+        for key, ports in (("address", self.link_ports), ("admin", self.ports), ("redis", self.redis_ports), ("http", self.http_ports)):
             if node in ports:
                 yield key, f"127.0.0.1:{ports[node]}"
         yield "data", node
@@ -138,6 +139,9 @@ class Cluster:
 
     def url(self, node):
         return f"http://127.0.0.1:{self.ports[node]}/"
+
+    def page_url(self, node, path):
+        return f"http://127.0.0.1:{self.http_ports[node]}{path}"
 
     def get(self, node, path):
         """Returns the text of the response. Raises OSError unless the node answers with 200."""

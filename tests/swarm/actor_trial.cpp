@@ -34,7 +34,7 @@ actor_trial::actor_trial(deployment& cluster, const scenario& plan)
       ledger_(cluster.actors),
       random_(choices{plan.seed}.stream("chores")),
       burst_random_(choices{plan.seed}.stream("bursts")),
-      connections_(cluster, plan) {
+      connections_(cluster, plan, ledger_) {
   if (!cluster_.config().find_singleton("chief")) return;
   ledger_.on_start = std::bind_front(&actor_trial::check_start, this);
   world().add_check("actors", [this]() -> std::optional<std::string> {

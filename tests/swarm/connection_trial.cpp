@@ -4,11 +4,36 @@
 
 #include <sstream>
 
+#include "tests/support/fragile.capnp.h"
+
 namespace understudy::swarm {
 namespace {
 
+/// Counts the calls that the connections make for their clients.
+struct command_counter : actor {
+  using requests = list<fragile::Provoke>;
+
+  explicit command_counter(actor_ledger* shared) : ledger(*shared) {}
+  void on(fragile::Provoke::Reader command) { ++ledger.commands[command.getKey()].runs; }
+
+  actor_ledger& ledger;
+};
+
 /// Echoes each line. Its first letter says when.
 struct line_echo : connection {
+  explicit line_echo(actor_ledger* shared) : ledger(*shared) {}
+
+  void stop() override {
+    has_stopped = true;
+    for (const auto& text : last_wills) run(text);
+  }
+  void run(const std::string& text) {
+    const auto fill = [&](auto command) { command.setKey(text); };
+    call<fragile::Provoke>(ref<command_counter>{node().name}, fill).then([this, text](auto) {
+      if (has_stopped) ledger.violation = "a callback of a connection runs after stop()";
+      write(text);
+    });
+  }
   void on_bytes(std::string_view bytes) override {
     for (const char each : bytes) {
       line += each;
@@ -17,7 +42,10 @@ struct line_echo : connection {
   }
   void on_line(const std::string& text) {
     const auto reply = [this, text](const auto&) { write(text); };
+    ++ledger.commands[text].deliveries;
     switch (text[0]) {
+      case 'r': return run(text);
+      case 'w': return last_wills.push_back(text);
       case 'c': return call<Idle>(ref<clerk>{node().name}).then(reply);
       case 'j': return run_job([] {}).then(reply);
       case 'q': return close();
@@ -28,22 +56,50 @@ struct line_echo : connection {
     }
   }
 
+  actor_ledger& ledger;
   std::string line;
+  std::vector<std::string> last_wills;
+  bool has_stopped = false;
 };
 
 }  // namespace
 
-app_actor make_line_actors() {
-  return on_each_connection<line_echo>("lines");
+void add_line_actors(app& application, actor_ledger& ledger) {
+  application.actors.push_back(on_each_node<command_counter>("commands", &ledger));
+  application.actors.push_back(on_each_connection<line_echo>("lines", &ledger));
 }
 
 void connection_trial::start_client() {
   const auto hosts = cluster_.reachable();
   if (hosts.empty()) return;
   auto& host = cluster_.world().node(one_of(random_, hosts));
-  auto& added = clients_.emplace_back(client{{host, "lines"}, host.name(), host.start_count()});
+  const auto address = "192.0.2." + std::to_string(random_.between(1, 3));
+  auto& added = clients_.emplace_back(
+      client{{host, "lines", /*is_exact=*/false, address}, host.name(), host.start_count()});
+  if (random_.bernoulli(0.25)) return send_and_hang_up(added);
   for (auto count = random_.between(1, 8); count > 0; --count)
     cluster_.world().after(random_.between(0s, plan_.length / 4), [this, &added] { act(added); });
+}
+
+void connection_trial::send_and_hang_up(client& self) {
+  for (auto count = random_.between(1, random_.bernoulli(0.2) ? 600 : 20); count > 0; --count) {
+    const char letter = random_.bernoulli(0.1) ? 'w' : 'r';
+    self.socket.send(self.commands.emplace_back(letter + std::to_string(++line_count_) + "\n"));
+  }
+  self.socket.close();
+}
+
+/// Describes a command of `of` that has not run as often as it must, or returns an empty string.
+std::string connection_trial::find_miscounted_command(const client& of) const {
+  const bool must_arrive = !has_lost_clients(of) && !plan_.absence;
+  const bool must_run = must_arrive && plan_.faults.empty();
+  for (const auto& line : of.commands) {
+    const auto [deliveries, runs] = ledger_.commands[line];
+    if (deliveries > 1 || runs > 1) return "a command has run twice\n  " + line;
+    if ((must_arrive && deliveries == 0) || (must_run && runs == 0))
+      return "a command is lost after its client has hung up\n  " + line;
+  }
+  return {};
 }
 
 void connection_trial::act(client& self) {
@@ -88,6 +144,8 @@ std::string connection_trial::finish(duration limit) {
     if (std::exchange(each.is_checked, true)) continue;
     if (!cluster_.world().run_until([&] { return !each.socket.is_open(); }, limit))
       return "a connection stays open after the end of its input\n  on " + each.node;
+    if (!cluster_.world().run_until([&] { return find_miscounted_command(each).empty(); }, limit))
+      return find_miscounted_command(each);
     const auto& bytes = each.socket.received();
     std::istringstream lines{bytes.substr(0, bytes.rfind('\n') + 1)};
     for (std::string line; lines >> line;)

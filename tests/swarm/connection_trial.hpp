@@ -5,20 +5,27 @@
 /// make the actor close or throw. It may flood, stop reading, end its input, or leave. Under all
 /// faults, a client gets only replies to its own lines, each at most once. It gets all of them
 /// unless its actor or its node had a reason to end the connection.
+///
+/// Other clients send commands and hang up. Each command makes a call, at once or in stop(), which
+/// runs at most once, and exactly once without faults.
 
 #include <understudy/simulated_connection.hpp>
 
 #include "tests/swarm/deployment.hpp"
+#include "tests/swarm/plain_actors.hpp"
 
 namespace understudy::swarm {
 
-/// Returns the actors of the key "lines".
-app_actor make_line_actors();
+/// Adds the actors of the key "lines", and the receiver of their calls.
+void add_line_actors(app& application, actor_ledger& ledger);
 
 class connection_trial {
  public:
-  connection_trial(deployment& cluster, const scenario& plan)
-      : cluster_(cluster), plan_(plan), random_(choices{plan.seed}.stream("connections")) {}
+  connection_trial(deployment& cluster, const scenario& plan, actor_ledger& ledger)
+      : cluster_(cluster),
+        plan_(plan),
+        ledger_(ledger),
+        random_(choices{plan.seed}.stream("connections")) {}
 
   /// Connects to a random node, and schedules what the client does.
   void start_client();
@@ -32,16 +39,20 @@ class connection_trial {
     std::string node;
     std::uint64_t process = 0;
     std::set<std::string> unanswered = {};
+    std::vector<std::string> commands = {};  ///< The lines of send_and_hang_up().
     bool has_ended_input = false;
     bool may_lose_replies = false;
     bool is_checked = false;
   };
 
   void act(client& self);
+  void send_and_hang_up(client& self);
+  std::string find_miscounted_command(const client& of) const;
   bool has_lost_clients(const client& of) const;
 
   deployment& cluster_;
   const scenario& plan_;
+  actor_ledger& ledger_;
   sim::random_stream random_;
   std::deque<client> clients_;
   std::uint64_t line_count_ = 0;

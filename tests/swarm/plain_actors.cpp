@@ -217,7 +217,7 @@ void add_plain_actors(app& application, const cluster_config& config, actor_ledg
   application.actors.push_back(on_each_node<clerk>("clerk", "clerk", &ledger));
   application.actors.push_back(on_each_node<worker>("worker", "worker", &ledger));
   application.actors.push_back(on_one_node<chief>("chief", "chief", &ledger));
-  if (ledger.has_connections) application.actors.push_back(make_line_actors());
+  if (ledger.has_connections) add_line_actors(application, ledger);
   if (ledger.has_porters)
     application.actors.push_back(
         on_each_node<porter>("porter", relay_chores, caf_context{}, &ledger));

@@ -86,6 +86,11 @@ struct actor_ledger {
   std::map<std::uint64_t, chore_trace> chores;
   bool has_porters = false;
   bool has_connections = false;
+  struct command_counts {
+    int deliveries = 0;
+    int runs = 0;
+  };
+  std::map<std::string, command_counts> commands;  ///< By the line that a connection has received.
   std::map<std::uint64_t, chore_route> routes;
   std::deque<burst_call> burst_calls;
   /// By the clerk's life and the receiver: the ids of the calls, in the order of sending.

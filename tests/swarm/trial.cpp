@@ -405,7 +405,8 @@ class trial {
       cluster_.excused().add(name, loss_cause::cache, next.lasts);
     if (next.kind == disk_rollback && !detects_rollbacks())
       damage.hidden_rollbacks[{next.nodes[0], now + next.lasts}] = now;
-    if (next.kind == clock_jump && next.amount > 0)
+    // Two nodes cannot tell whether one clock is behind or the other is ahead.
+    if (next.kind == clock_jump && (next.amount > 0 || cluster_.members().size() == 2))
       damage.clock_ahead_since = std::min(damage.clock_ahead_since, now);
     if (next.lasts == lasting) damage.absent_since = now;
     if (next.kind == fault_kind::clock_drift)

@@ -6,6 +6,7 @@ understudy_test_program(singleton_desk SOURCES actors/desk_main.cpp LINK underst
 understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app tally_schemas)
 understudy_test_program(flows SOURCES orders/flows_main.cpp LINK understudy::app test_schemas orders_schemas)
 understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK understudy::app understudy::kv_parts)
+understudy_test_program(flooded SOURCES limits/flooded_main.cpp LINK understudy::app understudy::kv_parts test_schemas)
 understudy_test_program(fragile SOURCES limits/fragile_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
@@ -36,6 +37,7 @@ if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer multiplies the resident size.
                       COMMAND ${limits}/hostile_test.py $<TARGET_FILE:kv> many-parameters many-arguments)
   understudy_test_run(hostile_inputs LABEL cluster COST 200 PROCESSORS 2 SOAK COMMAND ${limits}/hostile_test.py $<TARGET_FILE:kv>)
   understudy_test_run(hostile_lines LABEL cluster COST 100 PROCESSORS 2 SOAK COMMAND ${limits}/hostile_test.py $<TARGET_FILE:chat> --lines)
+  understudy_test_run(hostile_floods LABEL cluster COST 100 PROCESSORS 2 COMMAND ${limits}/hostile_test.py $<TARGET_FILE:flooded> --floods)
   understudy_test_run(chat_lines LABEL cluster COST 20 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/lines_test.py $<TARGET_FILE:chat> OnLoopback)
   understudy_test_run(small_memory_limit LABEL cluster COST 25
                       COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv> --replication leader-follower --limit-mib 160)
@@ -45,6 +47,7 @@ if(NOT UNDERSTUDY_SANITIZE)  # The report of a sanitizer fails a test.
   understudy_test_run(poison_requests LABEL cluster COST 120 COMMAND ${limits}/poison_test.py $<TARGET_FILE:fragile>)
 endif()
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
+understudy_test_run(auction_ports LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/ports_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_callers LABEL smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/callers_test.py $<TARGET_FILE:auction>)
 understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/chat_test.py $<TARGET_FILE:chat>)
 understudy_test_run(chat_virtual_address LABEL net COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/lines_test.py $<TARGET_FILE:chat> InNamespaces)

@@ -205,7 +205,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 
 std::vector<route> admin_api::client_routes() const {
   constexpr auto read = user_role::read;  // execute_call() decides whether a request may write.
-  constexpr auto by_key = route::some_keys | route::socket_thread;
+  constexpr auto by_key = route::some_keys | route::socket_thread | route::both_ports;
   constexpr auto with_caller = by_key | route::end_users;
   const auto call = std::bind_front(&admin_api::call_entity, this);
   const auto watch = std::bind_front(&admin_api::watch_entity, this);
@@ -220,8 +220,9 @@ std::vector<route> admin_api::client_routes() const {
     list_entity_keys(listing);
   };
   const auto describe = [this](const routed_request& asked) {
-    asked.reply.send({.body = describe_services(*node_, services_, service_configs_),
-                      .headers = {{"Understudy-User", asked.access.user_name()}}});
+    asked.reply.send(
+        {.body = describe_services(*node_, services_, service_configs_, asked.request.port),
+         .headers = {{"Understudy-User", asked.access.user_name()}}});
   };
   // clang-format off
   return {
@@ -251,9 +252,9 @@ std::vector<route> admin_api::status_routes() const {
   // clang-format off
   std::vector<route> rows{
       {"GET", "/healthz", anybody, std::bind_front(&admin_api::send_health, this),
-       {}, {}, route::socket_thread | route::any_parameters},
+       {}, {}, route::socket_thread | route::any_parameters | route::both_ports},
       {"GET", "/readyz", anybody, std::bind_front(&admin_api::send_readiness, this),
-       {}, {}, route::any_parameters},
+       {}, {}, route::any_parameters | route::both_ports},
       {"GET", "/api/v1/node-keys", anybody, send_node_keys},
       {"GET", "/metrics", read, scrape},
       {"GET", "/api/v1/status", read, std::bind_front(&admin_api::send_status, this),
@@ -324,7 +325,10 @@ void admin_api::add_page(const std::string& path, http_response response) {
   };
   // A client needs the page before its first call, even if it may access only some keys.
   auto options = route::some_keys | route::end_users;
-  if (!path.starts_with("/api/")) options |= route::any_parameters;
+  if (path == openapi_path)
+    options |= route::both_ports;
+  else
+    options |= route::application_page | route::any_parameters;
   routes_.push_back({"GET", path, user_role::read, send, {}, {}, options});
 }
 

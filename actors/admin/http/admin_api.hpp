@@ -41,7 +41,8 @@ class admin_api {
 
   /// Makes a GET request for `path` return `response` to any client with the role `read`. Call
   /// before the first request. Unless `response` has a Content-Security-Policy, no other page may
-  /// frame the page, which prevents clickjacking.
+  /// frame the page, which prevents clickjacking. Only the port `http` serves the page, unless it
+  /// is the OpenAPI document.
   void add_page(const std::string& path, http_response response);
 
   /// Removes all paths except those of the services' clients and the OpenAPI document. Call before

@@ -161,7 +161,6 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .lane = static_cast<std::uint16_t>(lane),
           .caller = caller,
-          .end_user = request_flow::end_user_of(access.user_name(), access.caller().name),
           .sender = access.sender()};
 }
 

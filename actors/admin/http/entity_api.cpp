@@ -219,15 +219,22 @@ bool is_independent_of_node(const service_config& config) {
           config.acknowledge != acknowledgement::async);
 }
 
-void write_admin_addresses(message::ServiceList::Builder out, const node_context& node) {
+/// A client stays with the kind of port that it has used, because it may not reach the other.
+void write_node_addresses(message::ServiceList::Builder out, const node_context& node,
+                          http_port port) {
+  const auto address_of = [port](const peer& each) {
+    auto contact = contact_of(each);
+    return reachable_endpoint(
+        contact, port == http_port::admin ? contact.admin : contact.frontends[http_key]);
+  };
   auto nodes = node.nodes();
   std::erase_if(nodes, [&](const peer& each) {
-    return each.admin.empty() || node.observed->distrusted->contains(each.address);
+    return address_of(each).port == 0 || node.observed->distrusted->contains(each.address);
   });
   for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
     const auto& each = nodes[i++];
     listed.setIdentity(node.cluster + "/" + each.name);
-    listed.setAdmin(to_string(admin_endpoint(contact_of(each))));
+    listed.setAdmin(to_string(address_of(each)));
     listed.setCertificateName(each.certificate_name.empty()
                                   ? node_certificate_name(node.cluster, each.name)
                                   : each.certificate_name);
@@ -472,7 +479,7 @@ void stream_entity(const node_context& node, const std::string& service,
 }
 
 std::string describe_services(const node_context& node, const std::vector<service>& services,
-                              const std::vector<service_config>& configs) {
+                              const std::vector<service_config>& configs, http_port port) {
   return make_json<message::ServiceList>([&](message::ServiceList::Builder out) {
     for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
       const auto& each = services[i++];
@@ -488,7 +495,7 @@ std::string describe_services(const node_context& node, const std::vector<servic
       listed.setAnyNode(config == configs.end() || is_independent_of_node(*config));
       write_service_requests(listed, each);
     }
-    write_admin_addresses(out, node);
+    write_node_addresses(out, node, port);
   });
 }
 

@@ -50,6 +50,14 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
 }
 
 std::shared_ptr<const user> http_access::rights() const {
+  auto granted = rights_of_user();
+  if (port_ == http_port::admin || granted->role != user_role::operate) return granted;
+  auto reduced = std::make_shared<user>(*granted);
+  reduced->role = user_role::write;
+  return reduced;
+}
+
+std::shared_ptr<const user> http_access::rights_of_user() const {
   static const auto& unrestricted =
       *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
   static const auto& program = *new auto(

@@ -26,6 +26,7 @@ class http_access {
       : node_(&node),
         client_(request.client),
         peer_(request.peer),
+        port_(request.port),
         is_program_(request.is_from_program) {}
 
   /// Determines caller() from the user and the headers of `request`.
@@ -54,6 +55,7 @@ class http_access {
   }
   /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and
   /// neither has a user who can no longer vouch for caller(), for example after leaving a group.
+  /// At the port `http`, an operator has the role `write`.
   std::shared_ptr<const user> rights() const;
 
   /// Makes `options` read-only if the client may not write, so that the replica rejects a request
@@ -75,9 +77,12 @@ class http_access {
   void audit(std::string action, const http_reply& reply) const;
 
  private:
+  std::shared_ptr<const user> rights_of_user() const;
+
   const node_context* node_;
   login client_;
   std::string peer_;
+  http_port port_;
   bool is_program_;
   principal caller_;
   bool is_impersonating_ = false;

@@ -53,7 +53,12 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
   constexpr std::string_view api = "/api/v1/";
   const auto stem = request.path.substr(0, request.path.find('/', api.size())) + '/';
   std::set<std::string> similar;
+  bool is_at_other_port = false;
   for (std::vector<std::string> names; const auto& row : routes) {
+    if (!row.is_served_at(request.port)) {
+      is_at_other_port |= matches_path(row.path, request, names);
+      continue;
+    }
     if (matches_path(row.path, request, names)) {
       auto response = http_error(405, fmt::format("this path takes only {}", row.method));
       response.headers.emplace("Allow", row.method);
@@ -62,6 +67,9 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
     if (stem.size() > api.size() && (row.path + '/').starts_with(stem))
       similar.insert(fmt::format("{} {}", row.method, row.path));
   }
+  if (is_at_other_port)
+    return http_error(404, fmt::format("this path is served only at the address `{}` of [[node]]",
+                                       request.port == http_port::admin ? "http" : "admin"));
   return http_error(404, similar.empty() ? "no such path"
                                          : fmt::format("no such path; similar paths are {}",
                                                        fmt::join(similar, ", ")));
@@ -191,8 +199,8 @@ void serve_route(const std::vector<route>& routes, const node_ptr& node, http_re
   std::vector<std::string> names;
   names.reserve(3);  // A service, an entity and a key.
   const auto row = std::ranges::find_if(routes, [&](const route& each) {
-    return each.method == request.method && is_selected_by(each, request) &&
-           matches_path(each.path, request, names);
+    return each.method == request.method && each.is_served_at(request.port) &&
+           is_selected_by(each, request) && matches_path(each.path, request, names);
   });
   if (row == routes.end()) return reply.send(no_route_response(routes, request));
   http_access access{*node, request};

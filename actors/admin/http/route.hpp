@@ -76,6 +76,10 @@ struct route {
     /// Is also served before the node's first cluster view. Until then, the rights come from the
     /// node's own files, which may still list a user whom the cluster has removed.
     before_first_view = 1u << 8,
+    /// Is served at `http` as well as at `admin`.
+    both_ports = 1u << 9,
+    /// Is served only at `http`, because its scripts must not share the origin of `admin`.
+    application_page = 1u << 10,
   };
 
   std::string_view method;
@@ -89,6 +93,9 @@ struct route {
   unsigned options = 0;
 
   bool has(option wanted) const { return (options & wanted) != 0; }
+  bool is_served_at(http_port port) const {
+    return has(both_ports) || has(application_page) == (port == http_port::application);
+  }
 };
 
 /// Finds the first row that matches `request`, checks the rights, the caller, the parameters and

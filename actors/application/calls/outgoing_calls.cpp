@@ -71,7 +71,7 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
   if (added.request.flow.caller != 0)
     added.withdrawal_count = node().access.users->withdrawal_count();
-  added.queue = &to.backlogs[added.node];
+  added.queue = &to.backlogs[{added.node, added.request.port}];
   if (added.queue->count++ == 0) ++backlog_count_;
   added.queue->bytes += added.bytes;
   if (added.request.order != 0)

@@ -66,7 +66,8 @@ class outgoing_calls {
   struct receiver : proxied_actor {
     actor_key key = plain_actor_key(name);
     actor_locator instances = {};
-    std::map<node_id, backlog> backlogs = {};             ///< tick() drops the empty ones.
+    /// By node and execute_request::port. tick() drops the empty ones.
+    std::map<std::pair<node_id, std::uint64_t>, backlog> backlogs = {};
     std::map<std::uint64_t, request_series> series = {};  ///< By request type.
   };
   struct attempt {

@@ -65,8 +65,10 @@ call_transport& actor_host::replace_transport(call_transport& outer) {
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
-  if (!may_run()) return queue_.clear();  // The message may be the scheduler's turn.
-  handle_message();
+  if (may_run())
+    handle_message();
+  else
+    queue_.clear();  // The message may be the scheduler's turn.
   after_message();
 }
 

@@ -50,10 +50,8 @@ class actor_host : public node_actor, public answering_actor {
   void stop_object();
   /// Passes the object's calls and watches to `outer`. Returns their previous receiver.
   call_transport& replace_transport(call_transport& outer);
-  /// See actor_transport::hold_watches().
-  void hold_watches(bool is_held) {
-    if (transport_) transport_->hold_watches(is_held);
-  }
+  /// Returns the transport to the cluster, or null if the constructor got another one.
+  actor_transport* cluster_transport() { return transport_ ? &*transport_ : nullptr; }
   /// Returns true once the watches and reads of the object's start() have delivered.
   bool is_ready() const { return gate_->is_open(); }
   /// Returns what a crash counts against if no request has started the code.
@@ -62,7 +60,7 @@ class actor_host : public node_actor, public answering_actor {
   actor_scope& scope() { return scope_; }
 
  private:
-  /// Runs after each message, as a part of its handler.
+  /// Runs after each message, as a part of its handler, even if the message was dropped.
   virtual void after_message() {}
   /// Returns false if the actor must drop its next message, unless that is a kill.
   virtual bool may_run() const { return true; }

@@ -101,7 +101,6 @@ void scope_idempotency_key(execute_request& call, const principal& caller, bool 
   // No user has this name.
   key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
   if (is_public) call.flow.user = request_flow::user_of("");
-  call.flow.end_user = request_flow::end_user_of("", caller.name);
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.
@@ -121,6 +120,13 @@ outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   };
 }
 
+/// Ties `room`, which may be null, to `handler`. The gateway holds the handler until the outcome,
+/// even if the caller has ended.
+void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler& handler) {
+  if (!room) return;
+  handler = [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
+}
+
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
                                                  const principal& caller) {
@@ -132,12 +138,13 @@ std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& req
   return make_invoke(parts);
 }
 
-/// Makes `call`, for a handler with a responder, wait for the reply until its timeout.
+/// Makes `call`, for a handler with a responder, wait for the reply until its timeout, or until
+/// `caller` has expired.
 void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
-                      const std::string& resumed) {
+                      const std::string& resumed, std::weak_ptr<void> caller) {
   const auto timeout = detail::timeout_or(call.options.timeout, host.node().timing.request_timeout);
   const late_reply late{host.node(), service, call, resumed};
-  call.callback = [&host, late, callback = std::move(call.callback),
+  call.callback = [&host, late, caller, callback = std::move(call.callback),
                    deadline = host.now() + timeout](call_outcome first) {
     const auto result = late.unwrap(std::move(first));
     if (result.kind != outcome_kind::accepted) return callback(result);
@@ -149,14 +156,19 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
     const auto on_end = [finish, waiter = host.address()](const call_outcome& last) {
       post(caf::actor_cast<caf::actor>(waiter), task{[finish, last] { finish(last); }});
     };
-    post_when_running(host, watch_hub_key(),
-                      late.wait(result.id, on_end, [clock = host.node().ports.clock, deadline] {
-                        return clock->now() >= deadline;
-                      }));
+    post_when_running(
+        host, watch_hub_key(),
+        late.wait(result.id, on_end, [clock = host.node().ports.clock, deadline, caller] {
+          return caller.expired() || clock->now() >= deadline;
+        }));
   };
 }
 
 }  // namespace
+
+std::size_t body_bytes_of(const detail::call_request& request) {
+  return request.body ? request.body->sizeInWords() * sizeof(capnp::word) : 0;
+}
 
 actor_transport::actor_transport(node_actor& host, bool keeps_order)
     : host_(host),
@@ -176,19 +188,46 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 }
 
 void actor_transport::submit(detail::call_request&& request,
-                             std::function<void(call_outcome)> callback) try {
+                             std::function<void(call_outcome)> callback) {
+  using message::Reason;
+  const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
+  const auto reject = [&](std::uint64_t lane, Reason reason, const char* text) {
+    keep_until_outcome(room, callback);
+    reject_later(lane, std::move(callback), {outcome_kind::rejected, reason, text});
+  };
+  if (port_ && !room)
+    return reject(lane_of(request), Reason::OVERLOADED,
+                  "too many calls of this port's connections wait for an outcome");
   const auto lane = failed_lanes_.empty() ? 0 : lane_of(request);
-  if (lane == 0 || !failed_lanes_.contains(lane)) return route(request, callback);
-  host_.defer([callback] {
-    callback({outcome_kind::rejected, message::Reason::OUT_OF_ORDER, earlier_call_failed_text});
-  });
-} catch (const rejected& e) {
-  // Complete later, so that a callback never runs inside the function that made the call.
-  const auto failed = failed_lanes_.insert(lane_of(request));
-  host_.defer([this, callback, failed, text = std::string{e.what()}] {
+  if (lane != 0 && failed_lanes_.contains(lane))
+    return reject(0, Reason::OUT_OF_ORDER, earlier_call_failed_text);
+  try {
+    route(request, callback, room);
+  } catch (const rejected& e) {
+    reject(lane_of(request), Reason::MALFORMED, e.what());
+  }
+}
+
+/// A callback never runs inside the function that made the call. Until it has run, the further
+/// calls of `lane` fail too.
+void actor_transport::reject_later(std::uint64_t lane, std::function<void(call_outcome)> callback,
+                                   call_outcome rejection) {
+  const auto failed = failed_lanes_.insert(lane);
+  host_.defer([this, callback = std::move(callback), failed, rejection = std::move(rejection)] {
     failed_lanes_.erase(failed);
-    callback({outcome_kind::rejected, message::Reason::MALFORMED, text});
+    callback(rejection);
   });
+}
+
+void actor_transport::count_calls_in(std::shared_ptr<detail::port_calls> port,
+                                     std::string address) {
+  port_ = std::move(port);
+  address_ = std::move(address);
+}
+
+std::size_t actor_transport::send_or_drop_queued() {
+  const auto unreported_rejections = std::exchange(failed_lanes_, {}).size();
+  return gateways_->send_or_drop_queued() + unreported_rejections;
 }
 
 std::uint64_t actor_transport::lane_of(const detail::call_request& request) const {
@@ -199,7 +238,7 @@ std::uint64_t actor_transport::lane_of(const detail::call_request& request) cons
 }
 
 void actor_transport::route(detail::call_request& request,
-                            std::function<void(call_outcome)>& callback) {
+                            std::function<void(call_outcome)>& callback, const ticket& room) {
   const auto type = request.body ? request.type.getProto().getId() : 0;
   if (request.options.on_behalf_of &&
       (request.to.receiver_class == nullptr ||
@@ -211,11 +250,13 @@ void actor_transport::route(detail::call_request& request,
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
     scope_idempotency_key(call, {}, /*is_public=*/true);
+    keep_until_outcome(room, call.callback);
     return gateways_->submit(request.to.key, std::move(call));
   }
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
+    keep_until_outcome(room, callback);
     execute_request call{
         .type = type,
         .body = std::move(request.body),
@@ -223,7 +264,8 @@ void actor_transport::route(detail::call_request& request,
         .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
         .counted_as = type,
         .node = std::move(request.to.key),
-        .order = order_};
+        .order = order_,
+        .port = port_ ? port_->id : 0};
     if (const auto proxy = host_.node().registry->find(actor_proxy_key()))
       return start_actor_call(proxy, to.info->name, std::move(call));
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
@@ -238,9 +280,10 @@ void actor_transport::route(detail::call_request& request,
                        std::move(callback), request.options, entity_call_type(to.info->name, type)};
   scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
   if (request.resume || (handler != nullptr && handler->has_responder))
-    await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
+    await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
   call.is_query = is_query;
   call.order = lane;
+  keep_until_outcome(room, call.callback);
   gateways_->submit(to.service->name(), std::move(call));
 }
 

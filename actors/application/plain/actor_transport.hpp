@@ -3,6 +3,7 @@
 /// entities and services go to the node's gateways, calls to plain actors go to the node's actor
 /// proxy, and watches go to the node's watch hub. Callbacks run in the host's context.
 
+#include "actors/application/plain/port_calls.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 
 #include <memory>
@@ -14,6 +15,8 @@ class gateway_client;
 class node_actor;
 class subscription;
 struct held_watches;
+
+std::size_t body_bytes_of(const detail::call_request& request);
 
 class actor_transport final : public detail::call_transport {
  public:
@@ -33,15 +36,28 @@ class actor_transport final : public detail::call_transport {
   /// While `is_held` is true, the watches of start_watch() deliver nothing. Afterwards, each
   /// continues with its newest value, or with the next page of its stream.
   void hold_watches(bool is_held);
+  /// Counts each further call against `address` at `port`, until it ends or its entity keeps it
+  /// open. The call also counts after the host has ended.
+  void count_calls_in(std::shared_ptr<detail::port_calls> port, std::string address);
+  /// Sends the queued calls now. The host must run no further task. Returns the number of calls
+  /// that were not sent, and whose callbacks have not learned that.
+  std::size_t send_or_drop_queued();
 
  private:
+  using ticket = detail::port_calls::ticket;
+
+  void reject_later(std::uint64_t lane, std::function<void(call_outcome)> callback,
+                    call_outcome rejection);
   /// Takes `callback`, unless it throws `rejected`.
-  void route(detail::call_request& request, std::function<void(call_outcome)>& callback);
+  void route(detail::call_request& request, std::function<void(call_outcome)>& callback,
+             const ticket& room);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
   std::uint64_t lane_of(const detail::call_request& request) const;
 
   node_actor& host_;
-  std::uint64_t order_;  ///< See execute_request::order.
+  std::uint64_t order_;                       ///< See execute_request::order.
+  std::shared_ptr<detail::port_calls> port_;  ///< Null unless the host serves a connection.
+  std::string address_;
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
   std::shared_ptr<held_watches> watches_;

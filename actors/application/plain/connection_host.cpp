@@ -1,9 +1,11 @@
 #include "actors/application/plain/connection_host.hpp"
 
 #include "actors/application/plain/actor_host.hpp"
+#include "actors/application/plain/port_calls.hpp"
 #include "actors/client/gateway.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"
 #include "runtime/supervision/restart_report.hpp"
@@ -30,67 +32,274 @@ static running_work work_of_connection(const receiver_info& receiver,
                                   sender_id_of(socket.certificate_login.user, socket.peer));
 }
 
+/// A certificate stays valid for TLS after its user has been removed.
+static connection_peer peer_of_connection(const node_context& node, const accepted_socket& socket) {
+  connection_peer peer;
+  if (auto address = parse_endpoint(socket.peer)) {
+    peer.address = address->host;
+    peer.port = address->port;
+  }
+  const auto users = node.access.users->current();
+  const bool checks_users = users && (users->is_pending() || !users->users().empty());
+  if (!checks_users || users->find(socket.certificate_login) != nullptr)
+    peer.user = socket.certificate_login.user;
+  return peer;
+}
+
 /// Is also the transport of its object, in order to count the pending calls.
 class connection_host final : public actor_host, private call_transport {
  public:
   connection_host(caf::actor_config& config, node_ptr context, const receiver_info& receiver,
                   const std::shared_ptr<understudy::actor>& object,
                   std::shared_ptr<accepted_socket> socket, call_transport* transport,
-                  std::shared_ptr<std::size_t> port_calls = std::make_shared<std::size_t>())
+                  std::shared_ptr<port_calls> port)
       : actor_host(config, std::move(context), receiver, object, {}, transport),
         client_(static_cast<connection&>(*object)),
         socket_(std::move(socket)),
         next_(replace_transport(*this)),
         jobs_max_(receiver.concurrency),
-        port_calls_(std::move(port_calls)) {
+        port_(std::move(port)) {
+    client_.peer_ = peer_of_connection(node(), *socket_);
+    if (auto* cluster = cluster_transport()) cluster->count_calls_in(port_, address_);
     // The calls and the jobs of different connections take turns. The turns of jobs go by rising
     // number, so a round would never end if new connections got higher numbers.
     set_sender_key({socket_->id});
     scope().default_user = static_cast<std::uint32_t>(~socket_->id);
     set_own_work(work_of_connection(receiver, *socket_));
-    set_exception_handler([](std::exception_ptr& thrown) { return exit_reason_of(thrown); });
-    set_stop_handler([this] { scope().after(gateway_drain_timeout, task{[this] { finish(); }}); });
+    set_exception_handler([this](std::exception_ptr& thrown) {
+      phase_ = phase::ended;
+      send_queued_calls();
+      return exit_reason_of(thrown);
+    });
+    set_stop_handler([this] { expire_after(gateway_drain_timeout); });
   }
 
   void on_exit() override {
+    if (phase_ != phase::starting && phase_ != phase::ended) count_loss("stop");
     flush();
     socket_->close();
     socket_->on_change = [] {};
+    turn_.reset();
     actor_host::on_exit();
-    *port_calls_ -= std::exchange(calls_, 0);
   }
 
  private:
+  /// The life of a connection, in order. See "How a connection ends" in docs/reference/sockets.md.
+  enum class phase {
+    starting,  ///< start() waits for room at the port.
+    serving,   ///< The actor gets its input, even if the client has left.
+    draining,  ///< No input follows. The actor gets the results of its calls and jobs.
+    /// stop() waits for room at the port, and nothing else runs. The socket stays open, so that the
+    /// limit on connections also bounds these actors.
+    closing,
+    ended  ///< stop() has run, or the actor has failed.
+  };
+  /// The connection's place in the port's queue.
+  struct awaited_turn {
+    port_calls::ticket granted;
+  };
+
   static constexpr std::size_t read_bytes_max = 16u << 10;  ///< One TLS record.
   /// Input waits while the pending calls hold more than this. A call without its body holds about
   /// `call_bytes`, so that 128 small calls may be pending.
   static constexpr std::size_t call_bytes = 2u << 10, pending_bytes_max = 128 * call_bytes;
-  /// Each byte of a piece may start one more call. One client thus gets less than a tenth of the
-  /// 10,000 requests that a gateway admits.
-  static constexpr std::size_t piece_bytes_max = 512;
-  /// Many clients could still fill the gateway. While the calls of a port take half of it, a
-  /// connection therefore gets only short pieces, and only if it has few pending calls.
-  static constexpr std::size_t port_calls_max = 5000, short_piece_bytes = 16, few_calls = 4;
+  /// Each byte of a piece may start one more call.
+  static constexpr std::size_t piece_bytes_max = port_calls::turn_calls;
+  /// A client whose output has been backed up for this long is a slow reader.
+  static constexpr duration slow_reader_time = std::chrono::milliseconds{250};
 
   caf::behavior make_behavior() override {
     socket_->on_change = [this] { wake(); };
-    start_object();
+    try_start();
     wake();
     return serve({});
   }
 
   void announce(bool) override {}  // The actor has no address.
+  bool may_run() const override { return phase_ < phase::closing && !client_.is_closing_; }
+
+  // -- The phases
+
+  void after_message() override {
+    if (phase_ == phase::starting) try_start();
+    if (phase_ == phase::serving) serve_input();
+    if (phase_ == phase::serving || phase_ == phase::draining) {
+      serve_output();
+      if (must_close()) begin_closing();
+    }
+    if (phase_ == phase::closing) try_stop();
+    if (!awaits_turn()) turn_.reset();  // An unused turn passes to the next connection.
+  }
+
+  void try_start() {
+    if (is_stopping() || socket_->is_closed()) {
+      discard_input();
+      return end();
+    }
+    if (!take_room()) return;
+    phase_ = phase::serving;
+    start_object();
+  }
+
+  void serve_input() {
+    deliver_input();
+    const bool is_input_complete = socket_->has_input_ended() && input_.empty();
+    if (is_input_complete || is_stopping()) phase_ = phase::draining;
+    // The client may have left, and the actor may go on for ever.
+    if ((is_input_complete || socket_->is_output_broken()) && !std::exchange(has_deadline_, true))
+      expire_after(call_timeout_max);
+  }
+
+  bool must_close() {
+    if (client_.is_closing_ || socket_->is_closed() || has_expired_) return true;
+    // A paused actor may still hold commands of its client.
+    const bool is_idle =
+        calls_ == 0 && scope().job_count() == 0 && (!client_.is_paused_ || is_stopping());
+    return phase_ == phase::draining && is_idle;
+  }
+
+  void begin_closing() {
+    phase_ = phase::closing;
+    discard_input();
+    if (!is_stopping()) client_.close();  // Only a shutdown lets stop() write.
+    flush();
+    send_queued_calls();
+  }
+
+  void try_stop() {
+    if (!take_room()) return;
+    stop_object();
+    send_queued_calls();
+    end();
+  }
+
+  void end() {
+    phase_ = phase::ended;
+    quit(caf::exit_reason::user_shutdown);
+  }
+
+  void expire_after(duration limit) {
+    scope().after(limit, task{[this] { has_expired_ = true; }});
+  }
+
+  // -- Calls
 
   std::shared_ptr<call_state> start_call(call_request request) override {
-    const auto bytes =
-        call_bytes + (request.body ? request.body->sizeInWords() * sizeof(capnp::word) : 0);
+    const auto bytes = call_bytes + body_bytes_of(request);
     auto state = next_.start_call(std::move(request));
-    pending_bytes_ += bytes, ++calls_, ++*port_calls_;
-    state->add_callback([this, bytes] { pending_bytes_ -= bytes, --calls_, --*port_calls_; });
+    pending_bytes_ += bytes;
+    ++calls_;
+    state->add_callback([this, bytes] {
+      pending_bytes_ -= bytes;
+      --calls_;
+    });
     return state;
   }
   void start_watch(std::shared_ptr<watch_state> watch) override {
     next_.start_watch(std::move(watch));
+  }
+
+  bool awaits_turn() const { return turn_ && !turn_->granted; }
+
+  /// Returns true if the actor may take one step that starts calls. Otherwise, this host gets a
+  /// message in its turn.
+  bool take_room() {
+    if (awaits_turn()) return false;
+    if (std::exchange(turn_, nullptr) || port_->has_room(address_)) return true;
+    turn_ = std::make_shared<awaited_turn>();
+    port_->await_turn(address_, [this, awaited = std::weak_ptr{turn_}](port_calls::ticket turn) {
+      if (awaited.expired()) return;
+      turn_->granted = std::move(turn);
+      defer([] {});
+    });
+    return false;
+  }
+
+  /// The task that usually sends the calls no longer runs once the connection is closing.
+  void send_queued_calls() {
+    if (auto* cluster = cluster_transport())
+      for (auto dropped = cluster->send_or_drop_queued(); dropped > 0; --dropped)
+        count_loss("call");
+  }
+
+  // -- Input
+
+  bool has_input() const { return !input_.empty() || socket_->is_readable(); }
+
+  bool takes_input() {
+    return !client_.is_paused_ && !client_.is_closing_ && !is_stopping() && is_ready() &&
+           !is_suspected_ && socket_->unsent_bytes() <= tolerated_backlog_ &&
+           client_.output_.size() < read_bytes_max && pending_bytes_ < pending_bytes_max &&
+           scope().job_count() <= jobs_max_;
+  }
+
+  void deliver_input() {
+    if (!has_input() || !takes_input() || !take_room() || !is_client_admitted()) return;
+    const auto kept = std::exchange(input_, {});
+    std::string_view rest = kept;
+    // A turn is for one piece. More input would only wait in this node's memory.
+    if (rest.empty())
+      rest = socket_->read(port_->has_room(address_) ? read_bytes_max : piece_bytes_max);
+    while (!rest.empty()) {
+      const auto piece = rest.substr(0, piece_bytes_max);
+      rest.remove_prefix(piece.size());
+      client_.on_bytes(piece);
+      if (!takes_input() || !port_->has_room(address_)) break;
+    }
+    input_ = rest;
+  }
+
+  /// The client may have opened this connection before it crashed or blocked another node.
+  bool is_client_admitted() {
+    const auto parked = check_parked(node(), own_work());
+    if (!parked) return true;
+    if (parked->reason == message::Reason::PARKED) {
+      socket_->abort(parked->text);
+    } else {  // The handler on the other node may only be slow.
+      is_suspected_ = true;
+      scope().after(node().timing.heartbeat, task{[this] { is_suspected_ = false; }});
+    }
+    return false;
+  }
+
+  /// Input that the actor has refused with close() is no loss.
+  void discard_input() {
+    if (!client_.is_closing_ && (!input_.empty() || !socket_->read(read_bytes_max).empty()))
+      count_loss("input");
+    input_ = {};
+  }
+
+  // -- Output
+
+  void serve_output() {
+    // One page of a watch can reach all connections at once, and only the socket counts its memory.
+    if (client_.output_.size() >= read_bytes_max) flush();
+    track_backlog();
+    if (!client_.output_.empty() || (has_input() && takes_input() && !awaits_turn())) wake();
+    if (auto* cluster = cluster_transport()) cluster->hold_watches(socket_->unsent_bytes() > 0);
+    socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
+  }
+
+  /// Unsent output holds the input back, but a client that reads a large reply slowly would then
+  /// look idle. Its input therefore flows again after a moment, until the backlog grows.
+  void track_backlog() {
+    const auto unsent = socket_->unsent_bytes();
+    if (unsent == 0) tolerated_backlog_ = 0;
+    if (unsent <= tolerated_backlog_ || !may_tolerate_backlog()) return;
+    if (std::exchange(has_backlog_timer_, true)) return;
+    scope().after(slow_reader_time, task{[this] {
+                    has_backlog_timer_ = false;
+                    if (may_tolerate_backlog())
+                      tolerated_backlog_ = socket_->unsent_bytes() + read_bytes_max;
+                  }});
+  }
+
+  /// A client that pipelines, or that has stopped reading, must not raise its backlog step by step.
+  bool may_tolerate_backlog() const {
+    constexpr std::size_t backlog_bytes_max = 16u << 20;
+    if (tolerated_backlog_ == 0) return true;
+    return input_.empty() && socket_->stalled_seconds() == 0 &&
+           socket_->unsent_bytes() < backlog_bytes_max;
   }
 
   /// The messages in the mailbox run first, so that their writes share a system call.
@@ -108,64 +317,32 @@ class connection_host final : public actor_host, private call_transport {
     client_.output_.shrink_to_fit();
   }
 
-  void after_message() override {
-    if (is_object_stopped()) return;
-    if (takes_input()) deliver_input();
-    // One page of a watch can reach all connections at once, and only the socket counts its memory.
-    if (client_.output_.size() >= read_bytes_max) flush();
-    const bool has_input = !input_.empty() || socket_->is_readable();
-    if (!client_.output_.empty() || (takes_input() && has_input)) wake();
-    hold_watches(socket_->unsent_bytes() > 0);
-    socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
-    const bool is_idle = calls_ == 0 && scope().job_count() == 0;
-    if (client_.is_closing_ || socket_->is_closed() || (is_stopping() && is_idle)) return finish();
-    if (!socket_->has_input_ended() || !input_.empty()) return;
-    if (is_idle && !client_.is_paused_) return finish();
-    // The client may have left, and the actor may go on for ever.
-    if (!std::exchange(has_deadline_, true))
-      scope().after(call_timeout_max, task{[this] { finish(); }});
-  }
-
-  bool is_port_busy() const { return *port_calls_ >= port_calls_max; }
-
-  bool takes_input() {
-    return !client_.is_paused_ && !client_.is_closing_ && !is_stopping() && is_ready() &&
-           socket_->unsent_bytes() == 0 && client_.output_.size() < read_bytes_max &&
-           pending_bytes_ < pending_bytes_max && scope().job_count() <= jobs_max_ &&
-           (calls_ < few_calls || !is_port_busy());
-  }
-
-  void deliver_input() {
-    const auto kept = std::exchange(input_, {});
-    std::string_view rest = kept;
-    if (rest.empty()) rest = socket_->read(read_bytes_max);
-    if (rest.empty()) return;
-    // The client may have opened this connection before it crashed another node.
-    if (const auto parked = check_parked(node(), own_work())) return socket_->abort(parked->text);
-    while (!rest.empty() && takes_input()) {
-      const auto piece = rest.substr(0, is_port_busy() ? short_piece_bytes : piece_bytes_max);
-      rest.remove_prefix(piece.size());
-      client_.on_bytes(piece);
-    }
-    input_ = rest;
-  }
-
-  void finish() {
-    if (!is_stopping()) client_.close();  // Only a shutdown lets stop() write.
-    stop_object();
-    client_.close();  // The callbacks in the mailbox must not write after the goodbye.
+  void count_loss(const char* what) const {
+    node()
+        .metrics
+        ->make_counter("understudy_connection_losses_total",
+                       "Input, calls and runs of stop() that were dropped when a connection ended",
+                       {{"protocol", name()}, {"kind", what}})
+        .add();
   }
 
   connection& client_;
   std::shared_ptr<accepted_socket> socket_;
+  const std::string address_ = client_address_of(socket_->peer);
   call_transport& next_;
   unsigned jobs_max_;
-  std::shared_ptr<std::size_t> port_calls_;  ///< The sum of `calls_` over the listener's hosts.
-  std::size_t calls_ = 0;                    ///< The pending calls.
-  std::string input_;                        ///< Has been read, but not yet passed to the object.
+  std::shared_ptr<port_calls> port_;
+  std::shared_ptr<awaited_turn> turn_;  ///< Null unless the connection has asked for a turn.
+  phase phase_ = phase::starting;
+  std::size_t calls_ = 0;  ///< The pending calls.
   std::size_t pending_bytes_ = 0;
+  std::string input_;                  ///< Has been read, but not yet passed to the object.
+  std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
+  bool has_backlog_timer_ = false;
   bool is_awake_ = false;      ///< True while the task of wake() is in the mailbox.
-  bool has_deadline_ = false;  ///< True once the end of the input has started a timer.
+  bool is_suspected_ = false;  ///< True while this client seems to block another node.
+  bool has_deadline_ = false;  ///< True once the client's departure has started a timer.
+  bool has_expired_ = false;   ///< True if the actor has used up its time for draining.
 };
 
 namespace {
@@ -193,6 +370,12 @@ class connection_listener final : public node_actor {
 
   caf::behavior make_behavior() override {
     inspect_backlog("actors of connections", [this] { return hosts_.size(); });
+    port_calls_ = std::make_shared<port_calls>(
+        actor_key_of(definition_.name).value, [this, listener = address()] {
+          post(caf::actor_cast<caf::actor>(listener), task{[this] { port_calls_->grant_turns(); }});
+        });
+    inspect_backlog("addresses with calls at a port",
+                    [this] { return port_calls_->address_count(); });
     server_->start(handle(), [this](std::shared_ptr<accepted_socket> socket) {
       socket->on_change = [] {};
       defer([this, socket] { accept(socket); });
@@ -204,13 +387,18 @@ class connection_listener final : public node_actor {
     node_actor::on_exit();
     for (const auto& [id, host] : std::exchange(hosts_, {})) kill_now(host);
     server_.reset();
+    port_calls_.reset();
   }
 
  private:
   void accept(const std::shared_ptr<accepted_socket>& socket) try {
     if (is_stopping()) return socket->close();
     const auto work = work_of_connection(*definition_.connection, *socket);
-    if (const auto parked = check_parked(node(), work)) return socket->abort(parked->text);
+    if (const auto parked = check_parked(node(), work)) {
+      if (parked->reason == message::Reason::PARKED) return socket->abort(parked->text);
+      after(node().timing.heartbeat, [this, socket] { accept(socket); });
+      return;
+    }
     const handler_scope blamed{node().ports, work};  // For the constructor of the object.
     const auto host =
         system().spawn<connection_host>(shared_node(), *definition_.connection,
@@ -246,7 +434,7 @@ class connection_listener final : public node_actor {
   app_actor definition_;
   std::shared_ptr<socket_server> server_;
   std::map<caf::actor_id, caf::actor> hosts_;
-  std::shared_ptr<std::size_t> port_calls_ = std::make_shared<std::size_t>();
+  std::shared_ptr<port_calls> port_calls_;
   supervision::failure_streak failures_;
   time_point last_failure_;
   log_limiter logged_;
@@ -265,8 +453,10 @@ caf::actor spawn_connection_listener(caf::actor_system& system, const node_ptr& 
 
 caf::actor spawn_connection(caf::actor_system& system, const node_ptr& node,
                             const receiver_info& receiver, std::shared_ptr<actor> object,
-                            std::shared_ptr<accepted_socket> socket, call_transport* transport) {
-  return system.spawn<connection_host>(node, receiver, object, std::move(socket), transport);
+                            std::shared_ptr<accepted_socket> socket, call_transport& transport) {
+  const auto idle_port = std::make_shared<port_calls>(0, [] {});
+  return system.spawn<connection_host>(node, receiver, object, std::move(socket), &transport,
+                                       idle_port);
 }
 
 }  // namespace understudy::detail

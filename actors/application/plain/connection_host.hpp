@@ -4,7 +4,8 @@
 /// hosts as a supervisor would, but restarts none. They end with the listener.
 ///
 /// Backpressure needs no queue. Input stays in the socket while the actor cannot take it, and the
-/// watch hub keeps the newest value of a watch while the socket cannot take it.
+/// watch hub keeps the newest value of a watch while the socket cannot take it. port_calls.hpp
+/// bounds the calls of all connections together.
 
 #include <understudy/connection.hpp>
 
@@ -17,11 +18,10 @@ namespace understudy::detail {
 caf::actor spawn_connection_listener(caf::actor_system& system, const node_ptr& node,
                                      const app_actor& definition, const endpoint& address);
 
-/// Spawns the host that runs `object`, a `connection`, on `socket`. If `transport` is not null, it
-/// replaces the cluster as the receiver of the object's calls and watches.
+/// Spawns the host that runs `object`, a `connection`, on `socket`. `transport` replaces
+/// the cluster as the receiver of the object's calls and watches.
 caf::actor spawn_connection(caf::actor_system& system, const node_ptr& node,
                             const receiver_info& receiver, std::shared_ptr<actor> object,
-                            std::shared_ptr<accepted_socket> socket,
-                            call_transport* transport = nullptr);
+                            std::shared_ptr<accepted_socket> socket, call_transport& transport);
 
 }  // namespace understudy::detail

@@ -45,8 +45,9 @@ struct app {
   std::vector<std::shared_ptr<const frontend>> frontends = {};
   /// The plain actors, from on_each_node(), on_one_node() and on_each_connection().
   std::vector<app_actor> actors = {};
-  /// The files that each node serves on its admin address to clients with the role `read`, keyed by
-  /// path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters, digits,
+  /// The files that each node serves at its `http` address to clients with the role `read`, keyed
+  /// by path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters,
+  /// digits,
   /// '-', '_' and '.', and do not start with '.'. The program refuses to start if a path is
   /// invalid, or if its first segment is `api`, `healthz`, `readyz` or `metrics`.
   std::map<std::string, page> pages = {};

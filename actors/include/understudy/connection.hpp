@@ -5,26 +5,41 @@
 
 namespace understudy {
 
+/// The client of a connection. Behind a proxy, this is the proxy.
+struct connection_peer {
+  std::string address;     ///< The IP address, such as "192.0.2.7" or "2001:db8::7".
+  std::uint16_t port = 0;  ///< The client's TCP port.
+  /// The user that the client's certificate names. Empty without a certificate, or if the cluster
+  /// has users and did not accept the certificate for this user when the client connected.
+  std::string user;
+};
+
 /// The base class of a plain actor that serves one TCP connection. It has all members of `actor`,
 /// but no address, and so no requests.
 ///
-/// The actor ends with its connection. If the client ends its input, or the node shuts down, the
-/// actor first gets the results of its calls and jobs. stop() runs unless the actor has failed, and
-/// what it writes reaches the client only in a shutdown. An exception closes only this connection.
+/// The actor ends with its connection. If the client leaves, the actor first gets the received
+/// input, and the results of its calls and jobs. Then stop() runs, unless the actor has failed. Its
+/// calls are sent, but no callback runs after it, and what it writes reaches the client only in a
+/// shutdown. An exception closes only this connection.
 class connection : public actor {
  public:
   /// Receives the next piece of the input, which is valid until the function returns. A piece may
   /// end anywhere. The input waits for the watches and reads of start(), and while the client does
-  /// not read, or many calls or jobs of this actor are pending.
+  /// not read, or many calls or jobs are pending.
   virtual void on_bytes(std::string_view bytes) = 0;
 
  protected:
+  /// Returns the client. Available from start() on.
+  const connection_peer& peer() const {
+    scope("peer()");
+    return peer_;
+  }
   /// Sends `bytes` to the client, without blocking. Does nothing after close().
   void write(std::string_view bytes) {
     if (!checked("write()").is_closing_) output_ += bytes;
   }
   /// Ends this actor once the running handler or callback has returned. The client still receives
-  /// what has been written.
+  /// what has been written. Further input and callbacks are discarded.
   void close() { checked("close()").is_closing_ = true; }
   /// Holds back further calls of on_bytes() until resume_reading().
   void pause_reading() { checked("pause_reading()").is_paused_ = true; }
@@ -38,6 +53,7 @@ class connection : public actor {
     return *this;
   }
 
+  connection_peer peer_;
   std::string output_;  ///< Has been written, but not yet passed to the socket.
   bool is_paused_ = false;
   bool is_closing_ = false;

@@ -189,9 +189,11 @@ class simulated_cluster : public simulated_membership {
   /// @throws std::invalid_argument if the application has no such service.
   simulated_client& client_for(std::string_view name, std::string_view node,
                                unsigned client_index = 0);
-  /// Opens a TCP connection to the actors of `on_each_connection(key)` on `node`.
+  /// Opens a TCP connection to the actors of `on_each_connection(key)` on `node`, from the IP
+  /// address `address`.
   /// @throws std::invalid_argument if the program has no such actors.
-  simulated_connection connect(std::string_view node, const std::string& key);
+  simulated_connection connect(std::string_view node, const std::string& key,
+                               const std::string& address = "127.0.0.1");
 
   /// Replaces the effect `of` by a probe on all nodes, from now on. The probe receives every
   /// attempt, including the deliberate repeats, and accepts each attempt unless probe::on()

@@ -10,12 +10,19 @@
 
 namespace understudy {
 
-result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& config,
+result<std::unique_ptr<http_server>> bind_http_ports(const cluster_config& config,
                                                      const node_config& node) {
   // With shared settings, the server follows `http_hosts` by itself.
   auto names = config.shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
   names.push_back(node.address.host);
-  return http_server::bind(node.admin, std::move(names));
+  const auto http = node.frontends.find(http_key);
+  if (node.admin.port == 0)
+    return http_server::bind(http->second, std::move(names), http_port::application);
+  auto server = http_server::bind(node.admin, std::move(names));
+  if (server && http != node.frontends.end())
+    if (auto listening = (*server)->listen(http->second, http_port::application); !listening)
+      return listening.error();
+  return server;
 }
 
 std::optional<std::string> loopback_warning(const std::string& key, const endpoint& address,
@@ -108,7 +115,9 @@ status name_waiter::serve_probes() {
     if (!opened) return opened.error();
     context->access.certificates = *opened;
   }
-  auto bound = bind_admin_port(config_, node_);
+  auto only_admin = node_;
+  only_admin.frontends.clear();  // Their names may not resolve yet.
+  auto bound = bind_http_ports(config_, only_admin);
   if (!bound) return bound.error();
   probes_ = std::move(*bound);
   probes_->serve([this](const http_request& request,

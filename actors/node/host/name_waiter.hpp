@@ -16,8 +16,9 @@
 
 namespace understudy {
 
-/// Binds the admin port of `node`, and makes the server accept all of the node's names.
-result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& config,
+/// Binds `admin` and `http` of `node`, which must have at least one of them, and makes the server
+/// accept all of the node's names.
+result<std::unique_ptr<http_server>> bind_http_ports(const cluster_config& config,
                                                      const node_config& node);
 
 /// Returns a warning if the host name in the configuration key `key` has resolved only to loopback

@@ -5,6 +5,7 @@
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/users/user_table.hpp"
@@ -101,6 +102,7 @@ config_schema config_language_of(const app& application) {
   }
   for (const auto& each : application.actors)
     if (each.connection) language.frontend_keys.push_back(each.name);
+  language.frontend_keys.push_back(http_key);
   for (const auto& singleton : singletons_of(application))
     language.singletons.push_back(singleton.name);
   language.tables = application.config_tables;

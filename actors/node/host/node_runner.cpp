@@ -11,6 +11,7 @@
 #include "actors/node/vip_setup.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/net/socket.hpp"
 #include "runtime/live/cores.hpp"
 #include "runtime/live/live_node.hpp"
@@ -50,8 +51,10 @@ class app_assembly final : public node_assembly {
     if (auto supported = validate_build(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
     options.threads = own_threads();
-    for (const auto& [key, address] : local_.frontends)
+    for (const auto& [key, address] : local_.frontends) {
+      if (key == http_key) continue;  // Is open already.
       if (auto available = listen_on_all(address, key); !available) return available.error();
+    }
     return done{};
   }
 
@@ -60,6 +63,12 @@ class app_assembly final : public node_assembly {
     if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
     if (const auto& settings = node->access.settings)
       prepare_changes(*settings, application_, options_);
+    if (!application_.pages.empty() && !local_.frontends.contains(http_key) && !local_.is_witness)
+      node->ports.log->write(severity::warning, "pages_not_served",
+                             {{"reason",
+                               "this program has pages, which only the port http serves; add http "
+                               "= \"HOST:PORT\" to [[node]] " +
+                                   local_.name}});
     for (const auto& service : config_.services) {
       if (!service.addresses) continue;
       auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
@@ -119,9 +128,8 @@ class app_assembly final : public node_assembly {
 
   unsigned http_threads_of(const node_config& node) const {
     if (node.http_threads != 0) return node.http_threads;
-    return node.admin.port == 0
-               ? 1
-               : default_http_threads(cores_, sharing_nodes() * options_.processes);
+    return !serves_http(node) ? 1
+                              : default_http_threads(cores_, sharing_nodes() * options_.processes);
   }
 
   /// Plans the process's file descriptors, and gives the node its memory limit.
@@ -134,7 +142,8 @@ class app_assembly final : public node_assembly {
                              .uses_tls = config_.uses_tls(),
                              .may_grow = !options_.node.empty()};
     for (const auto& each : config_.nodes) {
-      demand.frontends = std::max(demand.frontends, each.frontends.size());
+      demand.frontends =
+          std::max(demand.frontends, each.frontends.size() - each.frontends.count(http_key));
       if (options_.node.empty() || each.name == local_.name)
         demand.http_threads = std::max<std::size_t>(demand.http_threads, http_threads_of(each));
     }
@@ -206,7 +215,7 @@ class app_assembly final : public node_assembly {
 };
 
 struct running_node {
-  std::unique_ptr<http_server> admin;
+  std::unique_ptr<http_server> http;
   std::unique_ptr<live_node> live;
   std::unique_ptr<node_assembly> assembly;
   bool up = false;
@@ -282,10 +291,10 @@ result<bool> node_runner::prepare(const node_config& node,
     if (!found) return found.error();
     if (shutdown_.is_cancelled_within({})) return false;
   }
-  if (node.admin.port != 0) {
-    auto bound = bind_admin_port(config_, node);
+  if (serves_http(node)) {
+    auto bound = bind_http_ports(config_, node);
     if (!bound) return bound.error();
-    n.admin = std::move(*bound);
+    n.http = std::move(*bound);
   }
   if (auto opened = n.assembly->open_sockets(options); !opened) return opened.error();
   auto live = make_live_node(system_, config_, node, options);
@@ -303,11 +312,11 @@ result<bool> node_runner::prepare(const node_config& node,
 void node_runner::start(running_node& n) {
   shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->starting_node()));
   shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
-  if (!n.admin) return;
+  if (!n.http) return;
   auto api = n.assembly->make_api(n.live->node());
-  n.admin->serve([api](http_request request,
-                       const http_reply& reply) { api->handle(std::move(request), reply); },
-                 {}, n.live->node(), n.assembly->http_threads());
+  n.http->serve([api](http_request request,
+                      const http_reply& reply) { api->handle(std::move(request), reply); },
+                {}, n.live->node(), n.assembly->http_threads());
 }
 
 int node_runner::run() {
@@ -316,13 +325,13 @@ int node_runner::run() {
     for (auto& n : nodes_) start(n);
     code = shutdown_.wait([this] { return !all_up(); },
                           // A client that returns to an idle connection would meet a stopped node.
-                          [&admin = nodes_.front().admin] {
-                            if (admin) admin->close_idle();
+                          [&http = nodes_.front().http] {
+                            if (http) http->close_idle();
                           });
     shutdown_.owner().on_actors_exited();
   }
   for (auto& n : nodes_) {
-    n.admin.reset();
+    n.http.reset();
     n.assembly.reset();
     n.live->stop();
     if (n.needs_new_start()) prepare_new_start(n.node(), config_);

@@ -19,6 +19,12 @@ bool is_finished(const redis_client& client) {
   return (client.protocol.closing() || has_input_ended) && !client.protocol.busy();
 }
 
+/// Drops the remaining commands, as Redis does. They could otherwise overwrite what the client has
+/// since written on a new connection.
+void close_if_broken(understudy::accepted_socket& socket) {
+  if (socket.is_output_broken()) socket.close();
+}
+
 }  // namespace
 
 client_io::client_io(understudy::node_actor& context, client_table& clients,
@@ -137,6 +143,7 @@ redis_client* client_io::take_oldest_without_login() {
 }
 
 void client_io::on_socket_change(redis_client& client) {
+  close_if_broken(*client.socket);
   if (client.socket->is_closed()) return remove(client);
   client.is_active = true;
   if (client.was_congested && !client.output_congested()) {
@@ -216,6 +223,7 @@ void client_io::flush() {
 
 void client_io::write(redis_client& client) {
   client.socket->write_and_clear(client.protocol.replies().output());
+  close_if_broken(*client.socket);
   if (client.socket->is_closed()) return remove(client);
   client.was_congested |= client.output_congested();
   if (!is_finished(client)) return clients_.mark_ready(client);

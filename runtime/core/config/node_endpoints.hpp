@@ -8,6 +8,14 @@
 
 namespace understudy {
 
+/// The key of the application's HTTP port, in `[[node]]` and in node_config::frontends.
+inline constexpr char http_key[] = "http";
+
+/// Returns true if `node` has `admin` or `http`.
+inline bool serves_http(const node_config& node) {
+  return node.admin.port != 0 || node.frontends.contains(http_key);
+}
+
 /// Returns true if the host is 0.0.0.0 or ::, which stand for every address of a machine.
 bool is_wildcard(const endpoint& address);
 /// Returns true if the host is a DNS name, and false if the host is an IP address.

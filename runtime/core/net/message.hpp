@@ -24,6 +24,13 @@ bool equals_ignoring_case(std::string_view a, std::string_view b);
 
 using http_headers = std::map<std::string, std::string, case_insensitive_less>;
 
+/// The two ports of a node's HTTP server. To a browser they are different origins, so a script on a
+/// page of the application cannot use an operator's routes.
+enum class http_port {
+  admin,       ///< The key `admin` of `[[node]]`.
+  application  ///< The key `http`. No client has the role `operate` here.
+};
+
 struct http_request {
   std::string method;  ///< GET or POST
   std::string path;    ///< The decoded URL path, without the query.
@@ -38,6 +45,7 @@ struct http_request {
   std::vector<std::size_t> encoded_slashes = {};
   /// True if the program that embeds the node has passed the request on. See local_http_server.hpp.
   bool is_from_program = false;
+  http_port port = http_port::admin;  ///< Where the request has arrived. The server sets the port.
 };
 
 struct http_response {

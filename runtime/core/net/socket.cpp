@@ -198,7 +198,9 @@ std::uint16_t bound_port(const owned_socket& s) {
 std::string peer_address_text(int descriptor) {
   sockaddr_storage socket_address{};
   socklen_t size = sizeof socket_address;
-  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0)
+  // Unlike getpeername(), SO_PEERNAME still works after a reset, but it needs the exact size.
+  if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0 ||
+      ::getsockopt(descriptor, SOL_SOCKET, SO_PEERNAME, &socket_address, &size) != 0)
     return "unknown";
   return address_text(socket_address);
 }

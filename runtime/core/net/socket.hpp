@@ -88,8 +88,8 @@ bool send_without_waiting(int descriptor, std::string_view bytes);
 /// Returns the socket's local port, or 0 if the socket is not bound.
 std::uint16_t bound_port(const owned_socket& s);
 
-/// Returns the remote address of a socket, such as "127.0.0.1:41234", or "unknown" if the socket is
-/// not connected.
+/// Returns the remote address of a socket, such as "127.0.0.1:41234", or "unknown" if the socket
+/// has never been connected.
 std::string peer_address_text(int descriptor);
 /// Formats a socket address as "127.0.0.1:80" or "[::1]:80". An IPv4-mapped address appears as the
 /// IPv4 address.

@@ -58,7 +58,7 @@ struct node_config {
   unsigned priority = 1;
   /// The network interface for virtual addresses (active-passive failover), or empty.
   std::string interface;
-  /// The endpoints of the application's frontends, by configuration key, such as "redis".
+  /// The endpoints of the application's ports, by configuration key, such as "http" or "redis".
   std::map<std::string, endpoint> frontends;
   /// The directory with the node's ca.crt, tls.crt and tls.key, or empty if the node does not use
   /// TLS. A relative path starts at the working directory.

@@ -17,8 +17,9 @@ struct pipe;
 class simulated_connection {
  public:
   /// @internal Connects to the listener `key` of `host`. With `is_exact`, bytes arrive at once, and
-  ///   as they were sent.
-  simulated_connection(sim::node& host, const std::string& key, bool is_exact = false);
+  ///   as they were sent. `address` is the client's IP address.
+  simulated_connection(sim::node& host, const std::string& key, bool is_exact = false,
+                       const std::string& address = "127.0.0.1");
 
   /// Sends `bytes`. They arrive in order, but split and joined at random, and after random delays.
   void send(std::string_view bytes) const;
@@ -28,7 +29,7 @@ class simulated_connection {
   bool is_open() const;
   /// Stops or resumes reading. Meanwhile, the connection takes only 4 KiB more from the node.
   void set_reading(bool is_reading) const;
-  /// Ends the input after the bytes sent so far. The node's next write breaks the connection,
+  /// Ends the input after the bytes sent so far. The node's further output is discarded,
   /// unless the client `still_reads`, as after `shutdown(SHUT_WR)`.
   void close(bool still_reads = false) const;
 

@@ -1,6 +1,7 @@
 #include "runtime/live/addresses/vip_worker.hpp"
 
 #include "runtime/core/net/posix_error.hpp"
+#include "runtime/live/addresses/local_connections.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 
 #include <algorithm>
@@ -234,7 +235,9 @@ status vip_worker::add_all() {
 }
 
 status vip_worker::remove_all() {
-  held_ = false;
+  const bool was_held = std::exchange(held_, false);
+  // Another node may take the addresses at the deadline, so the clients get no more time than that.
+  if (was_held) end_connections_at(options_.addresses, hold_deadline());
   status outcome = done{};
   for (const auto& address : options_.addresses) {
     if (auto origin = netlink_->origin(interface_.index, address); origin && !origin->ours)
@@ -245,6 +248,8 @@ status vip_worker::remove_all() {
   // Consume the kernel's notifications about these removals now, so that the removals are not
   // attributed to another program later.
   (void)monitor_->read();
+  // The deadline may have passed, and clients may have connected meanwhile.
+  if (was_held) reset_connections_at(options_.addresses);
   return outcome;
 }
 

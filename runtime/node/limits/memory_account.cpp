@@ -1,6 +1,7 @@
 #include "runtime/node/limits/memory_account.hpp"
 
 #include "runtime/node/context.hpp"
+#include "runtime/node/limits/key_account.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <algorithm>
@@ -31,7 +32,8 @@ const char* memory_use_name(memory_use use) {
 
 /// The guaranteed shares take half of the account of a node that is full of records.
 memory_account::memory_account(std::uint64_t node_limit)
-    : node_limit_(node_limit),
+    : keys_(std::make_shared<key_account>()),
+      node_limit_(node_limit),
       guaranteed_(rules::memory_headroom(node_limit) / 4 / guaranteed_use_count) {
   fit_to(node_limit);
 }

@@ -19,6 +19,7 @@
 
 namespace understudy {
 
+class key_account;
 struct node_context;
 
 /// The holders of memory. Each port has uses of its own, so that a flood at one port cannot take
@@ -74,6 +75,8 @@ class memory_account {
   /// Returns the bytes that the idempotency keys may hold. Keys stay for minutes, so their share
   /// does not depend on what the buffers hold at the moment. They borrow all of it from the pool.
   std::size_t key_share() const;
+  /// Returns who holds the idempotency keys.
+  key_account& keys() const { return *keys_; }
   /// Returns the bytes of all claims of `use`.
   std::size_t held(memory_use use) const;
   /// Returns the bytes of all claims.
@@ -85,6 +88,7 @@ class memory_account {
   void add(memory_use use, std::int64_t bytes);
   std::int64_t borrowed_part(memory_use use, std::int64_t bytes) const;
 
+  const std::shared_ptr<key_account> keys_;
   const std::uint64_t node_limit_;
   const std::size_t guaranteed_;
   std::atomic<std::int64_t> pool_{0};

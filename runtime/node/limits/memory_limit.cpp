@@ -58,8 +58,14 @@ std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete) {
   return std::min(node.key_share - node.key_share / 16, half);
 }
 
-bool has_room_for_key(std::uint64_t held, std::uint64_t usable, std::uint64_t owned) {
-  return held < usable && std::min(owned, held) / 4 < usable - held;
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const key_usage& owned,
+                      key_kind kind) {
+  if (held >= usable) return false;
+  const auto free = usable - held;
+  const auto counted =
+      kind == key_kind::temporary ? owned.bytes_without_large_replies : owned.bytes;
+  const auto own = std::min(static_cast<std::uint64_t>(counted), held);
+  return (kind == key_kind::optional_reply ? own : own / 4) < free;
 }
 
 }  // namespace rules
@@ -117,19 +123,24 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 }
 
 /// Like the records, this node's keys have to fit into a smaller peer, even while that peer is
-/// down.
-std::optional<std::string> memory_limit::find_full_key_share(
-    std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const {
+/// down or stalled.
+std::optional<std::string> memory_limit::find_full_key_share(const key_request& key) const {
   if (!is_limited()) return std::nullopt;
+  const auto owned_here = account_->keys().usage_of(key.user);
   const auto has_room = [&](std::uint64_t held, const memory_report& node) {
-    return rules::has_room_for_key(held, rules::usable_key_bytes(node, is_delete), owned);
+    auto owned = owned_here;
+    // The user may have flooded a peer through partitions that this node does not store.
+    if (node.largest_key_user == key.user)
+      owned.bytes = std::max(owned.bytes, signed_bytes(node.largest_user_keys));
+    return rules::has_room_for_key(held, rules::usable_key_bytes(node, key.is_delete), owned,
+                                   key.kind);
   };
   const auto own = report();
   if (!has_room(own.keys, own)) return node_;
   for (const auto& other : peers_) {
     const auto keys =
         std::max(other.is_up ? other.reported.keys : 0, is_smaller(other) ? own.keys : 0);
-    if (!has_room(keys, other.reported) && is_replica(other.id)) return other.name;
+    if (!has_room(keys, other.reported) && key.is_replica(other.id)) return other.name;
   }
   return std::nullopt;
 }
@@ -160,6 +171,18 @@ std::string memory_limit::poll() {
 memory_report memory_limit::report() const {
   return {sample_.limit, room(), sample_.records, account_->held(memory_use::idempotency_keys),
           account_->key_share()};
+}
+
+memory_report memory_limit::report_for_peers(std::int64_t now_ms) const {
+  const auto& keys = account_->keys();
+  auto own = report();
+  // A follower that applies no entries never removes its keys, and would stop keyed writes for
+  // ever. It adds none either, so its leader may ignore it like a follower that is down.
+  own.keys -= std::min<std::uint64_t>(own.keys, keys.stalled_bytes(now_ms));
+  own.largest_key_user = keys.largest_user();
+  own.largest_user_keys =
+      std::min<std::uint64_t>(own.keys, keys.usage_of(own.largest_key_user).bytes);
+  return own;
 }
 
 void memory_limit::on_peer_report(node_id id, const std::string& name,

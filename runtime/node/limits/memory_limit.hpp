@@ -14,6 +14,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/ids.hpp"
+#include "runtime/node/limits/key_account.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/limits/user_reserve.hpp"
 #include "runtime/ports/memory_probe.hpp"
@@ -42,13 +43,30 @@ std::int64_t memory_room(const memory_sample& sample);
 
 }  // namespace rules
 
-/// The state of a node's memory, as the node tells its peers. All fields are in bytes.
+/// The state of a node's memory, as the node tells its peers. All sizes are in bytes.
 struct memory_report {
   std::uint64_t limit = 0;               ///< See memory_sample::limit.
   std::int64_t room = 0;                 ///< See rules::memory_room().
   std::uint64_t records = 0;             ///< See memory_sample::records.
   std::uint64_t keys = 0;                ///< The memory of the idempotency keys.
   std::uint64_t key_share = UINT64_MAX;  ///< See memory_account::key_share().
+  std::uint32_t largest_key_user = 0;    ///< See key_account::largest_user().
+  std::uint64_t largest_user_keys = 0;   ///< That user's part of `keys`.
+};
+
+/// What a write asks the replicas to keep for a retry.
+enum class key_kind {
+  lasting,        ///< A key that the caller has set, with its reply.
+  temporary,      ///< A key that the client library has added (temporary_key.hpp).
+  optional_reply  ///< The large reply of a temporary key. Without it, the write still runs once.
+};
+
+/// A new idempotency key for which the caller asks for memory.
+struct key_request {
+  std::uint32_t user = 0;             ///< See message::Request::user.
+  key_kind kind = key_kind::lasting;  ///< Selects the threshold; see rules::has_room_for_key().
+  bool is_delete = false;             ///< See rules::usable_key_bytes().
+  std::function<bool(node_id)> is_replica;  ///< See memory_request::is_replica.
 };
 
 namespace rules {
@@ -58,12 +76,15 @@ namespace rules {
 /// it would stop the writes without a key.
 std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete);
 
-/// Returns true if keys that take `held` of `usable` bytes leave room for a further key of an owner
-/// who holds `owned` bytes.
+/// Returns true if keys that take `held` of `usable` bytes leave room for a further key of a user
+/// who holds `owned`.
 ///
-/// A dynamic threshold (Choudhury and Hahne 1998): an owner may hold four times as much as is free.
-/// A flood thus stops at four fifths, and leaves the rest to smaller owners.
-bool has_room_for_key(std::uint64_t held, std::uint64_t usable, std::uint64_t owned);
+/// A dynamic threshold (Choudhury and Hahne 1998): a user may hold four times as much as is free.
+/// A flood thus stops at four fifths, and leaves the rest to smaller users. The caller has not
+/// asked for a temporary key, so large replies never count against one, and its own large reply is
+/// kept only while the user holds less than is free.
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const key_usage& owned,
+                      key_kind kind);
 
 }  // namespace rules
 
@@ -101,17 +122,17 @@ class memory_limit {
   /// Returns the reason why a replica has no memory for `write`, or nullopt if all replicas have.
   std::optional<std::string> find_shortage(const memory_request& write);
   /// Returns the name of a replica's node that has no room for a new idempotency key, or nullopt.
-  /// The rules above and memory_request explain the arguments.
-  std::optional<std::string> find_full_key_share(
-      std::uint64_t owned, bool is_delete, const std::function<bool(node_id)>& is_replica) const;
+  std::optional<std::string> find_full_key_share(const key_request& key) const;
 
   /// Measures the memory and updates status(). Call with each heartbeat. Returns a message for the
   /// operator if the node has reached the limit or has recovered, and otherwise an empty string.
   std::string poll();
   /// Keeps `bytes` free for the records that moves are still copying to this node.
   void set_aside(std::int64_t bytes) { set_aside_ = bytes; }
-  /// Returns the latest measurement for the peers.
+  /// Returns the latest measurement.
   memory_report report() const;
+  /// Returns the report for the peers, at the cluster time `now_ms`.
+  memory_report report_for_peers(std::int64_t now_ms) const;
   /// Records the report of a heartbeat from the peer `id`.
   void on_peer_report(node_id id, const std::string& name, const memory_report& reported);
   /// Records that the peer `id` is down. Its lack of memory then no longer stops writes, because a

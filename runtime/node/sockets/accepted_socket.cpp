@@ -72,10 +72,10 @@ void accepted_socket::write_and_clear(std::string& bytes) {
 
 /// Returns the bytes that must wait in the queue.
 std::string_view accepted_socket::send_directly(std::string_view bytes) {
-  if (!is_open()) return {};
+  if (!is_open() || is_output_broken_) return {};
   if (!queue_.empty() || bytes.empty()) return bytes;
   if (const auto sent = stream_->write(bytes)) return bytes.substr(*sent);
-  release();
+  break_output();
   return {};
 }
 
@@ -100,7 +100,7 @@ void accepted_socket::flush_queue() {
   while (!queue_.empty()) {
     const auto rest = std::string_view{queue_.front()}.substr(queue_offset_);
     const auto sent = stream_->write(rest);
-    if (!sent) return release();
+    if (!sent) return break_output();
     if (*sent > 0) has_progressed_ = true;
     unsent_bytes_ -= *sent;
     queue_offset_ += *sent;
@@ -109,6 +109,15 @@ void accepted_socket::flush_queue() {
     queue_.pop_front();
     queue_offset_ = 0;
   }
+  server_.account(*this);
+}
+
+void accepted_socket::break_output() {
+  is_output_broken_ = true;
+  queue_.clear();
+  queue_offset_ = 0;
+  queue_memory_ = 0;
+  unsent_bytes_ = 0;
   server_.account(*this);
 }
 
@@ -142,7 +151,7 @@ void accepted_socket::continue_closing() {
     stream_->shut_down();
     start_timeout();
   }
-  if (!lingers_ || has_input_ended_) release();
+  if (!lingers_ || has_input_ended_ || is_output_broken_) release();
 }
 
 void accepted_socket::abort(const std::string& reason) {

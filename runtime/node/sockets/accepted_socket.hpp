@@ -50,10 +50,13 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   std::int64_t overhead_bytes() const { return overhead_bytes_; }
 
   /// Sends `bytes`, and copies what the stream does not accept into the queue. Closes a connection
-  /// that is broken or exceeds socket_server::options::output_bytes_max.
+  /// that exceeds socket_server::options::output_bytes_max.
   void write(std::string_view bytes);
   /// Like write(), but takes over a large buffer instead of copying it. Leaves `bytes` empty.
   void write_and_clear(std::string& bytes);
+  /// Returns true once a write has failed. All output is then discarded, but the socket stays open,
+  /// because a client may hang up before the user has read its input.
+  bool is_output_broken() const { return is_output_broken_; }
   /// Returns the bytes in the queue. If there are any, the output is backed up.
   std::size_t unsent_bytes() const { return unsent_bytes_; }
   /// Returns for how many seconds the client has accepted none of the unsent bytes.
@@ -82,6 +85,7 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   std::string_view send_directly(std::string_view bytes);
   void enqueue(std::string bytes, std::size_t sent);
   void flush_queue();
+  void break_output();
   void continue_closing();
   void release();
   void discard();
@@ -94,6 +98,7 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   state state_ = state::open;
   bool is_readable_ = false;
   bool has_input_ended_ = false;
+  bool is_output_broken_ = false;
   bool lingers_ = false;
   bool has_progressed_ = false;  ///< True if the client has done its part in the current second.
   bool awaits_login_ = false;

@@ -1,5 +1,6 @@
 #include "runtime/node/sockets/socket_server.hpp"
 
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <caf/actor_cast.hpp>
@@ -69,7 +70,8 @@ void socket_server::start(const caf::actor& owner,
 void socket_server::accept(std::unique_ptr<byte_stream> stream) {
   user_shares::ticket share;
   if (!rules.make_room) {
-    auto acquired = host_shares_.acquire(host_of(stream->peer), user_role::operate, share_max());
+    auto acquired =
+        host_shares_.acquire(client_address_of(stream->peer), user_role::operate, share_max());
     if (!acquired) return refuse(*stream);
     share = std::move(*acquired);
   } else if (!rules.make_room()) {
@@ -105,7 +107,7 @@ void socket_server::report_eviction(const accepted_socket& socket, const std::st
 
 void socket_server::log(const std::string& peer, const std::string& event,
                         const std::string& reason) {
-  if (logged_.should_log(host_of(peer) + reason, node_->ports.clock->now()))
+  if (logged_.should_log(client_address_of(peer) + reason, node_->ports.clock->now()))
     node_->ports.log->write(severity::warning, options_.listening.protocol + "_" + event,
                             {{"client", peer}, {"reason", reason}});
 }

@@ -104,15 +104,17 @@ std::shared_ptr<sockets> make_sockets_port(const std::shared_ptr<incarnation>& p
 
 namespace understudy {
 
-simulated_connection::simulated_connection(sim::node& host, const std::string& key, bool is_exact)
+simulated_connection::simulated_connection(sim::node& host, const std::string& key, bool is_exact,
+                                           const std::string& address)
     : pipe_(std::make_shared<sim::pipe>()) {
   if (!host.running()) return;
   const auto& ports = host.context()->ports;
   auto& port = static_cast<sim::sockets_port&>(*ports.sockets);
   pipe_->process = port.process.lock();
   if (!is_exact) pipe_->random.emplace(ports.random->next());
-  pipe_->schedule([shared = pipe_, listening = port.acceptors[key]] {
+  pipe_->schedule([shared = pipe_, listening = port.acceptors[key], address] {
     auto stream = std::make_unique<sim::piped_stream>(shared);
+    stream->peer = to_string(endpoint{address, 50'000});
     if (const auto accept = listening.lock()) (*accept)(std::move(stream));
   });
 }

@@ -14,7 +14,7 @@ class AuctionHouse(Cluster):
 
     def __init__(self, program):
         super().__init__(program, 'profile = "lan"\n[service.house]\nreplication = "leader-follower"\npartitions = 4',
-                         node_settings={"a": "priority = 2", "b": "priority = 1", "c": "priority = 1"})
+                         node_settings={"a": "priority = 2", "b": "priority = 1", "c": "priority = 1"}, http_port=True)
 
     def leads_all_partitions(self, name):
         status, node = request(self.ports[name], "GET", "/api/v1/status")
@@ -27,7 +27,7 @@ class AuctionHouse(Cluster):
             headers["Understudy-Caller"] = caller
 
         def attempt():
-            status, reply = request(self.ports["b"], method, "/api/v1/services/house/" + path, body, headers)
+            status, reply = request(self.http_ports["b"], method, "/api/v1/services/house/" + path, body, headers)
             return status is not None and status < 500 and (status, reply)
 
         return wait_for(f"the outcome of {path}", attempt)

@@ -158,7 +158,7 @@ def main():
         try:
             cluster.start("abc")
             wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
-            page.open(cluster.url("a") + "auction")
+            page.open(cluster.page_url("a", "/auction"))
             Scenario(cluster, page).run()
         except Exception:
             with contextlib.suppress(RuntimeError):

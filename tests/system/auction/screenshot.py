@@ -17,7 +17,7 @@ with AuctionHouse(program) as cluster, contextlib.closing(Browser(cluster.direct
     cluster.call("account/ann/Deposit", {"amount": 100})
     cluster.call("auction/lot-0/Open", {"lastsMs": 120_000})
     wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
-    page.open(cluster.url("a") + "auction")
+    page.open(cluster.page_url("a", "/auction"))
     page.emulate(int(width), int(height), scheme)
     page.submit("#bid", 42)
     page.expect("#lot-result", "Your bid of 42 was accepted.")

@@ -29,7 +29,7 @@ def shown(page):
 
 
 def main():
-    with Cluster(sys.argv[1], 'profile = "lan"\n[service.chat]\nreplication = "leader-follower"\npartitions = 2') as cluster, \
+    with Cluster(sys.argv[1], 'profile = "lan"\n[service.chat]\nreplication = "leader-follower"\npartitions = 2', http_port=True) as cluster, \
             contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor() as pool:
         cluster.start("abc")
         cluster.wait_until_ready()
@@ -40,7 +40,7 @@ def main():
         for name, node in (("ann", "a"), ("bob", "b")):
             (cluster.directory / name).mkdir()
             pages[name] = stack.enter_context(contextlib.closing(Browser(cluster.directory / name)))
-            pages[name].open(f"{cluster.url(node)}chat?name={name}")
+            pages[name].open(cluster.page_url(node, f"/chat?name={name}"))
         post(cluster, "Here", {}, **{"Understudy-Caller": "eve"})
         wait_for("eve to be present", lambda: "eve" in pages["ann"].text("#members"))
 

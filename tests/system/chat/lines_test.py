@@ -4,17 +4,20 @@
 Usage: lines_test.py CHAT_PROGRAM [OnLoopback | InNamespaces]
 """
 
+import contextlib
 import json
 import os
 import pathlib
 import resource
+import socket
+import ssl
 import subprocess
 import sys
 import time
 import unittest
 
 sys.dont_write_bytecode = True
-from lines import ChatCluster
+from lines import PATIENCE_S, ChatCluster
 
 PROGRAM = sys.argv[1]
 
@@ -80,7 +83,8 @@ class Hosts(ChatCluster):
 
     def _locations(self, node):
         own = self.own_address(node)
-        return {**dict(super()._locations(node)), "address": own + ":7000", "admin": own + ":8000", "lines": "0.0.0.0:9000"}.items()
+        return {**dict(super()._locations(node)), "address": own + ":7000", "admin": own + ":8000", "http": "0.0.0.0:8080",
+                "lines": "0.0.0.0:9000"}.items()
 
     def verdict(self):
         return json.loads(self.run("status", "--json", "--config", self.config.name))["verdict"]["level"]
@@ -90,12 +94,32 @@ class Hosts(ChatCluster):
 
 
 class InNamespaces(unittest.TestCase):
-    def test_a_tls_client_finds_its_room_at_the_virtual_address_after_a_crash(self):
+    @contextlib.contextmanager
+    def listeners_that_must_notice(self, hosts):
+        guest = hosts.guest("a", "hall")
+        watch = hosts.tls.wrap_socket(socket.create_connection((hosts.ADDRESS, 8080), PATIENCE_S), server_hostname=hosts.ADDRESS)
+        watch.sendall(b"GET /api/v1/services/chat/room/hall/Since HTTP/1.1\r\nHost: chat\r\nAccept: text/event-stream\r\n\r\n")
+        self.assertIn(b"200", watch.recv(20))
+        yield
+        for listener in (guest.socket, watch):
+            with contextlib.suppress(ConnectionError, ssl.SSLError):  # A timeout fails the test.
+                listener.makefile("rb").read()
+
+    def test_a_tls_client_finds_its_room_at_the_virtual_address_after_a_move_and_a_crash(self):
         with Hosts() as hosts:
             for node in "abc":
                 hosts.start(node, wrapper=("ip", "netns", "exec", node))
             hosts.post("a", "hall", "before", timeout_s=2)
             # A granter with a new directory needs both other nodes until it has learned their promises.
+            hosts.wait_until("a healthy cluster", lambda: hosts.verdict() == "healthy")
+            with self.listeners_that_must_notice(hosts):
+                hosts.run("lead", "--node", "b" if hosts.holders() == ["a"] else "a", "--config", hosts.config.name, check=True)
+            hosts.wait_until("a healthy cluster", lambda: hosts.verdict() == "healthy")
+            holder = hosts.wait_until("a holder", hosts.holders)[0]
+            cut_off_peers = lambda verb: subprocess.run(["ip", "-n", holder, "route", verb, "blackhole", "10.77.0.0/30"], check=True)
+            with self.listeners_that_must_notice(hosts):  # The lease expires.
+                cut_off_peers("add")
+            cut_off_peers("delete")
             hosts.wait_until("a healthy cluster", lambda: hosts.verdict() == "healthy")
             hosts.kill(hosts.wait_until("a holder", hosts.holders)[0])
             hosts.post("a", "hall", "after", timeout_s=2)

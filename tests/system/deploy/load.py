@@ -42,7 +42,7 @@ def start_partners():
 
 
 def connect():
-    return http.client.HTTPSConnection("orders.shop.svc", 8101, timeout=90, context=ssl.create_default_context(cafile="certs/ca.crt"))
+    return http.client.HTTPSConnection("orders.shop.svc", 8080, timeout=90, context=ssl.create_default_context(cafile="certs/ca.crt"))
 
 
 def call(connection, path, body=None):

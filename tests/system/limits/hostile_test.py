@@ -3,6 +3,7 @@
 
 Usage: hostile_test.py KV_PROGRAM [CASE]... [options]
        hostile_test.py CHAT_PROGRAM --lines [CASE]...
+       hostile_test.py FLOODED_PROGRAM --floods [CASE]...
 
 Each case starts three node processes with memory_max = "256MiB", the profile lan, TLS and users.
 The offender talks to one follower. The light client is a separate process. It reads and writes its
@@ -23,6 +24,9 @@ light client.
 With --lines, the offender attacks the chat's port `lines`, which has an actor for each connection,
 first without TLS and then with TLS. The light client has another IP address and a room of its own.
 It posts ten times per second, and must get a post through on a new connection during the attack.
+
+With --floods, the offender floods the idempotency keys or the calls of a port, with 1 and with 12
+partitions. 99 % of a quiet client's requests must succeed at every port (floods.py).
 """
 import argparse, collections, concurrent.futures, contextlib, http.client, itertools, json
 import multiprocessing, pathlib, re, resource, socket, ssl, sys, threading, time
@@ -31,6 +35,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "chat"))
 from cluster import PATIENCE_S, Cluster
+from floods import FLOODS, run_flood
 from lines import ChatCluster
 
 NODES = "abc"
@@ -654,18 +659,21 @@ def run_line_case(options, name, uses_tls):
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
 parser.add_argument("program")
-parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES | LINE_CASES))
+parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES | LINE_CASES | FLOODS))
 parser.add_argument("--lines", action="store_true", help="attack the chat instead of kv")
+parser.add_argument("--floods", action="store_true", help="attack the program of flooded_main.cpp")
 parser.add_argument("--replication", default="leader-follower",
                     choices=["leader-follower", "leader-leader", "leaderless"])
 parser.add_argument("--http-threads", type=int, metavar="N", help="the key http_threads of each node")
 arguments = parser.parse_intermixed_args()
-known = LINE_CASES if arguments.lines else CASES
+known = FLOODS if arguments.floods else LINE_CASES if arguments.lines else CASES
 for unknown in set(arguments.cases) - set(known):
     parser.error(f"there is no case {unknown}; see --help")
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
 names = arguments.cases or known
+if arguments.floods:
+    sys.exit(not all([run_flood(arguments.program, name, partitions) for name in names for partitions in (1, 12)]))
+print(ROW.format("case", "failed", "p99 ms", "elections", "peak MiB a b c", "", "the offender's error"))
 if not all([run_line_case(arguments, name, uses_tls) for name in names for uses_tls in (False, True)] if arguments.lines else
            [run_case(arguments, name) for name in names]):
     sys.exit("a case has failed")

@@ -225,7 +225,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
   auto result = run_handler(session, request, next_index, limits, mode);
   if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
-    record_idempotent_reply(key, request, *result.body_ref, next_index);
+    record_idempotent_reply(key, request, *result.body_ref, next_index, limits);
   if (result.body_ref != nullptr && begins_restore(request))
     uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
@@ -292,9 +292,16 @@ request_batch::reply_type request_batch::find_late_reply(session_id session,
 
 /// Adds the outcome of the key's artificial session to the log entry being built.
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
-                                            const std::string& reply, log_index next_index) {
-  auto bytes =
-      idempotent_outcome{key_owner(request), fingerprint_of(request), kept_reply(reply)}.encode();
+                                            const std::string& reply, log_index next_index,
+                                            const batch_limits& limits) {
+  idempotent_outcome outcome{request.getUser(), fingerprint_of(request), kept_reply(reply)};
+  const bool is_optional = request.getTemporaryKeySeconds() > 0 &&
+                           idempotency_table::overhead_bytes + reply.size() > small_key_bytes_max;
+  if (is_optional && node_.memory->find_full_key_share({.user = request.getUser(),
+                                                        .kind = key_kind::optional_reply,
+                                                        .is_replica = stores_records(limits)}))
+    outcome.reply = {};
+  auto bytes = outcome.encode();
   bytes_ += bytes.size();
   const auto sequence = std::max(idempotent_outcome::sequence, {request.getTemporaryKeySeconds()});
   uncommitted_.add(request_outcome{idempotency_session(key), sequence, std::move(bytes)},
@@ -360,12 +367,15 @@ request_batch::reply_type request_batch::run_handler(session_id session,
     return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
-  if (request.getIdempotencyKey() != 0)
-    if (auto refused =
-            check_key_room(node_, group_.service.name(), group_.partition,
-                           uncommitted_.committed_sessions().keys().bytes_of(key_owner(request)),
-                           view.has_changes() && view.counts_as_delete(), stores_records(limits)))
+  if (request.getIdempotencyKey() != 0) {
+    const key_request key{
+        .user = request.getUser(),
+        .kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting,
+        .is_delete = view.has_changes() && view.counts_as_delete(),
+        .is_replica = stores_records(limits)};
+    if (auto refused = check_key_room(node_, group_.service.name(), key))
       return reject(session, sequence, std::move(*refused));
+  }
   if (next_index > limits.last_timely_index &&
       bytes_ + total_bytes >= group_.limits.append_bytes / 4)
     return reject(session, sequence,

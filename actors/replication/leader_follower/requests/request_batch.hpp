@@ -104,7 +104,8 @@ class request_batch {
   reply_type find_late_reply(session_id session, capnp::MessageBuilder& lookup,
                              rejection if_missing, const batch_limits& limits);
   void record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
-                               const std::string& reply, log_index next_index);
+                               const std::string& reply, log_index next_index,
+                               const batch_limits& limits);
   reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);

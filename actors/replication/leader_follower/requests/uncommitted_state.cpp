@@ -10,6 +10,7 @@ namespace understudy::raft {
 
 uncommitted_state::uncommitted_state(replica_store& store)
     : store_(store), revisions_(store.epoch()) {
+  if (store.memory) keys_.charge_to(store.memory);
   for (const auto& pending : store.unapplied) {
     const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
     for (const auto& c : content.changes) add_to_index(c, pending.index);
@@ -175,6 +176,9 @@ void uncommitted_state::add_to_index(const change& c, log_index index) {
 
 void uncommitted_state::add_to_index(const request_outcome& outcome) {
   replies_[outcome.session].put(outcome.sequence, &outcome.reply);
+  if (is_idempotency_session(outcome.session))
+    keys_.add(idempotent_outcome::decode(outcome.reply).owner,
+              idempotency_table::overhead_bytes + outcome.reply.size());
 }
 
 void uncommitted_state::add_to_index(const session_update& update, log_index index) {
@@ -193,6 +197,9 @@ void uncommitted_state::on_applied(log_index index) {
       if (is_ordered_key(c.key)) ordered_writes_.erase(c.key);
     }
     for (const auto& o : content.outcomes) {
+      if (is_idempotency_session(o.session))
+        keys_.remove(idempotent_outcome::decode(o.reply).owner,
+                     idempotency_table::overhead_bytes + o.reply.size());
       auto it = replies_.find(o.session);
       if (it == replies_.end()) continue;
       it->second.erase(o.sequence);

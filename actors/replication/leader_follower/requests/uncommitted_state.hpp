@@ -113,6 +113,7 @@ class uncommitted_state {
   std::size_t write_count() const;
 
   replica_store& store_;
+  key_claim keys_;  ///< Keeps concurrent writes from exceeding their user's share of the keys.
   std::deque<entry> entries_;  ///< In log order.
   /// True if the last element of `entries_` is still being built and accepts more changes.
   bool has_open_entry_ = false;

@@ -292,10 +292,10 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     return {};
   }
   if (idempotency.idempotency_key != 0)
-    if (auto refused =
-            check_key_room(node_, group_.service.name(), group_.partition,
-                           store_.requests().keys().bytes_of(key_owner(request)),
-                           view.has_changes() && view.counts_as_delete(), stores_partition(group_)))
+    if (auto refused = check_key_room(
+            node_, group_.service.name(),
+            {request.getUser(), key_kind::lasting, view.has_changes() && view.counts_as_delete(),
+             stores_partition(group_)}))
       return reject(reply, std::move(*refused));
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
@@ -312,7 +312,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   idempotency.idempotency_key,
                                   idempotency.fingerprint,
                                   kept_reply(ran.reply),
-                                  key_owner(request)};
+                                  request.getUser()};
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);

@@ -59,11 +59,6 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
   return digest.value();
 }
 
-std::uint32_t key_owner(message::Request::Reader request) {
-  // The factor keeps an end user from cancelling out a user of the same name.
-  return request.getUser() + 2 * request.getEndUser();
-}
-
 std::uint64_t request_fingerprint(message::Request::Reader request) {
   if (calls_entity(request) &&
       request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0)

@@ -21,9 +21,6 @@ namespace understudy {
 /// the number of partitions.
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
 
-/// Returns to whom the memory of the key of `request` is charged: its user and end user.
-std::uint32_t key_owner(message::Request::Reader request);
-
 /// Returns a hash that tells a retry from a different request under the same key. The groups of the
 /// end user do not count, because they may change between two attempts.
 /// Throws kj::Exception if the body is malformed.

@@ -9,9 +9,14 @@ namespace understudy {
 namespace {
 
 /// A service's clock runs up to 1 % fast while it is being corrected, so keys get a margin.
-bool has_expired(std::int64_t time_ms, key_lifetime lifetime, std::int64_t now_ms) {
+std::int64_t expiry_ms(std::int64_t time_ms, key_lifetime lifetime) {
   const auto lifetime_ms = std::int64_t{lifetime.seconds} * 1000;
-  return time_ms < now_ms - lifetime_ms - lifetime_ms / 50;
+  const auto kept_ms = lifetime_ms + lifetime_ms / 50;
+  return std::min(time_ms, INT64_MAX - kept_ms) + kept_ms;
+}
+
+bool has_expired(std::int64_t time_ms, key_lifetime lifetime, std::int64_t now_ms) {
+  return expiry_ms(time_ms, lifetime) < now_ms;
 }
 
 std::size_t memory_of(const idempotency_table::entry& kept) {
@@ -20,13 +25,11 @@ std::size_t memory_of(const idempotency_table::entry& kept) {
 
 }  // namespace
 
-void idempotency_table::charge_to(std::shared_ptr<memory_account> account) {
-  claim_ = std::make_unique<memory_claim>(std::move(account), memory_use::idempotency_keys);
-  update_claim();
-}
-
-void idempotency_table::update_claim() {
-  if (claim_) claim_->set(bytes());
+void idempotency_table::report_next_expiry() {
+  auto next_ms = INT64_MAX;
+  for (const auto& [lifetime, queue] : queues_)
+    next_ms = std::min(next_ms, expiry_ms(queue.top().first, lifetime));
+  claim_->set_next_expiry(next_ms);
 }
 
 const std::string* idempotency_table::find(std::uint64_t key) const {
@@ -41,18 +44,16 @@ void idempotency_table::insert(std::uint64_t key, entry added) {
     erase(earlier);
   }
   latest_ms_ = std::max(latest_ms_, added.time_ms);
-  key_bytes_ += memory_of(added);
-  bytes_by_owner_[added.owner] += memory_of(added);
+  claim_->add(added.owner, memory_of(added));
   queues_[added.lifetime].emplace(added.time_ms, key);
   entries_.emplace(key, numbered_entry{std::move(added), next_serial_++});
-  update_claim();
+  report_next_expiry();
 }
 
 void idempotency_table::erase(entry_map::iterator position) {
   const auto& kept = position->second;
   if (!kept.lifetime.is_temporary) mark_forgotten_until(kept.time_ms);
-  key_bytes_ -= memory_of(kept);
-  if ((bytes_by_owner_[kept.owner] -= memory_of(kept)) == 0) bytes_by_owner_.erase(kept.owner);
+  claim_->remove(kept.owner, memory_of(kept));
   entries_.erase(position);
 }
 
@@ -76,25 +77,19 @@ void idempotency_table::expire(std::int64_t now_ms) {
           found != entries_.end() && found->second.time_ms == queue.top().first)
         erase(found);
   std::erase_if(queues_, [](const auto& each) { return each.second.empty(); });
-  update_claim();
+  report_next_expiry();
 }
 
 void idempotency_table::forget_all(std::int64_t now_ms) {
   entries_.clear();
   queues_.clear();
-  bytes_by_owner_.clear();
-  key_bytes_ = 0;
+  claim_->clear();
   mark_forgotten_until(now_ms);
-  update_claim();
+  report_next_expiry();
 }
 
 void idempotency_table::mark_forgotten_until(std::int64_t ms) {
   forgotten_until_ms_ = std::max(forgotten_until_ms_, ms);
-}
-
-std::size_t idempotency_table::bytes_of(std::uint32_t owner) const {
-  const auto found = bytes_by_owner_.find(owner);
-  return found == bytes_by_owner_.end() ? 0 : found->second;
 }
 
 std::int64_t idempotency_table::oldest_age_ms(std::int64_t now_ms) const {

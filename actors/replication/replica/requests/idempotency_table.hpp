@@ -6,7 +6,7 @@
 /// that evicted a key would run a retry twice once it led. It only reports its size to the node's
 /// memory account, and the admitting node refuses new keys in time (check_key_room()).
 
-#include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/key_account.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -40,7 +40,7 @@ class idempotency_table {
     std::string result;
     std::int64_t time_ms = 0;  ///< The time of the execution.
     key_lifetime lifetime = {};
-    std::uint32_t owner = 0;  ///< See key_owner().
+    std::uint32_t owner = 0;  ///< The user to whom the key is charged.
   };
   /// The position of a scan, which sees only the keys that the table had when the scan began.
   struct cursor {
@@ -49,7 +49,7 @@ class idempotency_table {
   };
 
   /// Counts the table in `account` from now on.
-  void charge_to(std::shared_ptr<memory_account> account);
+  void charge_to(const std::shared_ptr<memory_account>& account) { claim_->charge_to(account); }
 
   /// Returns the result for `key`, or null if the key is unknown or has been removed.
   const std::string* find(std::uint64_t key) const;
@@ -70,9 +70,7 @@ class idempotency_table {
 
   std::size_t size() const { return entries_.size(); }
   /// Returns the memory of all keys.
-  std::size_t bytes() const { return key_bytes_ + bytes_by_owner_.size() * owner_bytes; }
-  /// Returns the memory of the keys of `owner`.
-  std::size_t bytes_of(std::uint32_t owner) const;
+  std::size_t bytes() const { return claim_->bytes(); }
   /// Returns the age of the oldest key, or 0 if there is no key.
   std::int64_t oldest_age_ms(std::int64_t now_ms) const;
 
@@ -83,8 +81,6 @@ class idempotency_table {
                              const std::function<void(std::uint64_t, const entry&)>& visit) const;
 
  private:
-  static constexpr std::size_t owner_bytes = 48;  ///< One node of `bytes_by_owner_`.
-
   struct numbered_entry : entry {
     std::uint64_t serial = 0;  ///< Counts the insertions.
   };
@@ -93,17 +89,15 @@ class idempotency_table {
   using expiry_queue = std::priority_queue<timed_key, std::deque<timed_key>, std::greater<>>;
 
   void erase(entry_map::iterator position);
-  void update_claim();
+  void report_next_expiry();
 
   entry_map entries_;  ///< A tree, because a hash table would stall the event loop when it grows.
   /// The keys of each lifetime, oldest first. No queue is empty.
   std::map<key_lifetime, expiry_queue> queues_;
-  std::map<std::uint32_t, std::size_t> bytes_by_owner_;
-  std::size_t key_bytes_ = 0;
   std::uint64_t next_serial_ = 0;
   std::int64_t latest_ms_ = 0;  ///< The latest time that the table has seen.
   std::int64_t forgotten_until_ms_ = -1;
-  std::unique_ptr<memory_claim> claim_;  ///< Null until charge_to().
+  std::unique_ptr<key_claim> claim_ = std::make_unique<key_claim>();
 };
 
 }  // namespace understudy

@@ -60,11 +60,8 @@ std::optional<rejection> check_memory(const node_context& node, const View& view
 }
 
 /// Returns the rejection for the new idempotency key of a write to `service` if a replica lacks the
-/// memory, or nullopt. The key's owner has `owned` bytes of keys in the write's `partition`, and
-/// presumably as much in each other one. `is_replica` is as for check_memory().
+/// memory, or nullopt.
 std::optional<rejection> check_key_room(const node_context& node, const std::string& service,
-                                        const partition_id& partition, std::size_t owned,
-                                        bool is_delete,
-                                        const std::function<bool(node_id)>& is_replica);
+                                        const key_request& key);
 
 }  // namespace understudy

@@ -9,6 +9,11 @@
 
 namespace understudy {
 
+/// Returns true if `request` may use what is reserved for operators.
+static bool may_use_reserve(const http_request& request) {
+  return request.port == http_port::admin && !is_service_request(request);
+}
+
 http_response overloaded_response(const std::string& text) {
   return http_failure(503, "rejected", "overloaded", text);
 }
@@ -105,9 +110,10 @@ std::optional<http_response> http_connection_table::admit_request(handle connect
   if (connection->state == closed)
     return overloaded_response("this node is closing the connection; retry on a new connection");
   const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
-  const auto limit = is_service_request(request)
-                         ? fit_to_account(connection, connections_max_ - reserve)
-                         : connections_max_;
+  auto limit = connections_max_;
+  if (!may_use_reserve(request))
+    limit =
+        is_open_to_all(request) ? limit - reserve / 2 : fit_to_account(connection, limit - reserve);
   if (entries_[waiting].size() >= limit)
     return overloaded_response("this node has reached its limit of " + std::to_string(limit) +
                                " pending requests; retry later");
@@ -159,7 +165,7 @@ std::size_t http_connection_table::body_limit(const http_request& request) const
   const auto at_least = [this](std::size_t shares) {
     return std::clamp(shares * account_->guaranteed(), body_memory_.limit(), body_memory_.bound());
   };
-  return at_least(2) + (is_service_request(request) ? 0 : at_least(4));
+  return at_least(2) + (may_use_reserve(request) ? at_least(4) : 0);
 }
 
 std::optional<http_response> http_connection_table::take_share(user_shares& shares,

@@ -1,5 +1,6 @@
 #include "runtime/live/net/http/http_server.hpp"
 
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/net/kj_support.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
@@ -30,6 +31,8 @@ namespace {
 /// What the threads of a server share.
 struct http_shared_state {
   std::vector<std::string> names;
+  std::uint16_t admin_port = 0;
+  std::uint16_t application_port = 0;
   http_server::handler on_request;
   http_timeouts timeouts;
   std::atomic<bool> stopping{false};
@@ -37,6 +40,10 @@ struct http_shared_state {
   std::optional<http_connection_table> table;
   std::optional<unsent_output_account> outputs;
 
+  http_port port_of(const owned_socket& client) const {
+    const bool is_admin = admin_port != 0 && bound_port(client) == admin_port;
+    return is_admin ? http_port::admin : http_port::application;
+  }
   const user_directory* users() const {
     return node && node->access.users->current() ? node->access.users.get() : nullptr;
   }
@@ -291,6 +298,7 @@ class http_connection final : private exchange_transport {
         table_(*server.table),
         mailbox_(std::move(mailbox)),
         peer_(peer_address_text(client.socket.get())),
+        port_(server.port_of(client.socket)),
         certificate_(client.client),
         reading_(server.users() != nullptr ? table_.unauthenticated : table_.reading),
         socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
@@ -365,6 +373,7 @@ class http_connection final : private exchange_transport {
     // A preflight has no login, and so must not keep its connection.
     if (request.method == "OPTIONS") return origin.response;
     request.peer = peer_;
+    request.port = port_;
     request.client = certificate_;
     if (origin.is_foreign && !cors_.empty()) drop_ambient_login(request);
     if (const auto* users = server_.users())
@@ -390,7 +399,8 @@ class http_connection final : private exchange_transport {
     if (!has_share_ || output_.user != request.client.user) {
       const auto table = users.current();
       const auto* rights = table->find(request.client);
-      const auto role = rights != nullptr ? rights->role : user_role::none;
+      auto role = rights != nullptr ? rights->role : user_role::none;
+      if (port_ == http_port::application) role = std::min(role, user_role::write);
       if (auto refusal = table_.claim_share(entry_, request.client.user, role)) return refusal;
       output_.user = request.client.user;
       has_share_ = true;
@@ -503,6 +513,7 @@ class http_connection final : private exchange_transport {
   http_connection_table& table_;
   const std::shared_ptr<http_mailbox> mailbox_;  ///< The mailbox of the connection's thread.
   const std::string peer_;
+  const http_port port_;
   const login certificate_;
   /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
   http_connection_table::phase reading_;
@@ -680,8 +691,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
 struct http_server::impl : http_shared_state {
   std::vector<owned_socket> listeners;  ///< Move to `tls`, or to the first socket thread.
-  std::uint16_t port = 0;
-  std::vector<socket_thread> threads;  ///< The first mailbox also has the jobs of `worker`.
+  std::vector<socket_thread> threads;   ///< The first mailbox also has the jobs of `worker`.
   std::optional<connection_dispatcher> dispatcher;
   std::optional<tls_acceptor> tls;
   std::thread worker;
@@ -690,21 +700,30 @@ struct http_server::impl : http_shared_state {
 http_server::http_server(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
 
 result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
-                                                       std::vector<std::string> names) {
-  auto bound = listen_on_all(address, "admin");
-  if (!bound) return bound.error();
+                                                       std::vector<std::string> names,
+                                                       http_port kind) {
   auto state = std::make_unique<impl>();
-  state->listeners = std::move(*bound);
-  state->port = bound_port(state->listeners.front());
   state->names = std::move(names);
-  state->names.push_back(address.host);
   std::array<char, 256> own{};
   if (::gethostname(own.data(), own.size() - 1) == 0) state->names.emplace_back(own.data());
-  return std::unique_ptr<http_server>{new http_server{std::move(state)}};
+  std::unique_ptr<http_server> server{new http_server{std::move(state)}};
+  if (auto listening = server->listen(address, kind); !listening) return listening.error();
+  return server;
 }
 
-std::uint16_t http_server::port() const {
-  return impl_->port;
+status http_server::listen(const endpoint& address, http_port kind) {
+  const bool is_admin = kind == http_port::admin;
+  auto bound = listen_on_all(address, is_admin ? "admin" : http_key);
+  if (!bound) return bound.error();
+  auto& number = is_admin ? impl_->admin_port : impl_->application_port;
+  number = bound_port(bound->front());
+  std::ranges::move(*bound, std::back_inserter(impl_->listeners));
+  impl_->names.push_back(address.host);
+  return done{};
+}
+
+std::uint16_t http_server::port(http_port kind) const {
+  return kind == http_port::admin ? impl_->admin_port : impl_->application_port;
 }
 
 void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr node,

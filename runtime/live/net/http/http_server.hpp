@@ -1,13 +1,14 @@
 #pragma once
-/// The HTTP/1.1 server for the admin interface, on KJ's event loop. Connections stay alive between
-/// requests, and responses can stream. Slow clients do not delay other clients.
+/// The HTTP/1.1 server for the ports `admin` and `http`, on KJ's event loop. Connections stay alive
+/// between requests, and responses can stream. Slow clients do not delay other clients.
 ///
 /// One or more socket threads take the new connections in turn, and never block. A connection stays
 /// on its thread, so "the socket thread" of a request is the thread of the request's connection.
 /// One further thread, the worker, runs the long jobs of all connections. A request that waits for
 /// the cluster occupies no thread.
 ///
-/// Limits for all threads together, in addition to http_timeouts and to the parser's limits:
+/// Limits for all threads and both ports together, in addition to http_timeouts and to the parser's
+/// limits:
 /// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
 ///   Beyond that limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
@@ -18,7 +19,8 @@
 /// - Unsent responses and streams share memory_use::http_responses. Beyond its limit, the
 ///   server closes the largest holders.
 /// - Service requests that wait for a handler may use all but a 64th of the connections. Further
-///   service requests get status 503, so that probes and operators always have room.
+///   service requests get status 503, so that probes and operators always have room. At the port
+///   `http`, only probes may use this reserve, and only half of it.
 /// - Bodies above 4 KiB share the limit of memory_use::http_bodies, from their first byte
 ///   until the response. The server discards a body that does not fit, and responds with status
 ///   503.
@@ -141,7 +143,10 @@ class http_server {
   /// host names in addition to the host of `address` and this machine's name. Returns the errors of
   /// listen_on_all().
   static result<std::unique_ptr<http_server>> bind(const endpoint& address,
-                                                   std::vector<std::string> names = {});
+                                                   std::vector<std::string> names = {},
+                                                   http_port kind = http_port::admin);
+  /// Listens on `address` too, whose port number must differ from the first. Call before serve().
+  status listen(const endpoint& address, http_port kind);
   /// Stops accepting requests, and waits up to one second for the responses in progress.
   ~http_server();
 
@@ -151,7 +156,8 @@ class http_server {
              std::shared_ptr<const node_context> node = nullptr, unsigned threads = 1);
   /// Closes the connections that wait for no response. Call after serve().
   void close_idle();
-  std::uint16_t port() const;
+  /// Returns the number of a port, or 0 if the server does not listen on it.
+  std::uint16_t port(http_port kind = http_port::admin) const;
 
  private:
   struct impl;

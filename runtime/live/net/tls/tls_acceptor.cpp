@@ -1,5 +1,6 @@
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 
+#include "runtime/core/calls/running_work.hpp"
 #include "runtime/live/net/memory_trim.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"
@@ -145,19 +146,8 @@ class tls_acceptor::worker {
     return watch(listener, listener_serial, EPOLLIN);
   }
 
-  /// An IPv6 host can use any address of its /64 network, so only that prefix counts.
-  static std::string host_prefix_of(int socket) {
-    sockaddr_storage peer{};
-    socklen_t size = sizeof peer;
-    (void)::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size);
-    if (peer.ss_family != AF_INET6)
-      return std::to_string(reinterpret_cast<const sockaddr_in*>(&peer)->sin_addr.s_addr);
-    const auto* address = &reinterpret_cast<const sockaddr_in6*>(&peer)->sin6_addr;
-    return {reinterpret_cast<const char*>(address), IN6_IS_ADDR_V4MAPPED(address) ? 16u : 8u};
-  }
-
   std::shared_ptr<const void> source_of(int socket) {
-    const auto host = host_prefix_of(socket);
+    const auto host = client_address_of(peer_address_text(socket));
     auto& known = sources_[host];
     if (auto shared = known.lock()) return shared;
     const std::shared_ptr<const void> created{this, [this, host](auto*) { sources_.erase(host); }};
@@ -323,7 +313,8 @@ class tls_acceptor::worker {
   }
 
   void log(const std::string& peer, const char* name, const std::string& reason) {
-    if (!logged_.should_log(host_of(peer) + log_limiter::without_digits(reason), now())) return;
+    if (!logged_.should_log(client_address_of(peer) + log_limiter::without_digits(reason), now()))
+      return;
     node_->ports.log->write(
         severity::warning, name,
         {{"protocol", options_.protocol}, {"client", peer}, {"reason", reason}});

@@ -242,6 +242,7 @@ struct AdminApi : testing::Test {
     auto bound = understudy::http_server::bind({"127.0.0.1", 0});
     ASSERT_TRUE(bound) << bound.error().text;
     server = std::move(*bound);
+    ASSERT_TRUE(server->listen({"127.0.0.1", 0}, understudy::http_port::application));
     server_address.port = server->port();
     server->serve([&with](understudy::http_request request, const understudy::http_reply& reply) {
       with.handle(std::move(request), reply);

@@ -24,6 +24,8 @@ TEST_F(AdminApi, ServesAPageOnlyAtItsPathAndOnlyForGet) {
   understudy::admin_api with_page{node, {things()}};
   with_page.add_page("/shop/logo.png", {200, bytes, "image/png"});
   serve(with_page);
+  EXPECT_THAT(get("/shop/logo.png").body, HasSubstr("only at the address `http`"));
+  server_address.port = server->port(http_port::application);
   EXPECT_EQ(get("/shop/logo.png").body, bytes);
   EXPECT_EQ(get("/shop/logo.png").headers["Content-Security-Policy"], "frame-ancestors 'none'");
   EXPECT_EQ(get("/shop").status, 404);

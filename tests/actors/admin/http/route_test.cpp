@@ -29,6 +29,7 @@ struct Routes : AdminApi {
         call.reply.send({200, std::to_string(i)});
       };
     server = std::move(*http_server::bind({"127.0.0.1", 0}));
+    ASSERT_TRUE(server->listen({"127.0.0.1", 0}, http_port::application));
     server_address.port = server->port();
     server->serve([this](http_request request, const http_reply& reply) {
       request.client.user = request.headers["Test-User"];
@@ -83,6 +84,28 @@ TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
               has_callers ? 200 : 400);
     EXPECT_EQ(is_open_to_all({std::string{row.method}, row.path, ""}), row.role == user_role::none);
   }
+}
+
+TEST_F(Routes, AtTheApplicationsPortAreOnlyThoseOfClients) {
+  server_address.port = server->port(http_port::application);
+  for (const auto& row : rows) {
+    SCOPED_TRACE(row.path);
+    const bool is_for_clients = row.path.starts_with("/api/v1/services") ||
+                                row.path == openapi_path || row.path == "/healthz" ||
+                                row.path == "/readyz";
+    const auto response = send(row, [](auto&) {});
+    EXPECT_EQ(response.status, is_for_clients ? 200 : 404);
+    EXPECT_THAT(response.body, HasSubstr(is_for_clients ? "" : "only at the address `admin`"));
+  }
+}
+
+TEST_F(Routes, AtTheApplicationsPortKnowNoOperator) {
+  http_request request{
+      .method = "GET", .path = "/", .body = "", .client = {"ann"}, .port = http_port::application};
+  EXPECT_EQ((http_access{*node, request}.rights()->role), user_role::write);
+  request.client = {};
+  const node_context without_users;
+  EXPECT_EQ((http_access{without_users, request}.rights()->role), user_role::write);
 }
 
 TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {

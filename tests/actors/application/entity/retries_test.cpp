@@ -2,7 +2,6 @@
 #include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/entity/backup_cluster.hpp"
 #include "tests/actors/application/entity/flows.hpp"
-#include "tests/support/simulated_console.hpp"
 
 namespace courier {
 namespace {
@@ -45,31 +44,6 @@ void expect_forgotten(const us::call_result<flows::Notes>& retry) {
   EXPECT_EQ(retry.outcome(), us::outcome_kind::unknown) << retry.error_message();
   EXPECT_EQ(retry.reason(), us::message::Reason::FORGOTTEN);
   EXPECT_EQ(retry.http_status(), 412);
-}
-
-TEST(Retries, SurviveTheFloodOfAnotherEndUser) {
-  for (const auto pattern : backup_patterns) {
-    desk_cluster cluster{1, pattern};
-    us::simulated_console console{cluster.world(),
-                                  us::simulated_config("flows", {.replication = pattern})};
-    const auto ask_as = [&](const char* user, std::uint64_t key) {
-      return cluster.ask({.idempotency_key = key, .on_behalf_of = {{user}}});
-    };
-    ASSERT_EQ(ask_as("ann", 1).reply().getCount(), 1u);
-    // Other partitions leave node c room for about 50 keys.
-    us::memory_claim others{&*cluster.node("c").context(), us::memory_use::idempotency_keys};
-    others.set(others.limit() - others.limit() / 16 - 10'000);
-    std::uint64_t accepted = 0;
-    for (; accepted < 100 && ask_as("bob", accepted + 1).done(); ++accepted) cluster.advance(500ms);
-    const auto refused = ask_as("bob", 1000);
-    EXPECT_EQ(refused.http_status(), 503);
-    EXPECT_THAT(refused.error_message(), testing::HasSubstr("keys is nearly full on node c"));
-    EXPECT_THAT(console.status(), testing::HasSubstr("raise memory_max of c"));
-    EXPECT_EQ(ask_as("ann", 1).reply().getCount(), 1u);
-    EXPECT_EQ(ask_as("bob", 1).reply().getCount(), 2u);
-    EXPECT_EQ(ask_as("ann", 2).reply().getCount(), accepted + 2);
-    EXPECT_TRUE(ask_as("bob", 0).done()) << "a write without a key";
-  }
 }
 
 TEST(Retries, AreRecognizedForTenMinutesAlsoAfterSnapshots) {

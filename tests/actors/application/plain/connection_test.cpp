@@ -20,6 +20,8 @@ struct teller_log {
   int objects = 0, stops = 0, calls = 0, calls_max = 0, jobs = 0, notifications = 0;
   bool throws_in_constructor = false;
   bool watches_in_start = false;
+  int calls_in_start = 0, calls_in_stop = 0;
+  int results = 0, failures = 0;
   std::function<std::string()> padding = {};  ///< Precedes each notification.
 };
 
@@ -33,10 +35,12 @@ struct teller : us::connection {
 
   void start() override {
     if (seen.watches_in_start) watch(shared_tank, [this](Add::Reader) { write("ready"); });
+    for (int i = 0; i < seen.calls_in_start; ++i) add();
   }
   void stop() override {
     ++seen.stops;
     write("bye");
+    for (int i = 0; i < seen.calls_in_stop; ++i) add();
     call<Add>(us::ref<tank>{""}, [](auto) {}).then([this](auto) { write("after the goodbye"); });
   }
   void on_bytes(std::string_view bytes) override {
@@ -49,6 +53,9 @@ struct teller : us::connection {
         case 'P': pause_reading(), after(1s, [this] { resume_reading(); }); break;
         case 'T': after(1h, [] {}); break;
         case 'B': write(std::string(8 << 10, '.')); break;
+        case 'A': write(peer().address); break;
+        case 'L': call<Add>(shared_tank).then([this](auto) { close(); }); break;
+        case 'M': after(1ms, [this] { on_bytes(std::string(11'000, 'C')); }); break;
         case 'Q': close(); break;
         case 'X': throw std::runtime_error{"on purpose"};
         default: write({&command, 1});
@@ -59,6 +66,8 @@ struct teller : us::connection {
     const auto added = call<Add>(shared_tank, [](auto out) { out.setAmount(1); });
     co_await added;
     --seen.calls;
+    ++seen.results;
+    seen.failures += !added.done();
     write(added.done() ? "c" : "!");
   }
   void show(Add::Reader state) {
@@ -73,13 +82,22 @@ struct teller : us::connection {
 struct Connections : testing::Test {
   Connections() { EXPECT_TRUE(cluster.wait_for_leader()); }
 
-  us::simulated_connection send(std::string_view bytes) {
-    auto client = cluster.connect("b", "teller");
+  us::simulated_connection send(std::string_view bytes, const std::string& address = "192.0.2.1") {
+    auto client = cluster.connect("b", "teller", address);
     client.send(bytes);
     return client;
   }
   bool receives(const us::simulated_connection& client, std::string_view end) {
     return cluster.advance_until([&] { return client.received().ends_with(end); }, 10s);
+  }
+
+  /// Returns how many calls of add() have run.
+  std::int64_t total() {
+    return cluster.client_at("a").read(shared_tank).wait().reply().getAmount();
+  }
+  auto losses(const char* kind) {
+    return cluster.node("b").context()->metrics->make_counter(
+        "understudy_connection_losses_total", "", {{"protocol", "teller"}, {"kind", kind}});
   }
 
   /// Returns the claim of another port of node b, which holds all that the ports may borrow.
@@ -109,7 +127,7 @@ TEST_F(Connections, HaveAnActorEachWhichEndsWithThem) {
   ending.close(/*still_reads=*/true);
   broken.send("WP");
   broken.close();
-  cluster.advance(1s);
+  cluster.advance(2s);
   EXPECT_EQ(ending.received() + broken.received() + closed.received(), "onetwothree");
   EXPECT_FALSE(ending.is_open() || closed.is_open());
   EXPECT_EQ(seen.objects, 1);
@@ -159,8 +177,10 @@ TEST_F(Connections, HoldBackWatchesAndInputBehindASlowClient) {
   const auto slow = send("W");
   ASSERT_TRUE(receives(slow, "=0"));
   slow.set_reading(false);
-  slow.send("B");
-  cluster.advance(1s);
+  for (int i = 0; i < 4; ++i) {
+    slow.send("B");
+    cluster.advance(1s);
+  }
   slow.send("J");
   const auto other = send("");
   for (int i = 0; i < 20; ++i) {
@@ -202,15 +222,100 @@ TEST_F(Connections, GetATurnAtTheJobsWhileNewConnectionsKeepComing) {
   EXPECT_EQ(old.received(), "j");
 }
 
-TEST_F(Connections, LeaveRoomInTheGatewayWhenManyFlood) {
+TEST_F(Connections, DeliverThePingsOfASlowReader) {
+  const auto slow = send("");
+  slow.set_reading(false);
+  slow.send("B");
+  cluster.advance(1s);
+  for (int pings = 1; pings <= 10; ++pings) {
+    slow.send("J");
+    cluster.advance(200ms);
+    EXPECT_EQ(seen.jobs, pings);
+  }
+}
+
+TEST_F(Connections, LeaveRoomForOthersWhenOneNetworkFloods) {
   cluster.network().isolate({"b"});
-  for (int i = 0; i < 40; ++i) send(std::string(1000, 'C'));
+  for (int i = 1; i <= 200; ++i) send(std::string(1000, 'C'), "2001:db8::" + std::to_string(i));
   cluster.advance(100ms);
-  EXPECT_THAT(seen.calls, testing::AllOf(testing::Gt(5000), testing::Lt(7000)));
+  EXPECT_THAT(seen.calls, testing::AllOf(testing::Ge(3750), testing::Lt(3750 + 512)));
   const auto calls_before = seen.calls;
-  send("C");
+  const auto other = send("CA", "2001:db8:1::1");
   cluster.advance(100ms);
   EXPECT_EQ(seen.calls, calls_before + 1);
+  EXPECT_EQ(other.received(), "2001:db8:1::1");
+}
+
+TEST_F(Connections, TakeTurnsByAddressAtTheBound) {
+  cluster.network().isolate({"b"});
+  for (int i = 0; i < 400; ++i) send(std::string(1000, 'C'), "198.51.100." + std::to_string(i % 4));
+  cluster.advance(100ms);
+  EXPECT_LT(seen.calls_max, 5000 + 512);
+  const auto quiet = send("-");
+  cluster.network().heal();
+  ASSERT_TRUE(receives(quiet, "-"));
+  EXPECT_LT(seen.results, 20'000);
+}
+
+TEST_F(Connections, CountTheCallsOfEndedActors) {
+  cluster.allow_failure("on purpose");
+  cluster.network().isolate({"b"});
+  seen.calls_in_start = 100;
+  for (int i = 0; i < 100; ++i) {
+    send(i % 2 == 0 ? "Q" : "X");
+    cluster.advance(5ms);
+  }
+  EXPECT_EQ(seen.calls, 3800);
+}
+
+TEST_F(Connections, RejectTheCallsOfTimersBeyondTheBound) {
+  cluster.network().isolate({"b"});
+  send("M");
+  cluster.advance(100ms);
+  EXPECT_EQ(seen.calls, 7500);
+  EXPECT_EQ(seen.failures, 3500);
+  send("C", "192.0.2.2");
+  cluster.advance(100ms);
+  EXPECT_EQ(seen.calls, 7501);
+}
+
+TEST_F(Connections, RunAllCommandsOfAClientThatHangsUp) {
+  const auto device = send(std::string(2000, 'C'));
+  device.close();
+  ASSERT_TRUE(cluster.advance_until([&] { return seen.stops == 1; }, 10s));
+  EXPECT_EQ(total(), 2000);
+  EXPECT_EQ(losses("input").value(), 0u);
+}
+
+TEST_F(Connections, SendAllCallsOfStopWhenManyLeaveTogether) {
+  seen.calls_in_stop = 100;
+  std::vector<us::simulated_connection> clients;
+  while (clients.size() < 240) clients.push_back(send(""));
+  cluster.advance(1s);
+  for (int i = 0; i < 120; ++i) clients[i].close();
+  cluster.advance(2s);
+  EXPECT_EQ(total(), 12'000);
+  ASSERT_TRUE(cluster.node("b").stop());
+  EXPECT_EQ(total(), 24'000);
+  EXPECT_EQ(seen.results, 0) << "a callback has run after stop()";
+}
+
+TEST_F(Connections, RunNoCallbackAfterClose) {
+  for (int i = 0; i < 20; ++i) send("LC");
+  cluster.advance(1s);
+  EXPECT_EQ(seen.stops, 20);
+  EXPECT_EQ(seen.results, 0);
+}
+
+TEST_F(Connections, CountTheInputThatAShutdownDrops) {
+  const auto paused = send("P");
+  cluster.advance(100ms);
+  paused.send("C");
+  cluster.advance(100ms);
+  const auto metrics = cluster.node("b").context()->metrics;  // Outlives the node.
+  const auto dropped = losses("input");
+  ASSERT_TRUE(cluster.node("b").stop());
+  EXPECT_EQ(dropped.value(), 1u);
 }
 
 TEST_F(Connections, SurviveAHoarderAtAnotherPort) {

@@ -1,0 +1,76 @@
+#include "runtime/node/limits/key_account.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+void add_key_usage(key_usage_map& users, std::uint32_t user, const key_usage& part, int sign) {
+  auto& total = users[user];
+  total.bytes += sign * part.bytes;
+  total.bytes_without_large_replies += sign * part.bytes_without_large_replies;
+  if (total.bytes == 0) users.erase(user);
+}
+
+}  // namespace
+
+key_usage key_account::usage_of(std::uint32_t user) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = users_.find(user);
+  return found == users_.end() ? key_usage{} : found->second;
+}
+
+std::uint32_t key_account::largest_user() const {
+  const std::lock_guard lock{mutex_};
+  const auto largest =
+      std::ranges::max_element(users_, {}, [](const auto& each) { return each.second.bytes; });
+  return largest == users_.end() ? 0 : largest->first;
+}
+
+std::size_t key_account::stalled_bytes(std::int64_t now_ms) const {
+  constexpr std::int64_t grace_ms = 3000;  // An idle leader removes keys only once a second.
+  const std::lock_guard lock{mutex_};
+  std::size_t sum = 0;
+  for (const auto* each : claims_)
+    if (each->next_expiry_ms_ < now_ms - grace_ms) sum += each->bytes();
+  return sum;
+}
+
+key_claim::~key_claim() {
+  if (!memory_) return;
+  clear();
+  const std::lock_guard lock{node_keys().mutex_};
+  node_keys().claims_.erase(this);
+}
+
+void key_claim::charge_to(const std::shared_ptr<memory_account>& account) {
+  if (memory_) return;
+  memory_.emplace(account, memory_use::idempotency_keys).set(bytes_);
+  const std::lock_guard lock{node_keys().mutex_};
+  node_keys().claims_.insert(this);
+  for (const auto& [user, usage] : users_) add_key_usage(node_keys().users_, user, usage, +1);
+}
+
+void key_claim::clear() {
+  if (memory_) {
+    memory_->set(0);
+    const std::lock_guard lock{node_keys().mutex_};
+    for (const auto& [user, usage] : users_) add_key_usage(node_keys().users_, user, usage, -1);
+  }
+  users_.clear();
+  bytes_ = 0;
+}
+
+void key_claim::change(std::uint32_t user, std::size_t bytes, int sign) {
+  const key_usage key{static_cast<std::int64_t>(bytes),
+                      static_cast<std::int64_t>(std::min(bytes, small_key_bytes_max))};
+  add_key_usage(users_, user, key, sign);
+  bytes_ += sign * key.bytes;
+  if (!memory_) return;
+  memory_->set(bytes_);
+  const std::lock_guard lock{node_keys().mutex_};
+  add_key_usage(node_keys().users_, user, key, sign);
+}
+
+}  // namespace understudy

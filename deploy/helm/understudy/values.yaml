@@ -41,8 +41,10 @@ config: |
 ports:
   # The traffic between nodes, over TCP and UDP.
   nodes: 7101
-  # The HTTP API, the probes and the metrics.
-  http: 8101
+  # The calls and pages of the application.
+  http: 8080
+  # The commands of operators, the dashboard, the probes and the metrics.
+  admin: 8101
 # The program's other client ports. Each name is a key of [[node]], such as the key of an `on_each_connection`.
 frontends:
   - name: redis
@@ -63,6 +65,7 @@ users:
   # A Secret with the key `secret`: the secret of a user with the role operate. It creates the cluster, and lists the members.
   operatorSecretName: ""
 
+# The Service for clients. The port `admin` has the Service NAME-admin, which always stays inside Kubernetes.
 service:
   type: ClusterIP
   annotations: {}

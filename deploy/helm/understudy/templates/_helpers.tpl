@@ -19,10 +19,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{/* The names under which clients reach the client Service, as a JSON array. */}}
+{{/* The names of the Services for clients and for operators, as a JSON array. */}}
 {{- define "understudy.hosts" -}}
-{{- $name := printf "%s.%s" (include "understudy.name" .) .Release.Namespace -}}
-{{- $names := list (include "understudy.name" .) $name (printf "%s.svc" $name) (printf "%s.svc.%s" $name .Values.clusterDomain) -}}
+{{- $names := list -}}
+{{- range $service := list (include "understudy.name" .) (printf "%s-admin" (include "understudy.name" .)) -}}
+{{- $name := printf "%s.%s" $service $.Release.Namespace -}}
+{{- $names = concat $names (list $service $name (printf "%s.svc" $name) (printf "%s.svc.%s" $name $.Values.clusterDomain)) -}}
+{{- end -}}
 {{ concat $names .Values.service.hosts | toJson }}
 {{- end }}
 
@@ -69,7 +72,8 @@ users = "/etc/understudy/users/users.toml"
 name = "{{ $pod }}"
 address = "{{ include "understudy.podHost" . }}:{{ $root.Values.ports.nodes }}"
 listen = "{{ $any }}:{{ $root.Values.ports.nodes }}"
-admin = "{{ $any }}:{{ $root.Values.ports.http }}"
+admin = "{{ $any }}:{{ $root.Values.ports.admin }}"
+http = "{{ $any }}:{{ $root.Values.ports.http }}"
 {{- range $root.Values.frontends }}
 {{ .name }} = "{{ $any }}:{{ .port }}"
 {{- end }}

@@ -1,6 +1,6 @@
 {{- define "understudy.init" -}}
 trap "exit 1" TERM
-until "$0" init --admin {{ include "understudy.podHost" (list . 0) }}:{{ .Values.ports.http }}; do sleep 2; done
+until "$0" init --admin {{ include "understudy.podHost" (list . 0) }}:{{ .Values.ports.admin }}; do sleep 2; done
 {{- end }}
 
 {{- if .Values.init.enabled }}

@@ -1,6 +1,6 @@
 {{- define "understudy.check" -}}
 {{- $name := include "understudy.name" . -}}
-host={{ $name }}.{{ .Release.Namespace }}.svc port={{ .Values.ports.http }}
+host={{ $name }}-admin.{{ .Release.Namespace }}.svc port={{ .Values.ports.admin }}
 fail() {
   echo "$1"
   echo "if this was a rollback, Helm leaves it pending; end it with: helm rollback {{ .Release.Name }} -n {{ .Release.Namespace }}"

@@ -18,6 +18,7 @@ spec:
         - {port: {{ .Values.ports.nodes }}, protocol: UDP}
     - ports:
         - {port: {{ .Values.ports.http }}, protocol: TCP}
+        - {port: {{ .Values.ports.admin }}, protocol: TCP}
         {{- range .Values.frontends }}
         - {port: {{ .port }}, protocol: TCP}
         {{- end }}

@@ -12,6 +12,19 @@ spec:
     - {name: nodes, port: {{ .Values.ports.nodes }}}
     - {name: nodes-udp, port: {{ .Values.ports.nodes }}, protocol: UDP}
     - {name: http, port: {{ .Values.ports.http }}}
+    - {name: admin, port: {{ .Values.ports.admin }}}
+---
+# Sends operators to the nodes that are ready. Exposing the clients' Service does not expose this one.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "understudy.name" . }}-admin
+  labels: {{- include "understudy.labels" . | nindent 4 }}
+spec:
+  type: ClusterIP
+  selector: {{- include "understudy.selector" . | nindent 4 }}
+  ports:
+    - {name: admin, port: {{ .Values.ports.admin }}}
 ---
 # Sends clients to the nodes that are ready.
 apiVersion: v1

@@ -68,21 +68,22 @@ spec:
             - {name: nodes, containerPort: {{ .Values.ports.nodes }}}
             - {name: nodes-udp, containerPort: {{ .Values.ports.nodes }}, protocol: UDP}
             - {name: http, containerPort: {{ .Values.ports.http }}}
+            - {name: admin, containerPort: {{ .Values.ports.admin }}}
             {{- range .Values.frontends }}
             - {containerPort: {{ .port }}}
             {{- end }}
           startupProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 1
             timeoutSeconds: 5
             failureThreshold: {{ int .Values.startupSeconds }}
           livenessProbe:
-            httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
             # A removed node is unready for only a few seconds before it exits.
             periodSeconds: 1
             timeoutSeconds: 5

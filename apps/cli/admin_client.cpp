@@ -62,6 +62,9 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
 
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout) {
+  if (node.admin.port == 0)
+    return failure{errc::unreachable,
+                   "node " + node.name + " has no admin address, which this command needs"};
   const auto address = admin_endpoint(node);
   if (!node.name.empty())
     request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
@@ -115,9 +118,6 @@ response_codes codes_in(const http_response& response) {
 }
 
 std::string explanation_in(const http_response& response) {
-  if (response.status == 401)
-    return "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a user's "
-           "secret";
   capnp::MallocMessageBuilder arena;
   if (const auto outcome = read_json<message::HttpOutcome>(response.body, arena); outcome.hasText())
     return outcome.getText();

@@ -203,17 +203,6 @@ std::string with_missing_tables(const std::string& text, const std::string& sour
   return has_changed ? settings_text_of(merged) : text;
 }
 
-std::string with_tables_of(const std::string& text, const std::string& source,
-                           const std::vector<std::string>& names) {
-  auto merged = parse_or_empty(text);
-  const auto from = parse_or_empty(source);
-  for (const auto& name : names) {
-    merged.erase(name);
-    if (const auto* table = from.get(name)) merged.insert(name, *table);
-  }
-  return settings_text_of(merged);
-}
-
 std::string with_removed_services(const std::string& next, const std::string& previous) {
   return with_missing_tables(next, previous, "service",
                              key_names_of(parse_or_empty(previous)["service"].as_table()));

@@ -50,10 +50,6 @@ std::vector<std::string> keys_of(const std::vector<settings_difference>& differe
 std::string with_missing_tables(const std::string& text, const std::string& source,
                                 const char* kind, const std::vector<std::string>& names);
 
-/// Returns `text` with the top-level tables `names` as they are in `source`.
-std::string with_tables_of(const std::string& text, const std::string& source,
-                           const std::vector<std::string>& names);
-
 /// Returns `next` with the services of `previous` that `next` lacks. A node can then start with the
 /// version of the program from before or after the removal of a service.
 std::string with_removed_services(const std::string& next, const std::string& previous);

@@ -190,6 +190,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   auto application = make_application(listed, outside);
   add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
   run_options options;
+  options.embedding.emplace();  // A simulated node has neither client ports nor an interface.
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
   if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings;
   auto started =

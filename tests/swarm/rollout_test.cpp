@@ -93,6 +93,15 @@ TEST_F(Rollout, CommitsANewFileOnceAndTheEarlierFileInARollback) {
   }
 }
 
+TEST_F(Rollout, LeavesNoNodeBehindInARollback) {
+  set_retention("c", 7);
+  restart("c");
+  restart("a");  // Takes the new settings, although its file is old.
+  set_retention("c", 0);
+  restart("c");
+  EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
+}
+
 TEST_F(Rollout, NeverUndoesALaterCommand) {
   apply_by_command(5);
   file("a").nodes["a"]["weight"] = "2";

@@ -46,6 +46,7 @@ endif()
 if(NOT UNDERSTUDY_SANITIZE)  # The report of a sanitizer fails a test.
   understudy_test_run(poison_requests LABEL cluster COST 120 COMMAND ${limits}/poison_test.py $<TARGET_FILE:fragile>)
 endif()
+understudy_test_run(undo_changes LABEL net COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/operator/undo_test.py $<TARGET_FILE:kv>)
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_ports LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/ports_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_callers LABEL smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/callers_test.py $<TARGET_FILE:auction>)

@@ -689,7 +689,12 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
   const auto& nodes = health.nodes;
   const auto self = position_of(nodes, name);
   if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, "its own report"};
-  if (view.is_provisional || std::ranges::none_of(nodes, is_staying)) return {false};
+  if (view.is_provisional) return {false};
+  if (std::ranges::none_of(nodes, is_staying))
+    return {.is_worth_waiting = false,
+            .rests_on_silence =
+                std::ranges::count(nodes, node_presence::unreachable, &node_health::presence) > 0};
+  bool lacks_quorum = false;
   const auto turns = stop_turns(view, nodes, name);
   const node_links links{nodes};
   const auto needs_node = [&](const partition_health& group) {
@@ -708,7 +713,11 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
           !nodes[i].has_stalled_disk)
         rest.push_back(links.ids[i]);
     }
-    if (!takes_vote || running < group.needed || group.voters < going + group.needed) return false;
+    if (!takes_vote || group.voters < going + group.needed) return false;
+    if (running < group.needed) {
+      lacks_quorum = true;
+      return false;
+    }
     return std::ranges::none_of(rest, [&](node_id executor) {
       return is_linked_to_quorum(executor, {.read_quorum = group.needed}, rest,
                                  std::bind_front(&node_links::hears, &links),
@@ -718,7 +727,7 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
   for (const auto& [service, partitions] : health.services)
     if (!view.is_missing_somewhere(service->name) && std::ranges::any_of(partitions, needs_node))
       return {true, "a caught-up quorum of " + service->name + " on the other nodes"};
-  if (!needs_node(health.metadata.group)) return {};
+  if (!needs_node(health.metadata.group)) return {.rests_on_silence = lacks_quorum};
   return {true, "a caught-up quorum of the metadata group on the other nodes"};
 }
 

@@ -196,6 +196,9 @@ struct stop_advice {
   bool is_worth_waiting =
       true;                   ///< False if all running nodes are stopping, or nothing serves yet.
   std::string obstacle = {};  ///< What the node must wait for, or empty.
+  /// True if the node may stop only because other nodes are unreachable. They may just be paused,
+  /// so the advice counts only once it has held for node_departure::notice_time.
+  bool rests_on_silence = false;
 };
 
 /// Decides whether each group of the stopping node `name` keeps a caught-up quorum without it.

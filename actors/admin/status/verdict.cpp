@@ -288,16 +288,14 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& 
     });
     if (missing.empty()) continue;
     const bool is_one = missing.size() == 1;
-    found.push_back(
-        {finding_code::node_unreachable,
-         missing,
-         {has_outage ? "" : join_names(at_risk),
-          has_outage || !at_risk.empty() ? "" : "all requests",
-          !can_remove || is_revoked ? ""
-          : is_one                  ? missing[0]
-                                    : "a node",
-          is_one ? missing[0] : "NAME", first_error_of(health, missing),
-          is_revoked ? "" : join_names(missing), is_revoked ? join_names(missing) : ""}});
+    found.push_back({finding_code::node_unreachable,
+                     missing,
+                     {has_outage ? "" : join_names(at_risk), is_revoked ? join_names(missing) : "",
+                      !can_remove || is_revoked ? ""
+                      : is_one                  ? missing[0]
+                                                : "a node",
+                      is_one ? missing[0] : "NAME", first_error_of(health, missing),
+                      is_revoked ? "" : join_names(missing)}});
   }
 }
 

@@ -12,6 +12,8 @@
 
 #include <caf/actor_system.hpp>
 
+#include <bit>
+
 namespace understudy::detail {
 
 /// Logs nothing, unlike the exception handler of node_actor.
@@ -318,12 +320,15 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void count_loss(const char* what) const {
-    node()
-        .metrics
-        ->make_counter("understudy_connection_losses_total",
-                       "Input, calls and runs of stop() that were dropped when a connection ended",
-                       {{"protocol", name()}, {"kind", what}})
-        .add();
+    auto losses = node().metrics->make_counter(
+        "understudy_connection_losses_total",
+        "Input, calls and runs of stop() that were dropped when a connection ended",
+        {{"protocol", name()}, {"kind", what}});
+    losses.add();
+    // Nobody scrapes a node that shuts down. Clients cause the losses, so the lines get ever rarer.
+    if (const auto total = static_cast<std::uint64_t>(losses.value()); std::has_single_bit(total))
+      node().ports.log->write(severity::warning, "connection_loss",
+                              {{"protocol", name()}, {"kind", what}, {"total", total}});
   }
 
   connection& client_;

@@ -121,8 +121,10 @@ class founder final : public node_actor {
   void repeat_commands() {
     const auto obstacle = obstacle_.empty() ? describe_silence({names_.front()}) : obstacle_;
     for (; !commands_.empty() && now() >= commands_.front().deadline; commands_.pop_front())
-      commands_.front().on_done(
-          failure{errc::unreachable, "the cluster was not created: " + obstacle});
+      commands_.front().on_done(failure{
+          errc::unreachable,
+          "it is unknown whether the cluster has been created, and the command can be repeated: " +
+              obstacle});
     if (commands_.empty()) return obstacle_.clear();
     const auto left = commands_.back().deadline - now();
     (void)send_frame<message::InitRequest>({node_id_of(names_.front()), key()}, {}, [&](auto out) {

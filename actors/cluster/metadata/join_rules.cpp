@@ -222,7 +222,7 @@ result<std::string> join_node(cluster_metadata& state,
   node.membership = known != nullptr ? known->membership : node_membership::active;
   node.joined_at = state.view.version;
   node.directory_id = known != nullptr ? known->directory_id : 0;
-  node.file_hash = known != nullptr ? known->file_hash : 0;
+  node.file_hash = 0;  // The file of a new machine may be older than that of its predecessor.
   if (known != nullptr && known->name == node.name) {
     const auto attempt = state.join_attempts.find(node.id);
     const bool is_repeated = attempt != state.join_attempts.end() &&

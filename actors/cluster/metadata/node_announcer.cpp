@@ -9,6 +9,7 @@
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/node_actor.hpp"
+#include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
 #include "runtime/node/telemetry/audit.hpp"
@@ -48,6 +49,9 @@ class node_announcer final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    if (const auto& error = cluster_->stored_settings_error; !error.empty())
+      report("has started with the settings of " + cluster_->file +
+             ", because it cannot use the stored ones: " + error);
     tick();
     return serve({}, {[this](const view_changed&) { check(); }});
   }
@@ -226,23 +230,44 @@ class node_announcer final : public node_actor {
   void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
     const auto& file = *settings.file_to_apply;
     if (!file) return refuse_file(file.error().text);
-    if (known.file_hash == file_hash_) return finish_file(settings);
+    file_facts facts{file_hash_, known.file_hash, view.file_hash};
+    facts.needs_restart = !settings.current()->restart_keys.empty();
+    if (const auto& stored = view.settings.text; facts.needs_restart)  // Saves parsing both texts.
+      facts.equals_stored_settings =
+          compare_settings(stored, with_removed_services(*file, stored)).empty();
+    const auto step = next_file_step(facts);
+    if (step == file_step::commit || step == file_step::record)
+      return submit_file(settings, view, step);
+    if (step == file_step::restart) start_again(settings);
+    finish_file(settings);
+  }
+
+  void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
     settings.is_file_pending = true;
     if (file_refused_in_ == view.version) return;
     stay_unready(not_added("settings", "the metadata group has not committed them yet",
                            "wait, or start a majority of the nodes"));
     if (is_sending_) return;
     versioned_text next{{}, view.settings.version};  // Without a text, only the hash is recorded.
+    versioned_text first_users{{}, view.users.version};
     file_action_.clear();
-    if (view.file_hash != file_hash_) {
-      next.text = with_removed_services(*file, view.settings.text);
+    if (step == file_step::commit) {
+      next.text = with_removed_services(**settings.file_to_apply, view.settings.text);
       file_action_ = "apply-settings " + describe_settings_change(view.settings.text, next.text);
-      const auto valid = settings.check(view, next, /*allows_new_tables=*/false);
+      auto basis = view;
+      // Settings that ask for logins would be refused in a cluster that has no operator.
+      if (view.users.text.empty() && !cluster_->file_users.empty()) {
+        first_users.text = cluster_->file_users;
+        basis.users = first_users;
+        file_action_ += " " + describe_users_change({}, first_users.text);
+      }
+      const auto valid = settings.check(basis, next, /*allows_new_tables=*/false);
       if (!valid) return refuse_file(valid.error().text);
     }
     const auto fill = [&](message::ClusterCommand::Builder command) {
       auto shared = command.initUpdateShared();
       write_text(next, shared.initSettings());
+      write_text(first_users, shared.initUsers());
       shared.setFileHash(file_hash_);
     };
     send(fmt::format("file {}", view.version), fill, [this](const result<std::string>& reply) {
@@ -261,12 +286,16 @@ class node_announcer final : public node_actor {
     audit(std::exchange(file_action_, {}), audit_record::outcome::failed);
   }
 
-  /// The node has not been ready since its start, so a rollout has not stopped another node yet.
   void finish_file(node_settings& settings) {
     if (!std::exchange(settings.is_file_pending, false)) return;
     audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
+    // If the node were ready before its restart, a rollout would stop the next node.
+    if (!is_restarting_) node().notices->replace("file", {});
+  }
+
+  void start_again(node_settings& settings) {
+    if (std::exchange(is_restarting_, true)) return;
     const auto keys = join_names(settings.current()->restart_keys);
-    if (keys.empty()) return node().notices->replace("file", {});
     stay_unready({finding_code::restart_needed, {node().name}, {keys, ""}});
     report("starts again for the changed setting " + keys);
     settings.start_again();
@@ -382,6 +411,7 @@ class node_announcer final : public node_actor {
   std::string file_action_;            ///< The change that the audit trail still lacks.
   std::string file_refusal_;           ///< The last reason in the log.
   std::uint64_t file_refused_in_ = 0;  ///< The version of the view at that time.
+  bool is_restarting_ = false;
   bool is_sending_ = false;
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
   cluster_view wanted_;                         ///< The initial placements of the node's groups.

@@ -73,8 +73,10 @@ status update_settings(cluster_view& view, versioned_text next) {
   }
   // A change must neither open the cluster by an omission, nor lock out every operator.
   auto before = parse_shared_settings(previous);
-  if (before && anonymous_role_of(*before) != user_role::operate && config->anonymous.empty() &&
-      config->users.empty())
+  // A file that newly says `insecure`, as in a rollback to the time before TLS, omits nothing.
+  const bool becomes_insecure = before && !before->insecure && config->insecure;
+  if (before && !becomes_insecure && anonymous_role_of(*before) != user_role::operate &&
+      config->anonymous.empty() && config->users.empty())
     return failure{errc::invalid_config,
                    "without the key users or anonymous, everybody could operate the cluster; check "
                    "the file, or set anonymous = \"operate\""};

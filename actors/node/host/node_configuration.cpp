@@ -15,7 +15,10 @@
 #include "runtime/node/settings/repair.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <net/if.h>
 
 namespace understudy {
 
@@ -69,7 +72,50 @@ status read_file_users(cluster_config& config, const std::string& path) {
   return users ? status{done{}} : users.error();
 }
 
+/// Returns true if a client port of `node` accepts connections to the virtual `address`.
+bool listens_at(const node_config& node, const ip_prefix& address) {
+  const auto accepts = [&](const endpoint& each) {
+    return each.host == "::" || (each.host == "0.0.0.0" && !address.v6);
+  };
+  return (node.admin.port != 0 && accepts(node.admin)) ||
+         std::ranges::any_of(node.frontends,
+                             [&](const auto& each) { return accepts(each.second); });
+}
+
+/// Runs those checks of a start whose result any node can know, for the first node of `config`.
+status check_start(const app& application, const cluster_config& config, bool checks_ports) try {
+  validate_entities(application, config);
+  if (auto supported = validate_build(config); !supported) return supported;
+  return checks_ports ? validate_client_ports(config, config.nodes.front()) : done{};
+} catch (const std::exception& e) {
+  return failure{errc::invalid_config, e.what()};
+}
+
+status check_own_interface(const cluster_config& config) {
+  const auto& own = config.nodes.front();
+  for (const auto& each : config.services)
+    if (each.addresses && !own.is_witness && ::if_nametoindex(own.interface.c_str()) == 0)
+      return failure{errc::invalid_config, "this machine has no interface " + own.interface +
+                                               " for the addresses of " + each.name};
+  return done{};
+}
+
 }  // namespace
+
+status validate_client_ports(const cluster_config& config, const node_config& node) {
+  for (const auto& service : config.services) {
+    if (!service.addresses || node.is_witness) continue;
+    for (const auto& address : service.addresses->addresses)
+      if (!listens_at(node, address))
+        return failure{errc::invalid_config,
+                       fmt::format("no client port of node {} listens at {}, the virtual address "
+                                   "of {}; set the host of {} to {}",
+                                   node.name, address_text(address), service.name,
+                                   node.frontends.empty() ? "admin" : node.frontends.begin()->first,
+                                   address.v6 ? "[::]" : "0.0.0.0")};
+  }
+  return done{};
+}
 
 result<cluster_config> merge_with_file(const cluster_view& view,
                                        const std::vector<own_settings>& members,
@@ -111,26 +157,26 @@ config_schema config_language_of(const app& application) {
 }
 
 status check_program_settings(const app& application, const cluster_view& view,
-                              const std::string& settings, bool uses_tls) try {
+                              const std::string& settings, bool uses_tls, bool checks_ports) {
   auto language = config_language_of(application);
   language.read_tables = nullptr;
-  const auto config = check_nodes_could_start(view, settings, uses_tls, language);
-  if (!config) return config.error();
-  validate_entities(application, *config);
-  return validate_build(*config);
-} catch (const std::exception& e) {
-  return failure{errc::invalid_config, e.what()};
+  language.check_start = [&](const cluster_config& config) {
+    return check_start(application, config, checks_ports);
+  };
+  return check_nodes_could_start(view, settings, uses_tls, language);
 }
 
 void prepare_changes(node_settings& settings, const app& application, const run_options& options) {
   settings.file_to_apply = options.file_to_apply;
-  settings.check = [&application, uses_tls = settings.started().uses_tls()](
-                       const cluster_view& view, const versioned_text& next,
-                       bool allows_new_tables) {
+  settings.check = [&application, uses_tls = settings.started().uses_tls(),
+                    checks_ports = !options.embedding](const cluster_view& view,
+                                                       const versioned_text& next,
+                                                       bool allows_new_tables) {
     auto valid = metadata::check_shared(view, next, {});
     if (valid && !allows_new_tables)
       valid = check_added_tables(view.settings.text, next.text, config_language_of(application));
-    return valid ? check_program_settings(application, view, next.text, uses_tls) : valid;
+    return valid ? check_program_settings(application, view, next.text, uses_tls, checks_ports)
+                 : valid;
   };
 }
 
@@ -141,7 +187,14 @@ config_schema node_language_of(const app& application, const run_options& option
     const auto checked = check_schemas(catalog, own, accepted);
     return checked ? status{done{}} : checked.error();
   };
-  language.falls_back_to_file = options.file_to_apply.has_value();
+  language.falls_back_to_file = options.file_to_apply && *options.file_to_apply;
+  // The start repeats these checks, but too late for a return to the file.
+  if (language.falls_back_to_file)
+    language.check_start = [&application,
+                            owns_ports = !options.embedding](const cluster_config& config) {
+      const auto valid = check_start(application, config, owns_ports);
+      return valid && owns_ports ? check_own_interface(config) : valid;
+    };
   return language;
 }
 

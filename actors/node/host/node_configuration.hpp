@@ -20,10 +20,15 @@ config_schema config_language_of(const app& application);
 /// Returns the language for the start of a node, which also refuses incompatible stored types.
 config_schema node_language_of(const app& application, const run_options& options);
 
+/// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of
+/// the configuration cannot decide that, because a program that embeds a node has ports of its own.
+status validate_client_ports(const cluster_config& config, const node_config& node);
+
 /// Checks that `application` could start on each node of `view` with `settings`. Does not call
 /// app::read_config, which may change the state of the running program.
+/// `checks_ports` is false if the program may embed its nodes (see validate_client_ports()).
 status check_program_settings(const app& application, const cluster_view& view,
-                              const std::string& settings, bool uses_tls);
+                              const std::string& settings, bool uses_tls, bool checks_ports);
 
 /// Gives `settings` the file to apply, and the check of a change, which refers to `application`.
 void prepare_changes(node_settings& settings, const app& application, const run_options& options);

@@ -1,6 +1,7 @@
 #include "apps/cli/commands/run_command.hpp"
 
 #include "actors/node/host/descriptors.hpp"
+#include "actors/node/host/node_configuration.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
@@ -70,33 +71,6 @@ void process_owner::on_up() {
 
 void process_owner::on_stuck() {
   std::_Exit(exit_failed);
-}
-
-/// Returns true if a client port of `node` accepts connections to the virtual `address`.
-bool listens_at(const node_config& node, const ip_prefix& address) {
-  const auto accepts = [&](const endpoint& each) {
-    return each.host == "::" || (each.host == "0.0.0.0" && !address.v6);
-  };
-  return (node.admin.port != 0 && accepts(node.admin)) ||
-         std::ranges::any_of(node.frontends,
-                             [&](const auto& each) { return accepts(each.second); });
-}
-
-/// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of
-/// the configuration cannot decide that, because a program that embeds a node has ports of its own.
-status validate_client_ports(const cluster_config& config, const node_config& node) {
-  for (const auto& service : config.services) {
-    if (!service.addresses || node.is_witness) continue;
-    for (const auto& address : service.addresses->addresses)
-      if (!listens_at(node, address))
-        return failure{errc::invalid_config,
-                       fmt::format("no client port of node {} listens at {}, the virtual address "
-                                   "of {}; set the host of {} to {}",
-                                   node.name, address_text(address), service.name,
-                                   node.frontends.empty() ? "admin" : node.frontends.begin()->first,
-                                   address.v6 ? "[::]" : "0.0.0.0")};
-  }
-  return done{};
 }
 
 }  // namespace

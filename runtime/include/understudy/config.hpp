@@ -244,6 +244,8 @@ struct cluster_config {
   /// The id of an incompatible change of stored types with which the local node may start (the
   /// option `--accept-schema-change`), or empty.
   std::string accepted_schema_change = {};
+  /// Why the local node has started with `file_settings` instead of the cluster's, or empty.
+  std::string stored_settings_error = {};
 
   /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
   bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }
@@ -279,8 +281,11 @@ struct config_schema {
   /// Reads the application's own tables from the root table, after the standard tables have been
   /// read. Throws config_error for an invalid value. May be null.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};
-  /// True if the node takes `tables` from its own file when `read_tables` refuses those of the
-  /// cluster. A new version of the program could otherwise never start, and apply its file.
+  /// Checks that the first node of a configuration could start with the cluster's settings. May be
+  /// null.
+  std::function<status(const cluster_config&)> check_start{};
+  /// True if the node starts with the settings of its own file when it cannot start with those of
+  /// the cluster. It could otherwise never run, and apply its file.
   bool falls_back_to_file = false;
 };
 

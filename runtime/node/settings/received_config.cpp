@@ -5,6 +5,7 @@
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/settings/file_rules.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -116,12 +117,12 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
   }
 }
 
-result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
-                                       const config_schema& schema) {
-  if (schema.check_schemas)
-    if (const auto valid = schema.check_schemas(view.schemas.get()); !valid) return valid.error();
+/// Returns the configuration of the node `own` with the shared settings `settings`.
+static result<cluster_config> config_with_settings(const std::string& settings,
+                                                   const cluster_view& view,
+                                                   const own_settings& own,
+                                                   const config_schema& schema) {
   try {
-    const auto settings = with_new_groups(view, own.file_settings, schema);
     auto table = toml::parse(settings);
     table.insert_or_assign("node", toml::array{own_node_table(own)});
     if (const auto known = check_has_services(table, schema); !known) return known.error();
@@ -139,6 +140,8 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     config.seeds = own.seeds;
     config.nodes.front().is_witness = own.is_witness;
     if (schema.read_tables) schema.read_tables(root, config);
+    if (schema.check_start)
+      if (const auto valid = schema.check_start(config); !valid) return valid.error();
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +
@@ -146,13 +149,27 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
   } catch (const toml::parse_error&) {
     return failure{errc::corrupted, received_file + " are not valid TOML"};
   } catch (const config_error& error) {
-    if (!schema.falls_back_to_file) return without_position(error);
-    auto strict = schema;
-    strict.falls_back_to_file = false;
-    auto next = view;
-    next.settings.text = with_tables_of(view.settings.text, own.file_settings, schema.tables);
-    return received_config(next, own, strict);
+    return without_position(error);
   }
+}
+
+result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
+                                       const config_schema& schema) {
+  if (schema.check_schemas)
+    if (const auto valid = schema.check_schemas(view.schemas.get()); !valid) return valid.error();
+  const auto stored = with_new_groups(view, own.file_settings, schema);
+  auto config = config_with_settings(stored, view, own, schema);
+  if (config || !schema.falls_back_to_file) return config;
+
+  const auto file = with_removed_services(own.file_settings, stored);
+  auto fallback = config_with_settings(file, view, own, schema);
+  if (!fallback) return config;
+  const auto* known = view.find(node_id_of(own.name));
+  const file_facts facts{hash_settings(own.file_settings), known != nullptr ? known->file_hash : 0};
+  if (const auto allowed = check_start_with_file(stored, file, facts.has_changed()); !allowed)
+    return failure{config.error().code, config.error().text + "; " + allowed.error().text};
+  fallback->stored_settings_error = config.error().text;
+  return fallback;
 }
 
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
@@ -162,20 +179,23 @@ result<cluster_config> config_for_command(const cluster_view& view, const config
       schema);
 }
 
-result<cluster_config> check_nodes_could_start(cluster_view view, const std::string& settings,
-                                               bool uses_tls, const config_schema& schema) {
+status check_nodes_could_start(cluster_view view, const std::string& settings, bool uses_tls,
+                               const config_schema& schema) {
   view.settings.text = settings;
   for (const auto& each : view.nodes) {
     own_settings own{each.name,
                      {{"address", each.address}, {"data", "unused"}, {"interface", "unused"}}};
     if (!each.admin.empty()) own.keys["admin"] = each.admin;
+    for (const auto& key : schema.frontend_keys)
+      if (each.frontends.contains(key)) own.keys[key] = each.frontends.at(key);
+    own.is_witness = each.is_witness;
     if (uses_tls) own.keys["tls"] = "unused";
     if (const auto config = received_config(view, own, schema); !config)
       return failure{
           errc::invalid_config,
           "node " + each.name + " could not start with this file: " + config.error().text};
   }
-  return config_for_command(view, schema);
+  return done{};
 }
 
 }  // namespace understudy

@@ -34,7 +34,7 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
 
 /// Returns the configuration of the node `own` in the cluster that `view` describes. The local node
 /// is the first of `nodes`. Ignores the tables that `schema` lacks, and takes a new service or
-/// singleton from the node's file.
+/// singleton from the node's file. See also config_schema::falls_back_to_file.
 result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
                                        const config_schema& schema);
 
@@ -43,8 +43,7 @@ result<cluster_config> config_for_command(const cluster_view& view, const config
 
 /// Checks that each node of `view` could start with `settings`. Some rules depend on a node's
 /// addresses, such as the need for `users`.
-/// @returns the configuration that config_for_command() would give.
-result<cluster_config> check_nodes_could_start(cluster_view view, const std::string& settings,
-                                               bool uses_tls, const config_schema& schema);
+status check_nodes_could_start(cluster_view view, const std::string& settings, bool uses_tls,
+                               const config_schema& schema);
 
 }  // namespace understudy

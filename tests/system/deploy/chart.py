@@ -79,11 +79,11 @@ class Scenario:
         wait_until(f"the status has the finding {code}", lambda: f'"code":"{code}"' in self._attempt(self._command("status --json"))[1],
                    interval=2)
 
-    def _replace_pod(self, name, script):
+    def _replace_pod(self, name, script, finding="ok"):
         old, _ = self._pod(name)
         self.shell(script)
         wait_until(f"{name} is replaced", lambda: (pod := self._pod(name))[0] != old and pod[1], interval=2)
-        self._wait_for_finding("ok")
+        self._wait_for_finding(finding)
 
     def _expect_setting(self, text, is_set=True):
         settings = self.shell(self._command("settings show"))
@@ -148,6 +148,22 @@ class Scenario:
         expect([self._pod("orders-0"), self._pod("orders-1")] == others, "the rollout has continued")
         self._change("helm rollback orders -n shop")
 
+    def mistype_key(self):
+        step("upgrading with a mistyped key, and restarting the other two pods")
+        self.shell(f"{UPGRADE} --set cluster.profil=wan")
+        self._wait_for_finding("services_not_added")
+        for name in ("orders-0", "orders-1"):
+            self._replace_pod(name, f"kubectl -n shop delete pod/{name}", "services_not_added")
+        self.shell(guide("backup"))
+        self._change("helm rollback orders -n shop")
+
+    def fail_upgrade(self):
+        step("rolling back an upgrade that Kubernetes has refused, after a restart")
+        self._expect_error(f"{UPGRADE} --set 'storage.size=11Gi,cluster.http_origins={{https://unwanted.example.com}}'", "StatefulSet")
+        self._replace_pod("orders-1", "kubectl -n shop delete pod/orders-1")
+        self._change("helm rollback orders -n shop")
+        self._expect_setting("unwanted.example.com", False)
+
     def disrupt(self):
         step("evicting a pod")
         evict = """echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "POD"}}' |
@@ -202,7 +218,10 @@ class Scenario:
         (self._workstation / "values.yaml").write_text(USUAL_VALUES + SMALL)
         install = f"helm upgrade --install store {CHART} -n shop -f values.yaml"
         self._expect_error(f"{install} --set storage.size=large", "StatefulSet")
-        self.shell(f"{install}\n{block('certificates')}\nkubectl -n shop exec kv-0 -- cat /extra/secret")
+        self.shell(f"{install} --set tls.enabled=false,users.secretName=,users.operatorSecretName= --wait")
+        step("turning on TLS and users")
+        *certificates, wait = block("certificates").splitlines()
+        self.shell("\n".join([f"{install} --no-hooks", *certificates, block("restart all"), wait, "kubectl -n shop exec kv-0 -- cat /extra/secret"]))
         expect("kv-0" in self.shell("kubectl -n shop get pods -l team=shop"), "the pods lack their label")
         self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(block('client'))}")
         step("installing kv again, with its volumes and another setting")
@@ -247,6 +266,8 @@ def check_chart(archives, work, context, load_image):
             scenario.upgrade_and_roll_back()
             scenario.overlap_rollouts()
             scenario.refuse_file()
+            scenario.mistype_key()
+            scenario.fail_upgrade()
             scenario.disrupt()
             scenario.scale()
             scenario.grow_volumes()

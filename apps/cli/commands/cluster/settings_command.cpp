@@ -94,7 +94,7 @@ result<text_store> offline_store(const app& application, const std::string& dire
       return !each.file_keys.empty() || !each.key_hash.empty();
     });
     if (valid && !options.is_users)
-      valid = check_program_settings(application, *view, *text, uses_tls);
+      valid = check_program_settings(application, *view, *text, uses_tls, /*checks_ports=*/false);
     if (!valid || options.only_checks) return valid;
     const auto stored = store_repair(*disk, next);
     if (stored)

@@ -65,7 +65,7 @@ users = "/etc/understudy/users/users.toml"
 {{/* The table of one node, which has the name of its pod. Takes the list (root context, ordinal). */}}
 {{- define "understudy.node" -}}
 {{- $root := first . }}
-{{- $pod := printf "%s-%d" (include "understudy.name" $root) (last .) }}
+{{- $pod := printf "%s-%v" (include "understudy.name" $root) (last .) }}
 {{- $any := ternary "[::]" "0.0.0.0" $root.Values.ipv6 }}
 
 [[node]]
@@ -90,8 +90,9 @@ tls = "/etc/understudy/tls/{{ $pod }}"
 {{- range until (int .Values.founders) }}
 {{- $seeds = append $seeds (printf "%s:%d" (include "understudy.podHost" (list $ .)) (int $.Values.ports.nodes)) }}
 {{- end -}}
-if [ "${POD_NAME##*-}" -ge {{ int .Values.founders }} ]; then
-  set -- --config /etc/understudy/config/all-nodes.toml "$@"
+export POD_ORDINAL="${POD_NAME##*-}"
+if [ "$POD_ORDINAL" -ge {{ int .Values.founders }} ]; then
+  set -- --config /etc/understudy/config/joiner.toml "$@"
   # A pod joins only with a new volume. The name is still taken if the pod has lost its volume.
   [ -e /var/lib/understudy/data/cluster-view ] ||
     set -- --join {{ join "," $seeds }} --replace --join-timeout 300 "$@"

@@ -18,7 +18,10 @@ spec:
       labels: {{- merge (include "understudy.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
         # A changed file restarts the pods, and the first of them commits its settings.
-        checksum/config: {{ include "understudy.config" . | sha256sum | quote }}
+        # The files belong to the pod's revision. From a ConfigMap, a bad file would reach all pods at once.
+        understudy/cluster.toml: | {{- include "understudy.config" . | nindent 10 }}
+        understudy/joiner.toml: | {{- include "understudy.config" . | nindent 10 }}
+          {{- include "understudy.node" (list . "${POD_ORDINAL}") | trim | nindent 10 }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -104,8 +107,11 @@ spec:
             {{- end }}
       volumes:
         - name: config
-          configMap:
-            name: {{ include "understudy.name" . }}
+          downwardAPI:
+            items:
+              {{- range list "cluster.toml" "joiner.toml" }}
+              - {path: {{ . }}, fieldRef: {fieldPath: "metadata.annotations['understudy/{{ . }}']"}}
+              {{- end }}
         {{- if .Values.tls.enabled }}
         # All pods share one template, so each pod mounts the Secrets of all pods. A subPath would hide renewals.
         - name: tls

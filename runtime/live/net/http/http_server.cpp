@@ -267,7 +267,8 @@ void drop_ambient_login(http_request& request) {
 
 /// Sets `request.client`. Returns the response if the credentials are invalid, or if the client
 /// must log in.
-std::optional<http_response> authenticate(const user_directory& users, http_request& request) {
+std::optional<http_response> authenticate(const node_context& node, http_request& request) {
+  const auto& users = *node.access.users;
   const auto table = users.current();
   const auto client = login_of(*table, request);
   const auto* rights = client ? table->find(*client) : nullptr;
@@ -280,10 +281,16 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
                         users_pending_code);
   users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
                request.peer);
-  auto response = http_error(
-      401, rights != nullptr ? "log in with a user's secret or certificate; for the command line, "
-                               "set UNDERSTUDY_SECRET_FILE"
-                             : "the user or the secret is unknown; check `users list`");
+  std::string text =
+      "the user or the secret is unknown; check UNDERSTUDY_SECRET_FILE and `users list`";
+  if (rights != nullptr)
+    text =
+        "log in with a user's secret or certificate; for the command line, set "
+        "UNDERSTUDY_SECRET_FILE";
+  else if (node.view()->is_provisional)
+    text =
+        "this node has no data, and knows only the users of its own file, which lacks this login";
+  auto response = http_error(401, text);
   response.headers = login_challenge();
   return response;
 }
@@ -395,7 +402,7 @@ class http_connection final : private exchange_transport {
       request.client = login_of(*users.current(), request).value_or(login{});
       return std::nullopt;
     }
-    if (auto refusal = authenticate(users, request)) return refusal;
+    if (auto refusal = authenticate(*server_.node, request)) return refusal;
     if (!has_share_ || output_.user != request.client.user) {
       const auto table = users.current();
       const auto* rights = table->find(request.client);

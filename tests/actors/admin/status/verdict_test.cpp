@@ -536,7 +536,7 @@ TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {
   report_healthy_raft();
   EXPECT_EQ(
       verdict(),
-      "degraded: node d is unreachable; the other nodes serve all requests | start or restart d, "
+      "degraded: node d is unreachable | start or restart d, "
       "or repair "
       "the network; if d is lost for good, start a new machine under its name, or add a node with "
       "run --join, and run nodes remove d");

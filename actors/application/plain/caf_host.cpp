@@ -93,7 +93,8 @@ void caf_host::forward(caf::message request, on_response on_reply) {
     release(response);
   };
   // The actor is running while it responds, so it takes the request next, on the same thread.
-  const auto on_running = [=, system = link_.system, child = child_](const caf::message& response) {
+  const auto on_running = [work, request, on_result, on_idle, system = link_.system,
+                           child = child_](const caf::message& response) {
     if (!response.match_elements<caf::error>()) work->begin();
     ask_caf_actor(*system, child, request, on_result);
     ask_caf_actor(*system, child, make_ping(), on_idle);

@@ -23,11 +23,11 @@ struct fatal_signal {
   crash_cause cause;
   struct sigaction previous = {};
 };
-std::array<fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
-                                           {SIGSEGV, crash_cause::SEGMENTATION_FAULT},
-                                           {SIGBUS, crash_cause::BUS_ERROR},
-                                           {SIGFPE, crash_cause::ARITHMETIC_ERROR},
-                                           {SIGILL, crash_cause::ILLEGAL_INSTRUCTION}}};
+std::array<struct fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
+                                                  {SIGSEGV, crash_cause::SEGMENTATION_FAULT},
+                                                  {SIGBUS, crash_cause::BUS_ERROR},
+                                                  {SIGFPE, crash_cause::ARITHMETIC_ERROR},
+                                                  {SIGILL, crash_cause::ILLEGAL_INSTRUCTION}}};
 
 /// The process whose crashes count. A child that a job has forked inherits the signal handlers.
 /// Is 0 during the exit, when the threads of effects may fault on destroyed objects.

@@ -41,14 +41,14 @@ key_claim::~key_claim() {
   if (!memory_) return;
   clear();
   const std::lock_guard lock{node_keys().mutex_};
-  node_keys().claims_.erase(this);
+  std::erase(node_keys().claims_, this);
 }
 
 void key_claim::charge_to(const std::shared_ptr<memory_account>& account) {
   if (memory_) return;
   memory_.emplace(account, memory_use::idempotency_keys).set(bytes_);
   const std::lock_guard lock{node_keys().mutex_};
-  node_keys().claims_.insert(this);
+  node_keys().claims_.push_back(this);
   for (const auto& [user, usage] : users_) add_key_usage(node_keys().users_, user, usage, +1);
 }
 

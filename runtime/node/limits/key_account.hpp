@@ -7,7 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
+#include <vector>
 
 namespace understudy {
 
@@ -39,7 +39,7 @@ class key_account {
 
   mutable std::mutex mutex_;
   key_usage_map users_;
-  std::set<const key_claim*> claims_;
+  std::vector<const key_claim*> claims_;
 };
 
 /// The keys of one replica, or the uncommitted keys of one leader, until the claim is destroyed.

@@ -99,7 +99,8 @@ TEST(ConfigError, RejectsHttpThreadsThatWouldHaveNoEffect) {
   EXPECT_EQ(after_node(admin + "http_threads = 0\n"),
             "demo.toml:9: node.http_threads: must be from 1 to 64, is 0");
   EXPECT_EQ(after_node("http_threads = 4\n"),
-            "demo.toml:8: node.http_threads: the node serves no HTTP; add the key admin, or remove "
+            "demo.toml:8: node.http_threads: the node serves no HTTP; add the key admin or http, "
+            "or remove "
             "this key");
 }
 

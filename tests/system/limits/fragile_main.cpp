@@ -3,7 +3,7 @@
 
 #include <csignal>
 #include <cstdlib>
-#include <thread>
+#include <unistd.h>
 
 namespace understudy::fragile {
 
@@ -15,7 +15,8 @@ static volatile int zero = 0;
 }
 
 void strike(Bug bug) {
-  std::this_thread::sleep_for(std::chrono::microseconds{200});  // Slow enough for another thread.
+  // Only a handler that takes some time is worth another thread.
+  for (int i = 0; i < 500'000; ++i) zero = 0;
   switch (bug) {
     case Bug::NONE: return;
     case Bug::DIVISION:
@@ -26,7 +27,7 @@ void strike(Bug bug) {
     case Bug::ABORT: std::abort();
     case Bug::EXIT: std::exit(3);
     case Bug::LOOP:
-      while (zero == 0) std::this_thread::sleep_for(std::chrono::milliseconds{1});
+      for (;;) ::pause();
   }
 }
 

@@ -31,7 +31,7 @@ struct name_tag : entity<Names> {
 };
 
 auto renaming(const std::string& name, Rename::Use use, bool copies) {
-  return [=](Rename::Builder out) {
+  return [name, use, copies](Rename::Builder out) {
     out.setName({name.c_str(), name.size()});
     out.setUse(use);
     out.setCopies(copies);

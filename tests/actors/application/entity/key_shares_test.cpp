@@ -13,13 +13,14 @@
 namespace courier {
 namespace {
 
-/// Counts its requests, and replies with the count and 4,000 bytes of padding.
+/// Counts its requests, and replies with the count and 4,000 bytes more than the request's text.
 struct wordy_desk : us::entity<flows::Fill> {
   using requests = us::list<flows::Ask>;
 
-  void on(flows::Ask::Reader, flows::Ask::Builder out) {
+  void on(flows::Ask::Reader request, flows::Ask::Builder out) {
     edit().setCount(read().getCount() + 1);
-    out.setText(std::to_string(read().getCount()) + std::string(4000, ' '));
+    out.setText(std::to_string(read().getCount()) +
+                std::string(4000 + request.getText().size(), ' '));
   }
 };
 
@@ -120,7 +121,11 @@ TEST(KeyShares, IgnoreTheExpiredKeysOfAStalledFollower) {
   const auto follower = cluster.follower();
   cluster.crowd(follower);
   for (std::uint64_t key = 1; key < 60; ++key) cluster.ask("ann", {.idempotency_key = key});
-  cluster.node(follower).disk().hang();
+  cluster.node(follower).disk().capacity(1);
+  // These writes use up the log segment that the follower has allocated.
+  const auto fill = [](auto request) { request.setText(std::string(500'000, '.')); };
+  for (int i = 0; i < 40; ++i)
+    cluster.client_at("a").call<flows::Ask>(us::ref<wordy_desk>{"large"}, fill).wait();
   cluster.advance(11min);
   const auto account = us::memory_account_of(&*cluster.node(follower).context());
   ASSERT_GT(account->keys().usage_of(us::request_flow::user_of("ann")).bytes, 150'000);

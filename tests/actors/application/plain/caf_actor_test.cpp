@@ -205,10 +205,13 @@ TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
   };
   std::vector<int> received;
   us::caf_mail ping;
+  bool is_busy = true;
   const auto spawn = [&](caf::actor_system& system) {
     return us::make_callback_actor(system, [&](us::caf_mail mail) {
-      if (!mail.content.match_elements<number>()) return void(ping = mail);
-      received.push_back(mail.content.get_as<number>(0)->getAmount());
+      const bool was_busy = std::exchange(is_busy, mail.content.match_elements<number>());
+      if (is_busy) return received.push_back(mail.content.get_as<number>(0)->getAmount());
+      if (was_busy) return void(ping = mail);
+      us::send_mail(mail.sender, {nullptr, mail.id.response_id(), {}});
     });
   };
   us::alone<slow> it{"a", spawn};
@@ -230,8 +233,13 @@ TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
 
 /// Spawns a stand-in for a CAF actor whose handler takes `delay`.
 caf::actor slow_echo(caf::actor_system& system, std::chrono::milliseconds delay) {
-  return us::make_callback_actor(system, [&system, delay](us::caf_mail mail) {
+  const auto is_busy = std::make_shared<bool>();
+  return us::make_callback_actor(system, [&system, delay, is_busy](us::caf_mail mail) {
     if (!mail.id.is_request()) return;
+    // A ping waits only if it follows a request.
+    const bool was_busy = std::exchange(*is_busy, mail.content.match_elements<number>());
+    if (!*is_busy && !was_busy)
+      return us::send_mail(mail.sender, {nullptr, mail.id.response_id(), {}});
     const auto echo = us::make_callback_actor(system, [mail](const us::caf_mail&) {
       us::send_mail(mail.sender, {nullptr, mail.id.response_id(), mail.content});
     });

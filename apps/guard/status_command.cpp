@@ -111,8 +111,8 @@ int await_hook(const config& settings, const understudy::node_config& node,
   };
   // The hook may have to wait for the hook of the previous role.
   if (!await(handover_timeout + settings.hooks.timeout * 2, serves))
-    return understudy::report_failure(success + ", but " +
-                                      (problem.empty() ? "is no longer active" : problem));
+    return understudy::report_failure(
+        success + ", but " + (problem.empty() ? "no longer reports itself as active" : problem));
   understudy::print_line("{}", success);
   return exit_ok;
 }
@@ -170,7 +170,7 @@ int show_status(const config& settings, bool json) {
 // would hand the addresses back.
 int hand_over(const config& settings) {
   const auto* previous = find_active_node(settings);
-  if (previous == nullptr) return understudy::report_failure("no node is active");
+  if (previous == nullptr) return understudy::report_failure("no node reports itself as active");
   if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover");
       exit_code != exit_ok)
     return exit_code;
@@ -180,7 +180,7 @@ int hand_over(const config& settings) {
     return current != nullptr && current != previous;
   };
   if (!await(handover_timeout, has_moved))
-    return understudy::report_failure("no node took over from " + previous->name +
+    return understudy::report_failure("no node reports a takeover from " + previous->name +
                                       "; run guard status to see the roles of the other nodes");
   return await_hook(settings, *current, current->name + " took over from " + previous->name);
 }
@@ -208,7 +208,7 @@ int take_over(const config& settings, const std::string& name, bool without_fenc
     return await_hook(settings, *node, name + " took over");
   const auto obstacle = node_report{settings, *node}.obstacle();
   return understudy::report_failure(
-      name + " has not taken over" + (obstacle.empty() ? "" : ": " + obstacle) +
+      name + " has not reported a takeover" + (obstacle.empty() ? "" : ": " + obstacle) +
       ", and this command has no further effect; run guard status to see the next step");
 }
 
@@ -223,7 +223,8 @@ int set_maintenance(const config& settings, const std::string& name, bool enable
   };
   if (exit_code == exit_ok && steps_down && !await(handover_timeout, has_moved))
     understudy::print_line(
-        "warning: {} is in maintenance, and no node is active now; run guard status to see why",
+        "warning: {} is in maintenance, and no other node reports itself as active; run guard "
+        "status",
         name);
   return exit_code;
 }

@@ -148,7 +148,7 @@ TEST_F(Rollout, WaitsForAMajorityAndComesToRestWithDifferentFiles) {
   set_retention("c", 8);
   node("a").start();
   run_for(5s);
-  EXPECT_THAT(cluster_->console().unready_reason("a"), testing::HasSubstr("not committed"));
+  EXPECT_THAT(cluster_->console().unready_reason("a"), testing::HasSubstr("not confirmed"));
   for (const auto* name : {"b", "c"}) node(name).start();
   settle();
   const auto settled = cluster_->view()->settings;

@@ -53,7 +53,7 @@ void handle_http_request(routed_request& call) {
   std::shared_ptr<audit_record> record;
   if (const auto* action = audited_action(request.body))
     record = std::make_shared<audit_record>(node, call.access.user_name(), request.peer, action);
-  reply.set_fallback(step_timeout(node.timing), http_error(503, "the node is not serving"));
+  reply.set_fallback(step_timeout(node.timing), http_error(503, "the step has timed out"));
   post(node.registry->find(agent_key()),
        backup_call{std::move(request.body), [reply, record](std::string body) {
                      if (record) record->finish(audited_outcome(body));

@@ -66,7 +66,7 @@ void recover_from_reports(const routed_request& call, const cluster_snapshot& sn
     return call.reply.send(conflict_response(metadata::no_recovery_text));
   if (body.getPlan() != plan->id())
     return call.reply.send(conflict_response(
-        "nothing was changed: the cluster has changed since the plan; repeat `recover`"));
+        "nothing was changed: the node has arrived at a different plan; repeat `recover`"));
   respond_with_command(
       call, [&](auto command) { metadata::write_order(plan->order, command.initRecover()); }, true);
 }

@@ -112,7 +112,7 @@ status agent_client::add_description(const std::string& node, message::BackupRep
     if (known.partitions != layout.partitions || known.is_multi_writer != layout.is_multi_writer)
       return failure{errc::invalid_config,
                      "node " + node + " has other settings for " + name +
-                         " than the other nodes; give all nodes the same configuration file"};
+                         " than another node; give all nodes the same configuration file"};
     known.write_quorum = std::min(known.write_quorum, layout.write_quorum);
     known.has_entities |= layout.has_entities;
     known.replicas = std::max(known.replicas, layout.replicas);

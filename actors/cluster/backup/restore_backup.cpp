@@ -75,9 +75,10 @@ class restore_run {
     auto outcome = size ? end() : size.error();
     if (outcome) return restore_report{content_, *size, multiplied_};
     return failure{outcome.error().code,
-                   has_begun_ ? "the restore was interrupted: " + outcome.error().text +
-                                    "; the cluster rejects requests until you run the restore again"
-                              : outcome.error().text + "; nothing was changed"};
+                   has_begun_
+                       ? "the restore was interrupted: " + outcome.error().text +
+                             "; the cluster may reject requests until you run the restore again"
+                       : outcome.error().text + "; no record was changed"};
   }
 
  private:

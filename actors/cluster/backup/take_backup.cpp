@@ -71,7 +71,7 @@ class backup_run {
       if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
     }
     if (auto allowed =
-            tolerate("the messages between entities cannot be paused: " + cut.error().text);
+            tolerate("a consistent snapshot of the entities has failed: " + cut.error().text);
         !allowed)
       return allowed;
     return select_sources(with_entities);  // A failed attempt has released some snapshots.
@@ -237,7 +237,7 @@ status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
   if (!complete)
     return failure{
         errc::unreachable,
-        "not every replica has answered; run the command again once all nodes are back: " +
+        "cannot synchronize the replicas; run the command again once all nodes are back: " +
             complete.error().text};
   return erased ? synchronize_replicas(agents, all) : erased;
 }

@@ -26,7 +26,7 @@ namespace understudy::backup {
 
 /// The end of the error of a backup that has failed after freezing the cluster.
 inline constexpr const char* frozen_cluster_advice =
-    "the cluster stays frozen, perhaps only in part: repeat the backup, or run `backup --unfreeze`";
+    "the cluster may be frozen, fully or in part: repeat the backup, or run `backup --unfreeze`";
 
 struct backup_options {
   std::uint64_t backup_id = 0;  ///< A random number.

@@ -153,7 +153,7 @@ class founder final : public node_actor {
         node(), [](auto out) { out.setDescribe(); },
         [command, text](const auto& reply) {
           if (reply) return command.on_done(text);
-          command.on_done(failure{errc::unreachable, "the cluster is not complete: " +
+          command.on_done(failure{errc::unreachable, "the cluster may be incomplete: " +
                                                          reply.error().text + "; repeat init"});
         });
   }

@@ -245,7 +245,7 @@ class node_announcer final : public node_actor {
   void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
     settings.is_file_pending = true;
     if (file_refused_in_ == view.version) return;
-    stay_unready(not_added("settings", "the metadata group has not committed them yet",
+    stay_unready(not_added("settings", "the metadata group has not confirmed them yet",
                            "wait, or start a majority of the nodes"));
     if (is_sending_) return;
     versioned_text next{{}, view.settings.version};  // Without a text, only the hash is recorded.

@@ -102,7 +102,7 @@ class recovery_planner {
   result<recovery_plan> run(const std::vector<std::string>& lost) && {
     if (view_.generation() == 0)
       return refused_recovery(
-          "no running node has a cluster view; start the nodes that still have their disks, or "
+          "no cluster view was found; start the nodes that still have their disks, or "
           "restore a backup");
     if (const auto resolved = resolve_names(lost); !resolved) return resolved.error();
     if (const auto present = check_survivors(); !present) return present.error();
@@ -116,7 +116,7 @@ class recovery_planner {
     for (const auto& [name, reported] : statuses_)
       if (plan_.order.includes_metadata_group() && reported.getViewVersion() != view_.version)
         return refused_recovery(
-            name + " has another cluster view than the other nodes; check the network between them",
+            name + " has another cluster view than the plan; check the network between the nodes",
             errc::unreachable);
     return std::move(plan_);
   }

@@ -128,8 +128,9 @@ result<std::string> apply_recovery(cluster_view& view, const recovery_order& ord
   for (const auto& each : order.groups) {
     const auto* current = view.find_assignment(each.name, each.partition);
     if (current == nullptr || current->version != each.assignment_version)
-      return recovery_rejection("the replicas of \"" + each.name +
-                                "\" have changed since the plan; repeat the command");
+      return failure{
+          errc::invalid_config,
+          "the replicas of \"" + each.name + "\" have changed since the plan; repeat the command"};
     auto& group = view.placements.at(each.name);
     const bool is_empty =
         each.starts_empty || survivors_among(view, current->involved_nodes()).empty();

@@ -360,7 +360,7 @@ class view_agent final : public node_actor {
     if (next.generation() == generation && recovered_version_ == order.view_version) return {};
     if (next.version != order.view_version ||
         (received_version_ > next.version && received_version_ != first_view_version(generation)))
-      return "nothing was changed: the cluster view has changed since the plan; repeat the command";
+      return "the cluster view has changed since the plan; repeat the command";
     absences absent;
     for (const auto& each : peers_->snapshot())
       if (each.state != node_state::alive) absent[each.node] = 0;
@@ -424,7 +424,7 @@ class view_agent final : public node_actor {
     for (const auto member : node().view()->replicas_of(metadata_group_name, 0))
       names += (names.empty() ? "" : ", ") + node().name_of(member);
     return "the metadata group (" + names +
-           ") has no leader, so nodes cannot join or leave; `status` names the next step";
+           ") has not replied in time, so the outcome is unknown; see `status`";
   }
 
   // -- The controller

@@ -153,7 +153,7 @@ class join_procedure {
     return {errc::unreachable,
             to_string(seed) +
                 (has_reached_node_
-                     ? " has not completed the join within --join-timeout; start a majority of the "
+                     ? " has not confirmed the join within --join-timeout; start a majority of the "
                        "metadata group if `status` asks for that, and repeat the command"
                      : " has not replied within --join-timeout")};
   }

@@ -186,7 +186,7 @@ TEST(RepeatedInit, SucceedsOnlyOnceTheMetadataGroupHasTheView) {
   start_init(cluster, "a");
   ASSERT_TRUE(cluster.advance_until([&] { return !id_of(cluster, "a").is_none(); }, 1s));
   for (const auto* each : {"b", "c"}) cluster.node(each).crash();
-  EXPECT_THAT(obstacle_of(cluster.init("a")), HasSubstr("not complete"));
+  EXPECT_THAT(obstacle_of(cluster.init("a")), HasSubstr("may be incomplete"));
   for (const auto* each : {"b", "c"}) cluster.node(each).start();
   EXPECT_EQ(obstacle_of(cluster.init("a")), "");
 }

@@ -70,7 +70,7 @@ TEST(MetadataGroup, ACommandWithoutAMajorityFailsWithAdvice) {
   for (const auto* name : {"a", "b"}) cluster.node(name).crash();
   cluster.advance(1s);
   EXPECT_THAT(command_result(cluster, "c", describe),
-              testing::HasSubstr("the metadata group (a, b, c) has no leader"));
+              testing::HasSubstr("the metadata group (a, b, c) has not replied in time"));
 }
 
 TEST(MetadataGroup, ARejectedCommandChangesNothing) {

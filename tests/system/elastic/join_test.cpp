@@ -152,7 +152,7 @@ TEST_F(Join, IsRejectedWithoutAMetadataMajority) {
   found({"a", "b", "c"});
   cluster->kill_hard("b");
   cluster->kill_hard("c");
-  EXPECT_THAT(failed_join("d", "a", {}), HasSubstr("has no leader"));
+  EXPECT_THAT(failed_join("d", "a", {}), HasSubstr("has not replied in time"));
   EXPECT_EQ(view_of("a").nodes.size(), 3u);
 }
 

@@ -356,7 +356,7 @@ TEST_F(Guard, HandsOverOnCommandAndOnShutdown) {
   report("SIGTERM", stopped);
   EXPECT_TRUE(hosts().address_is_only_at("a"));
   EXPECT_EQ(hosts().command("a", {"handover", "--config", hosts().config()}, output), 1);
-  EXPECT_NE(output.find("no node took over from a"), std::string::npos) << output;
+  EXPECT_NE(output.find("no node reports a takeover from a"), std::string::npos) << output;
   EXPECT_EQ(hosts().stop("a"), 0);
   EXPECT_FALSE(hosts().net().has_address("a", guard_hosts::address));
 }

@@ -126,7 +126,7 @@ def release(cluster, variable):
 def test_removed_type(cluster):
     call(cluster, "flows/breeder/b/Item", {"value": 1}, "endless")
     release(cluster, "UNDERSTUDY_TEST_NO_BREEDER")
-    shows(cluster, "status", "no running node has a handler for the pending work breeder @0x")
+    shows(cluster, "status", "no reporting node has a handler for the pending work breeder @0x")
     call(cluster, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut", "value": 2}]}, "behind the unknown message")
     shows(cluster, "pending park breeder", "parked until")
     shows(cluster, "pending", "no work is pending")

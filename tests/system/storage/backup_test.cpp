@@ -114,7 +114,7 @@ TEST(BackupAtTheMemoryLimit, AnUnfinishedRestoreIsVisibleAndCanBeRepeated) {
     return target.http_get("x", "/readyz").find("a restore has not finished") != std::string::npos;
   }));
   EXPECT_THAT(target.command("x", "status").output,
-              HasSubstr("unavailable: kv rejects all requests"));
+              HasSubstr("unavailable: kv rejects requests, because a restore"));
 
   target.kill_hard("x");
   target.configure("x", "");

@@ -125,7 +125,7 @@ class Releases(unittest.TestCase):
         target = self.enterContext(Shop("partitions = 2")).run_release("swapped")
         for wrong in [], ["--accept-schema-change", "00000000"]:
             self.assertRegex(target.command("restore", "--from", backup, *wrong, code=1),
-                             f"credit @1 has changed its number from @2 .stored by version first.*{override}; nothing was changed")
+                             f"credit @1 has changed its number from @2 .stored by version first.*{override}; no record was changed")
         self.assertEqual(target.parcel(), "(status = placed, credit = 0, debt = 0)")
         target.command("restore", "--from", backup, *override.split())
         self.assertEqual(target.run_release("swapped").parcel(), "(status = shipped, credit = 700, debt = 5)")
@@ -145,7 +145,7 @@ class Releases(unittest.TestCase):
         for node, release in ("a", "first"), ("b", "counted"):
             target.start(node, env=os.environ | {"RELEASE": release})
         target.wait_until_ready()
-        self.assertRegex(target.command("restore", "--from", backup, code=1), "node b: .*count @3 has changed its type.*nothing was changed")
+        self.assertRegex(target.command("restore", "--from", backup, code=1), "node b: .*count @3 has changed its type.*no record was changed")
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ result<std::string> request_transfer(const cluster_config& config, const lead_op
   const auto* leader = config.find_node(from);
   if (leader == nullptr)
     return failure{errc::not_found,
-                   from + " is the leader, but has just joined; repeat the command"};
+                   from + " is the leader, but its address is unknown; repeat the command"};
   http_request request{
       "POST", "/api/v1/leaders/" + options.service,
       make_json<message::LeaderTransferRequest>([&](auto out) { out.setNode(options.node); })};

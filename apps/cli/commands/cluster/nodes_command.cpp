@@ -37,8 +37,8 @@ std::vector<const node_config*> contacts_of(const cluster_config& config, const 
   return nodes;
 }
 
-failure no_node_responds(const failure& cause) {
-  return {cause.code, "no node responds: " + cause.text};
+failure no_response_error(const failure& cause) {
+  return {cause.code, "no response: " + cause.text};
 }
 
 /// Fetches the status document from the first of `nodes` that responds, and moves that node to the
@@ -54,7 +54,7 @@ status fetch_document(const cluster_config& config, std::vector<const node_confi
       return from_json(response->body, out, unknown_fields::skip);
     }
     last = response ? failure{errc::unreachable, explanation_in(*response)}
-                    : no_node_responds(response.error());
+                    : no_response_error(response.error());
   }
   return last;
 }
@@ -167,7 +167,7 @@ class departure_watcher {
       std::rotate(nodes_.begin(), nodes_.begin() + 1, nodes_.end());
       if (++failures == failed_polls_max)
         return report_failure("no node reports the progress of " + name_ +
-                              ", but the cluster continues by itself; check it with: nodes list");
+                              "; check it with: nodes list");
     }
   }
 
@@ -178,7 +178,7 @@ class departure_watcher {
       if (each.getName() != name_) continue;
       if (each.getMembership() == "active")
         return report_failure(name_ +
-                              " is active again, because somebody ran nodes undrain; repeat the "
+                              " is active again; repeat the "
                               "command if that was a mistake");
       if (each.getMembership() == "drained" && !is_removal_) {
         print_drained(each.getState() == "up");
@@ -190,7 +190,7 @@ class departure_watcher {
       return std::nullopt;
     }
     print_line(
-        "{0} is removed, and stops by itself; next, delete its data directory, and take {0} out of "
+        "{0} is removed; once it has stopped, delete its data directory, and take {0} out of "
         "the configuration files",
         name_);
     return exit_ok;
@@ -246,7 +246,7 @@ int change_membership(const cluster_config& config, const nodes_options& options
   auto response = call_first_reachable(config, contacts_of(config, options.name), request,
                                        call_timeout(config) + node_list_timeout);
   if (!response && response.error().code == errc::unreachable)
-    return report_failure(no_node_responds(response.error()).text);
+    return report_failure(no_response_error(response.error()).text);
   if (!response)
     return report_failure(response.error().text + "; repeat the command, which is safe");
   if (response->status != 200) {
@@ -262,7 +262,8 @@ int change_membership(const cluster_config& config, const nodes_options& options
   warn_of_nodes_behind(behind);
   if (options.action == "revoke") {
     print_line(
-        "the keys of {0} are revoked; next, stop {0}, which still serves its old users, and remove "
+        "the keys of {0} are revoked; next, stop {0}, which may still serve its old users, and "
+        "remove "
         "it, or replace it with a new certificate",
         options.name);
     return exit_ok;
@@ -284,7 +285,7 @@ int control_moves(const cluster_config& config, const std::string& action) {
   const auto response = call_first_reachable(config, admin_nodes(config),
                                              {"POST", fmt::format("{}/{}", nodes_path, action), ""},
                                              call_timeout(config) + node_list_timeout);
-  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if (!response) return report_failure(no_response_error(response.error()).text);
   if ((*response).status != 200) return report_failure(explanation_in(*response));
   capnp::MallocMessageBuilder arena;
   const auto reply = read_json<message::NodeCommandReply>((*response).body, arena);
@@ -304,7 +305,7 @@ int run_init_command(const cluster_config& config) {
     return report_failure("nothing was changed: " + agreed.error().text);
   const auto response = call_first_reachable(
       config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
-  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if (!response) return report_failure(no_response_error(response.error()).text);
   if ((*response).status != 200) return report_failure(explanation_in(*response));
   // A node may have started since the first check.
   if (const auto agreed = check_listed_nodes(config); !agreed)

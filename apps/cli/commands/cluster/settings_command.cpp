@@ -74,8 +74,8 @@ result<text_store> offline_store(const app& application, const std::string& dire
                    storage.error().text + "; pass the data directory of a stopped node to --data"};
   const auto view = load_view(**storage);
   if (!view)
-    return failure{view.error().code, directory + " has no cluster view (" + view.error().text +
-                                          "); repair another node"};
+    return failure{view.error().code, directory + " has no readable cluster view (" +
+                                          view.error().text + "); repair another node"};
   const auto earlier = load_repair(**storage).pending_in(*view);
   const auto repaired = earlier.applied_to(*view);
   const auto current = options.is_users ? repaired.users : repaired.settings;

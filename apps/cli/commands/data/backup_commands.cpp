@@ -211,7 +211,7 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   progress.clear();
   if (!report) return report_failure("no backup was written: " + report.error().text);
   if (const auto saved = target.commit(); !saved)
-    return report_failure(fmt::format("no backup was written: {}{}{}", saved.error().text,
+    return report_failure(fmt::format("the backup has failed: {}{}{}", saved.error().text,
                                       options.freeze ? "; " : "",
                                       options.freeze ? backup::frozen_cluster_advice : ""));
   print_backup_warnings((*report).content);

@@ -177,7 +177,7 @@ TEST_P(Backup, IsRefusedByAClusterThatIsNotEmptyOrHasOtherPartitions) {
 
   backup_cluster other{options(3)};
   EXPECT_THAT(other.restore(file),
-              HasSubstr("set to one of 2, 4, 6, 8, ... 4096; nothing was changed"));
+              HasSubstr("set to one of 2, 4, 6, 8, ... 4096; no record was changed"));
   backup_cluster fewer{options(1)};
   EXPECT_THAT(fewer.restore(file), HasSubstr("set to one of 2, 4,"));
   backup_cluster incomplete{options()};
@@ -247,7 +247,7 @@ TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
   ASSERT_TRUE(source.arm("x", 2000).done());
   source.advance(1s);
   source.before_call = [](auto&, step action) { return action != step::READ; };
-  EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("the cluster stays frozen"));
+  EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("the cluster may be frozen"));
   source.before_call = [](auto&, step) { return true; };
   const auto file = source.backup({.freezes = true});
   ASSERT_EQ(error_text(file), "");

@@ -163,7 +163,7 @@ TEST(MorePartitions, AnInterruptedRestoreCanBeRepeated) {
   backup_cluster target{two_services(replication_pattern::leader_follower, 4, 2)};
   auto stream = source_of(file);
   stream.size.reset();
-  EXPECT_THAT(target.restore(stream), HasSubstr("pass that file to --from; nothing was changed"));
+  EXPECT_THAT(target.restore(stream), HasSubstr("pass that file to --from; no record was changed"));
   for (const auto& [last, allowed] : {std::pair{step::WRITE, 3}, {step::FINISH, 0}}) {
     target.before_call = [last = last, left = allowed](auto&, step action) mutable {
       return action != last || left-- > 0;

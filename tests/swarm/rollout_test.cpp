@@ -102,6 +102,35 @@ TEST_F(Rollout, LeavesNoNodeBehindInARollback) {
   EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
 }
 
+TEST_F(Rollout, RestartsReadyNodesOneAtATime) {
+  for (const auto* name : {"a", "b", "c"}) {
+    set_retention(name, 7);
+    restart(name);
+  }
+  apply_by_command(9);
+  for (const auto* name : {"a", "b", "c"}) restart(name);
+  const auto starts = [this] {
+    return node("a").start_count() + node("b").start_count() + node("c").start_count();
+  };
+  const auto before = starts();
+  apply_by_command(7);
+  run_for(5s);
+  EXPECT_EQ(starts(), before + 1);
+  run_for(60s);
+  EXPECT_EQ(starts(), before + 3);
+}
+
+TEST_F(Rollout, OnlyRecordsTheFileOfAnEmptyNodeAndReportsAnAbandonedOne) {
+  set_retention("c", 7);
+  restart("c");
+  set_retention("c", 0);
+  ASSERT_TRUE(cluster_->try_lose_disk("c"));
+  node("c").restart_empty();
+  settle();
+  EXPECT_EQ(changes(), "log.retain_seconds=7");
+  EXPECT_TRUE(cluster_->console().finds(finding_code::services_not_added));
+}
+
 TEST_F(Rollout, NeverUndoesALaterCommand) {
   apply_by_command(5);
   file("a").nodes["a"]["weight"] = "2";

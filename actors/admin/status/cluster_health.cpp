@@ -688,12 +688,15 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
                         const std::string& name) {
   const auto& nodes = health.nodes;
   const auto self = position_of(nodes, name);
-  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, "its own report"};
+  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, own_report_obstacle};
   if (view.is_provisional) return {false};
-  if (std::ranges::none_of(nodes, is_staying))
+  if (std::ranges::none_of(nodes, is_staying)) {
+    const auto silent =
+        std::ranges::count(nodes, node_presence::unreachable, &node_health::presence);
     return {.is_worth_waiting = false,
-            .rests_on_silence =
-                std::ranges::count(nodes, node_presence::unreachable, &node_health::presence) > 0};
+            .rests_on_silence = silent > 0,
+            .do_others_stop = silent + 1 < std::ssize(nodes)};
+  }
   bool lacks_quorum = false;
   const auto turns = stop_turns(view, nodes, name);
   const node_links links{nodes};

@@ -230,16 +230,62 @@ class node_announcer final : public node_actor {
   void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
     const auto& file = *settings.file_to_apply;
     if (!file) return refuse_file(file.error().text);
-    file_facts facts{file_hash_, known.file_hash, view.file_hash};
-    facts.needs_restart = !settings.current()->restart_keys.empty();
-    if (const auto& stored = view.settings.text; facts.needs_restart)  // Saves parsing both texts.
-      facts.equals_stored_settings =
-          compare_settings(stored, with_removed_services(*file, stored)).empty();
+    if (is_restarting_) return;
+    const auto facts = facts_about(*file, view, known);
     const auto step = next_file_step(facts);
     if (step == file_step::commit || step == file_step::record)
       return submit_file(settings, view, step);
-    if (step == file_step::restart) start_again(settings);
-    finish_file(settings);
+    const bool was_unready = std::exchange(settings.is_file_pending, false);
+    audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
+    if (step != file_step::restart)
+      restart_wanted_since_.reset();
+    else if (was_unready || has_turn_to_restart(view))
+      return start_again(settings);
+    node().notices->replace("file", find_unwanted_settings(facts, view));
+  }
+
+  file_facts facts_about(const std::string& file, const cluster_view& view,
+                         const peer& known) const {
+    const auto& stored = view.settings.text;
+    const auto current = node().access.settings->current();
+    return {
+        .hash = file_hash_,
+        .last_hash_of_node = known.file_hash,
+        .last_hash_of_cluster = view.file_hash,
+        .equals_stored_settings =
+            compare_settings(stored, with_removed_services(file, stored)).empty(),
+        // A restart would bring neither a view that is not on the disk yet, nor a refused repair.
+        .needs_restart = !current->restart_keys.empty() && current->settings.text == stored,
+        .has_empty_disk = !cluster_->has_stored_settings};
+  }
+
+  /// One `settings apply` can ask all nodes to restart. Each therefore waits for a time of its own,
+  /// which begins anew while another node is away.
+  bool has_turn_to_restart(const cluster_view& view) {
+    const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
+      return each.id != node().id && !node().observed->links.is_running(each.id);
+    });
+    if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
+    const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
+    return !is_any_away &&
+           now() - *restart_wanted_since_ >= position * 2 * node_departure::notice_time;
+  }
+
+  /// Reports stored settings that no restart will replace, although the operator can hardly want
+  /// them.
+  std::vector<finding> find_unwanted_settings(const file_facts& facts,
+                                              const cluster_view& view) const {
+    if (facts.equals_stored_settings) return {};
+    const auto advice = "run `settings apply` with the file of " + node().name;
+    if (const auto& error = cluster_->stored_settings_error; !error.empty() && facts.needs_restart)
+      return {not_added(
+          "settings",
+          "its file has not changed, but it cannot start with the stored settings: " + error,
+          advice)};
+    if (view.file_hash != 0 &&
+        std::ranges::count(view.nodes, view.file_hash, &peer::file_hash) == 0)
+      return {not_added("settings", "no node has the file that was committed last", advice)};
+    return {};
   }
 
   void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
@@ -286,15 +332,8 @@ class node_announcer final : public node_actor {
     audit(std::exchange(file_action_, {}), audit_record::outcome::failed);
   }
 
-  void finish_file(node_settings& settings) {
-    if (!std::exchange(settings.is_file_pending, false)) return;
-    audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
-    // If the node were ready before its restart, a rollout would stop the next node.
-    if (!is_restarting_) node().notices->replace("file", {});
-  }
-
   void start_again(node_settings& settings) {
-    if (std::exchange(is_restarting_, true)) return;
+    is_restarting_ = true;
     const auto keys = join_names(settings.current()->restart_keys);
     stay_unready({finding_code::restart_needed, {node().name}, {keys, ""}});
     report("starts again for the changed setting " + keys);
@@ -411,6 +450,7 @@ class node_announcer final : public node_actor {
   std::string file_action_;            ///< The change that the audit trail still lacks.
   std::string file_refusal_;           ///< The last reason in the log.
   std::uint64_t file_refused_in_ = 0;  ///< The version of the view at that time.
+  std::optional<time_point> restart_wanted_since_;
   bool is_restarting_ = false;
   bool is_sending_ = false;
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.

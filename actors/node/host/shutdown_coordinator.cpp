@@ -88,16 +88,19 @@ void shutdown_coordinator::await_other_nodes(const node_context& node) {
   const auto latest = std::make_shared<kj::MutexGuarded<std::shared_ptr<const cluster_snapshot>>>();
   const auto start = node.ports.clock->now();
   const auto waited = [&] { return node.ports.clock->now() - start; };
-  duration last_informed_at{};  // The wait at the last advice that did not rest on silence.
+  bool is_needed = false;  // True if the others need this node, by the last that they have said.
   for (std::string logged; waited() < owner_.stop_wait() && seen_.exits.empty();) {
     post(node.registry->find(dashboard_key()),
          cluster_query{[latest](const auto& snapshot) { *latest->lockExclusive() = snapshot; }});
     await_news(stop_poll_interval);
     const auto snapshot = std::exchange(*latest->lockExclusive(), nullptr);
     if (!snapshot) continue;
-    const auto [is_worth_waiting, obstacle, rests_on_silence] = advise_stop(*snapshot);
-    if (!rests_on_silence) last_informed_at = waited();
-    if (rests_on_silence && waited() - last_informed_at < node_departure::notice_time) continue;
+    const auto [is_worth_waiting, obstacle, rests_on_silence, do_others_stop] =
+        advise_stop(*snapshot);
+    if (!rests_on_silence || do_others_stop)
+      is_needed = !obstacle.empty() && obstacle != own_report_obstacle;
+    // The notice lets a paused node return, and tells a waiting one that this node stops too.
+    if (rests_on_silence && (is_needed || waited() < node_departure::notice_time)) continue;
     if (!is_worth_waiting || (obstacle.empty() && waited() >= node_departure::notice_time)) return;
     if (std::exchange(logged, obstacle) != obstacle && !obstacle.empty())
       node.ports.log->write(severity::event, node.name + " waits for " + obstacle);

@@ -2,14 +2,26 @@
 
 #include "runtime/config/shared_settings.hpp"
 
+#include <algorithm>
+
 namespace understudy {
 
 namespace {
 
-bool changes_stored_format(const settings_difference& change) {
+bool is_format_key(const settings_difference& change) {
   const auto& key = change.key;
   return key.starts_with("service.") &&
          (key.ends_with(".replication") || key.ends_with(".partitions") || key.ends_with(".state"));
+}
+
+/// Returns false if a service needs other files, or if this program cannot parse both texts.
+bool has_same_format(const std::string& stored, const std::string& file) {
+  auto before = parse_shared_settings(stored);
+  auto after = parse_shared_settings(file);
+  return before && after && std::ranges::all_of(before->services, [&](const service_config& each) {
+           const auto* other = after->find_service(each.name);
+           return other != nullptr && has_same_layout(each, *other) && each.state == other->state;
+         });
 }
 
 bool may_weaken_access(const settings_difference& change) {
@@ -30,8 +42,9 @@ file_step next_file_step(const file_facts& file) {
 // Compares the texts, because this version of the program may be unable to parse `stored`.
 status check_start_with_file(const std::string& stored, const std::string& file,
                              bool has_file_changed) {
+  const bool keeps_format = has_same_format(stored, file);  // A text may spell out a default.
   for (const auto& each : compare_settings(stored, file))
-    if (each.key == "cluster.name" || changes_stored_format(each) ||
+    if (each.key == "cluster.name" || (is_format_key(each) && !keeps_format) ||
         (may_weaken_access(each) && !has_file_changed))
       return failure{errc::invalid_config,
                      "the node cannot use its own file instead, which differs in " + each.key};

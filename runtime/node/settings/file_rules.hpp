@@ -17,8 +17,12 @@ struct file_facts {
   std::uint64_t last_hash_of_cluster = 0;  ///< Of the last file that any node has committed.
   bool equals_stored_settings = false;
   bool needs_restart = false;  ///< True if the node runs with other settings than the stored ones.
+  /// True if the node has started without a stored view. It may be a new machine from an old image.
+  bool has_empty_disk = false;
 
-  bool has_changed() const { return last_hash_of_node != 0 && hash != last_hash_of_node; }
+  bool has_changed() const {
+    return !has_empty_disk && last_hash_of_node != 0 && hash != last_hash_of_node;
+  }
 };
 
 enum class file_step {

@@ -79,11 +79,11 @@ class Scenario:
         wait_until(f"the status has the finding {code}", lambda: f'"code":"{code}"' in self._attempt(self._command("status --json"))[1],
                    interval=2)
 
-    def _replace_pod(self, name, script, finding="ok"):
+    def _replace_pod(self, name, script):
         old, _ = self._pod(name)
         self.shell(script)
         wait_until(f"{name} is replaced", lambda: (pod := self._pod(name))[0] != old and pod[1], interval=2)
-        self._wait_for_finding(finding)
+        self._wait_for_finding("ok")
 
     def _expect_setting(self, text, is_set=True):
         settings = self.shell(self._command("settings show"))
@@ -153,7 +153,10 @@ class Scenario:
         self.shell(f"{UPGRADE} --set cluster.profil=wan")
         self._wait_for_finding("services_not_added")
         for name in ("orders-0", "orders-1"):
-            self._replace_pod(name, f"kubectl -n shop delete pod/{name}", "services_not_added")
+            count = f"kubectl -n shop get pod/{name} -o 'jsonpath={{..restartCount}}'"
+            before = self.shell(count)
+            self.shell(f"kubectl -n shop exec {name} -- sh -c 'kill 1'")
+            wait_until(f"{name} is ready again", lambda: self.shell(count) != before and self._pod(name)[1], interval=2)
         self.shell(guide("backup"))
         self._change("helm rollback orders -n shop")
 

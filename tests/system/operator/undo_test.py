@@ -9,7 +9,6 @@ import pathlib
 import signal
 import subprocess
 import sys
-import time
 import unittest
 
 sys.dont_write_bytecode = True
@@ -18,7 +17,7 @@ from cluster import PATIENCE_S, Cluster
 
 PROGRAM = sys.argv.pop(1)
 SETTINGS = 'profile = "lan"\ninsecure = true\n[service.kv]'
-ADDRESS = '[service.kv]\nfailover = "active-passive"\naddresses = ["10.9.9.9/24"]\ninterface = "missing0"'
+ADDRESS = '[service.kv]\nfailover = "active-passive"\naddresses = ["10.9.9.9/24"]\ninterface = "missing0"\nreplication = "leader-follower"'
 
 
 def restart(cluster, nodes, text):
@@ -89,10 +88,13 @@ class StopWait(unittest.TestCase):
             cluster.kill("a")
             cluster.processes["b"].terminate()
             cluster.wait_until("the wait", lambda: "b waits for a caught-up quorum" in cluster.output("b"))
-            paused_at = time.monotonic()
             cluster.processes["c"].send_signal(signal.SIGSTOP)
-            cluster.processes["b"].wait(PATIENCE_S)
-            self.assertGreater(time.monotonic() - paused_at, 4)
+            self.assertRaises(subprocess.TimeoutExpired, cluster.processes["b"].wait, 8)
+            cluster.processes["c"].send_signal(signal.SIGCONT)
+            cluster.wait_until("the majority", lambda: cluster.get("c", "/readyz"))
+            cluster.processes["c"].terminate()
+            for node in "bc":
+                self.assertEqual(cluster.processes[node].wait(PATIENCE_S), 0)
 
 
 # Some nodes listen on 0.0.0.0, so the test makes a network of its own.

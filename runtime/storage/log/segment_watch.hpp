@@ -3,11 +3,13 @@
 /// file succeeds, so the replica would otherwise run with a broken log until its next start.
 ///
 /// The watch checks each written segment once within a second of the write (check_job, on
-/// lane::bulk), and thus adds no work to a write. An idle log checks nothing. Disk errors are
-/// ignored, because the next write reports them if they last.
+/// lane::bulk), and thus adds no work to a write. An idle log repeats its last check every few
+/// seconds, so that it notices the damage before its next write. Disk errors are ignored, because
+/// the next write reports them if they last.
 
 #include "runtime/storage/log/log_jobs.hpp"
 
+#include <optional>
 #include <utility>
 
 namespace understudy {
@@ -20,14 +22,18 @@ class segment_watch {
   segment_watch(std::shared_ptr<executor> jobs, std::shared_ptr<clock> time)
       : executor_(std::move(jobs)), clock_(std::move(time)) {}
 
-  /// Sets the offset of a record at the end of the log that recovery has found.
-  void start_at(std::uint64_t record_offset) { last_record_offset_ = record_offset; }
+  /// Sets the check of a record at the end of the log that recovery has found.
+  void start_at(check_job newest) {
+    last_record_offset_ = newest.segment.record_offset;
+    newest_ = std::move(newest);
+  }
 
   /// Runs `on_damage` in the context of `owner` from now on, until this object is destroyed.
   void attach(caf::actor owner, damage_handler on_damage) {
     owner_ = std::move(owner);
     on_damage_ = std::make_shared<damage_handler>(std::move(on_damage));
     if (!unchecked_.empty()) schedule_check();
+    schedule_idle_check();
   }
 
   /// Notes a group that has been written.
@@ -53,9 +59,23 @@ class segment_watch {
                   }});
   }
 
+  void schedule_idle_check() {
+    constexpr auto interval = 5 * check_delay;  // A node may have thousands of idle logs.
+    clock_->after(interval, owner_, task{[this, attached = std::weak_ptr{on_damage_}] {
+                    if (attached.expired()) return;
+                    schedule_idle_check();
+                    // While the disk hangs, further checks would only pile up.
+                    if (!newest_ || !unchecked_.empty() || !running_.expired()) return;
+                    unchecked_.push_back(*newest_);
+                    check();
+                  }});
+  }
+
   void check() {
+    if (!unchecked_.empty()) newest_ = unchecked_.back();
     for (auto& each : std::exchange(unchecked_, {})) {
       const auto job = std::make_shared<check_job>(std::move(each));
+      running_ = job;
       executor_->run(
           lane::bulk, [job] { job->run(); }, owner_,
           task{[job, attached = std::weak_ptr{on_damage_}] {
@@ -72,6 +92,8 @@ class segment_watch {
   /// The tasks for an earlier owner, or for a destroyed watch, find this pointer expired.
   std::shared_ptr<damage_handler> on_damage_;
   std::vector<check_job> unchecked_;  ///< One for each segment written since the last check.
+  std::optional<check_job> newest_;   ///< The check that an idle log repeats.
+  std::weak_ptr<check_job> running_;
   std::uint64_t last_record_offset_ = 0;
 };
 

@@ -127,7 +127,8 @@ status segmented_log::start(recovered_log recovered) {
   sealed_bytes_ -= newest.size;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
-  watch_.start_at(newest.content.last_group_offset);
+  watch_.start_at(
+      {files_, write_job_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
   if (is_trusted) write_job_->marks->advance({newest.name, current_end_, newest.size});
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy. A new segment also

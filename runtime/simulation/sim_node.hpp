@@ -9,7 +9,6 @@
 /// Invariant: no actor of a process is alive after the process has ended.
 
 #include "messages/ids.hpp"
-#include "runtime/core/calls/running_work.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/ports/sim_clock.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
@@ -26,8 +25,9 @@
 #include "messages/crash.capnp.h"
 
 namespace understudy {
+struct running_work;
 class inspectable;
-}
+}  // namespace understudy
 
 namespace understudy::sim {
 

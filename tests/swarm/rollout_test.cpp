@@ -186,5 +186,21 @@ TEST_F(Rollout, WaitsForAMajorityAndComesToRestWithDifferentFiles) {
   EXPECT_EQ(cluster_->view()->settings, settled);
 }
 
+using IdleCluster = Rollout;
+
+TEST_F(IdleCluster, ReportsAServiceWhoseTimeIsAheadAfterABootWithFastClocks) {
+  for (const auto* name : {"a", "b", "c"}) {
+    node(name).kill();
+    node(name).clock().jump(7200s);
+  }
+  for (const auto* name : {"a", "b", "c"}) node(name).start();
+  run_for(15s);
+  EXPECT_FALSE(cluster_->console().finds(finding_code::clock_skew));
+  for (const auto* name : {"a", "b", "c"}) node(name).clock().jump(-7200s);
+  run_for(15s);
+  EXPECT_THAT(cluster_->console().status(),
+              testing::ContainsRegex("the time of kv is 7[12].. s ahead"));
+}
+
 }  // namespace
 }  // namespace understudy::swarm

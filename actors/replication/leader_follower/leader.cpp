@@ -10,6 +10,7 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/scheduling/periodic_tasks.hpp"
 #include "runtime/core/ensure.hpp"
+#include "runtime/node/findings/finding_code.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -234,6 +235,24 @@ void schedule_key_expiry(leader_actor* self) {
   });
 }
 
+/// After one start with fast clocks, the group's time stays ahead for days, although the corrected
+/// wall clocks agree with each other.
+void schedule_time_check(leader_actor* self) {
+  static constexpr auto interval = 10s;
+  self->after(interval, [self] {
+    if (self->is_ending()) return;
+    schedule_time_check(self);
+    const auto& node = self->node();
+    const auto ahead = std::chrono::milliseconds{self->group_time_ms() - node.cluster_time_ms()};
+    const auto& service = self->group().service.name();
+    if (ahead < 1min || service == metadata_group_name) return;
+    node.notices->replace(
+        "time of " + service,
+        {{finding_code::clock_skew, {node.name}, {"", service, std::to_string(ahead / 1s)}}},
+        self->now() + 2 * interval);
+  });
+}
+
 void handle_transfer_request(leader_actor* self, message::TransferRequest::Reader request,
                              const sender& from) {
   if (from.node != self->node().id && !self->node().has_node(from.node) &&
@@ -362,6 +381,7 @@ caf::behavior leader(leader_actor* self) {
   start_heartbeats(self);
   s.quiescence.subscribe();
   schedule_key_expiry(self);
+  schedule_time_check(self);
   start_periodic_tasks(
       *self, s.requests, self->group().service, self->group().name,
       [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });

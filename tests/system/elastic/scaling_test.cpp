@@ -243,7 +243,7 @@ TEST(Scaling, RebuildsTheReplicasOfANodeThatStaysAway) {
   EXPECT_TRUE(writer.makes_progress());
   nodes.cluster.kill_hard("d");
   ASSERT_TRUE(nodes.settles("abc", 4));
-  EXPECT_TRUE(nodes.prints("status", "degraded: node d is unreachable\n"));
+  EXPECT_TRUE(nodes.prints("status", "degraded: node d is unreachable; d: "));
   EXPECT_THAT(nodes.cluster.http_get("a", "/metrics"),
               HasSubstr("understudy_replicas{service=\"kv\"} 4"));
   nodes.cluster.kill_hard("c");

@@ -9,6 +9,7 @@ import pathlib
 import signal
 import subprocess
 import sys
+import time
 import unittest
 
 sys.dont_write_bytecode = True
@@ -78,6 +79,17 @@ class Settings(unittest.TestCase):
             restart(cluster, "abc", plain)
             cluster.wait_until_ready()
             self.assertIn("insecure", cluster.get("a", "/api/v1/settings"))
+
+
+class IdleNode(unittest.TestCase):
+    def test_notices_that_its_log_is_gone(self):
+        with Cluster(PROGRAM, SETTINGS) as cluster:
+            cluster.start("abc")
+            cluster.wait_until_healthy("a")
+            time.sleep(3)  # Lets the checks of the last writes pass.
+            for segment in cluster.directory.glob("c/kv/log/*.log"):
+                segment.unlink()
+            cluster.wait_until("the report", lambda: "was deleted while the log was open" in cluster.output("c"))
 
 
 class StopWait(unittest.TestCase):

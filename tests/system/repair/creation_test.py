@@ -64,7 +64,7 @@ class Creation(unittest.TestCase):
             cluster.start("ab")
             cluster.expect_waiting("ab")
             self.assertIn(WAITING, cluster.command("status", code=1))
-            self.assertRegex(cluster.command("init", code=1), "not created: no reply from (b and )?c")
+            self.assertRegex(cluster.command("init", code=1), "unknown whether .*: no reply from (b and )?c")
             cluster.wait_until("the error of the link", lambda: re.search("no reply from c: .*refused", cluster.command("init", code=1)))
             cluster.start("c", f"--join=127.0.0.1:{cluster.link_ports['a']}")
             cluster.wait_until("the advice", lambda: "start this node without --join" in cluster.output("c"))

@@ -688,15 +688,23 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
                         const std::string& name) {
   const auto& nodes = health.nodes;
   const auto self = position_of(nodes, name);
-  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, own_report_obstacle};
-  if (view.is_provisional) return {false};
+  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, "its own report"};
+  if (view.is_provisional || nodes.size() == 1) return {false};
   if (std::ranges::none_of(nodes, is_staying)) {
     const auto silent =
         std::ranges::count(nodes, node_presence::unreachable, &node_health::presence);
-    return {.is_worth_waiting = false,
-            .rests_on_silence = silent > 0,
-            .do_others_stop = silent + 1 < std::ssize(nodes)};
+    stop_advice advice{.rests_on_silence = silent > 0};
+    if (silent + 1 < std::ssize(nodes)) advice.is_needed = false;
+    return advice;
   }
+  const auto wait_for_quorum = [&](const std::string& group) {
+    stop_advice advice{true, "a caught-up quorum of " + group + " on the other nodes"};
+    const auto says_that_it_stays = [](const auto& each) {
+      return each.status && is_staying(each);
+    };
+    if (std::ranges::any_of(nodes, says_that_it_stays)) advice.is_needed = true;
+    return advice;
+  };
   bool lacks_quorum = false;
   const auto turns = stop_turns(view, nodes, name);
   const node_links links{nodes};
@@ -729,9 +737,10 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
   };
   for (const auto& [service, partitions] : health.services)
     if (!view.is_missing_somewhere(service->name) && std::ranges::any_of(partitions, needs_node))
-      return {true, "a caught-up quorum of " + service->name + " on the other nodes"};
-  if (!needs_node(health.metadata.group)) return {.rests_on_silence = lacks_quorum};
-  return {true, "a caught-up quorum of the metadata group on the other nodes"};
+      return wait_for_quorum(service->name);
+  if (needs_node(health.metadata.group)) return wait_for_quorum("the metadata group");
+  if (lacks_quorum) return {.rests_on_silence = true};
+  return {.is_needed = false};
 }
 
 }  // namespace understudy

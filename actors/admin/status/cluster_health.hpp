@@ -192,16 +192,13 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations);
 
-/// The obstacle while the status does not show the stop yet.
-inline constexpr char own_report_obstacle[] = "its own report";
-
 struct stop_advice {
-  bool is_worth_waiting =
-      true;                   ///< False if all running nodes are stopping, or nothing serves yet.
-  std::string obstacle = {};  ///< What the node must wait for, or empty.
+  bool is_worth_waiting = true;  ///< False for the only node, or if nothing serves yet.
+  std::string obstacle = {};     ///< What the node must wait for, or empty.
   /// True if the node may stop only because other nodes are unreachable. They may just be paused.
   bool rests_on_silence = false;
-  bool do_others_stop = false;  ///< True if other nodes are reachable, and all say that they stop.
+  /// Whether the other nodes need this one, by their own reports. Unset if they have not said.
+  std::optional<bool> is_needed = {};
 };
 
 /// Decides whether each group of the stopping node `name` keeps a caught-up quorum without it.

@@ -95,13 +95,13 @@ void shutdown_coordinator::await_other_nodes(const node_context& node) {
     await_news(stop_poll_interval);
     const auto snapshot = std::exchange(*latest->lockExclusive(), nullptr);
     if (!snapshot) continue;
-    const auto [is_worth_waiting, obstacle, rests_on_silence, do_others_stop] =
-        advise_stop(*snapshot);
-    if (!rests_on_silence || do_others_stop)
-      is_needed = !obstacle.empty() && obstacle != own_report_obstacle;
-    // The notice lets a paused node return, and tells a waiting one that this node stops too.
-    if (rests_on_silence && (is_needed || waited() < node_departure::notice_time)) continue;
-    if (!is_worth_waiting || (obstacle.empty() && waited() >= node_departure::notice_time)) return;
+    const auto advice = advise_stop(*snapshot);
+    const auto& obstacle = advice.obstacle;
+    if (!advice.is_worth_waiting) return;
+    is_needed = advice.is_needed.value_or(is_needed);
+    // Even if all nodes stop, the notice is needed: it tells the waiting ones that they may go.
+    const bool may_stop = obstacle.empty() && !(advice.rests_on_silence && is_needed);
+    if (may_stop && waited() >= node_departure::notice_time) return;
     if (std::exchange(logged, obstacle) != obstacle && !obstacle.empty())
       node.ports.log->write(severity::event, node.name + " waits for " + obstacle);
   }

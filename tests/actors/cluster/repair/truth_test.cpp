@@ -120,13 +120,15 @@ TEST_P(StopWait, LetsOneOfTwoNodesGoUntilItHasCaughtUpAgain) {
   EXPECT_EQ(run.console.may_stop(), node_names{"c"});
 }
 
-TEST(StopWaits, EndAtOnceIfNoRunningNodeStays) {
+TEST(StopWaits, EndAfterTheNoticeIfNoRunningNodeStays) {
   operated_cluster run{options_for(raft_pattern, 3, 1)};
   ASSERT_TRUE(run.node("a").stop());
   run.console.signal("b");
   run.world.run_for(node_departure::notice_time);
   EXPECT_EQ(run.console.may_stop(), node_names{});
   run.console.signal("c");
+  EXPECT_EQ(run.console.may_stop(), node_names{"b"});
+  run.world.run_for(node_departure::notice_time);
   EXPECT_EQ(run.console.may_stop(), (node_names{"b", "c"}));
 }
 

@@ -122,7 +122,10 @@ bool request_batcher::add(request_origin origin, connection& source,
   if (!read_only && open_.has_reads && origin.slot > 0)
     open_.read_write_prefix = open_.origins.size();
   open_.has_reads = open_.has_reads || read_only || executed != nullptr;
-  open_.words += 8 + arguments.size();
+  // If the estimate is too low, the batch gets a second segment, where each pointer costs a lookup.
+  constexpr auto fixed_words =
+      capnp::sizeInWords<understudy::message::Request>() + capnp::sizeInWords<Command>();
+  open_.words += fixed_words + arguments.size();
   for (const auto argument : arguments) {
     open_.arguments.push_back(argument);
     open_.words += argument.size() / sizeof(capnp::word) + 1;

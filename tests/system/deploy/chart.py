@@ -239,6 +239,7 @@ def cluster(work, context):
     """Yields the prefix of Scenario. No command can reach another cluster, because KUBECONFIG names only this one."""
     for name in [name for name in os.environ if name.startswith("HELM_")]:
         del os.environ[name]
+    os.environ["HELM_MAX_HISTORY"] = "100"  # The scenario returns to its first revision.
     if context:
         (work / "kubeconfig").touch(0o600)
         (work / "kubeconfig").write_text(run("kubectl", "config", "view", "--minify", "--flatten", "--context", context))

@@ -2,15 +2,9 @@
 
 #include "runtime/storage/state/state.hpp"
 
-#include <xxhash.h>
-
 #include <utility>
 
 namespace understudy {
-
-std::uint64_t key_hash(std::string_view key) {
-  return XXH3_64bits(key.data(), key.size());
-}
 
 slot_table::~slot_table() {
   for (std::uint32_t i = 0; i < capacity_; ++i)

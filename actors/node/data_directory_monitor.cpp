@@ -79,6 +79,21 @@ bool has_replaced_old_directory(const node_snapshot& status) {
   return true;
 }
 
+/// Advances the generation of the directory `id` if the view names it, and returns the new id. The
+/// replicas compact no counter until a view names that id, and so refuses any interim directory.
+std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t id) {
+  const auto view = node.view();
+  const auto* own = view->find(node.id);
+  // A Raft replica on an interim directory only lacks entries, which costs no value.
+  const bool has_several_writers = std::ranges::any_of(view->placements, [](const auto& each) {
+    return each.second.kind == group_kind::multi_writer;
+  });
+  if (!has_several_writers || id == 0 || own == nullptr || own->directory_id != id) return id;
+  // A node with a full disk must still start.
+  const auto advanced = renew_directory_id(*node.ports.disk, id, id);
+  return advanced ? *advanced : id;
+}
+
 class data_directory_monitor final : public node_actor {
  public:
   using node_actor::node_actor;
@@ -128,6 +143,25 @@ class data_directory_monitor final : public node_actor {
         [this, repeat](const result<std::uint64_t>& stored) {
           if (stored) id_ = *stored;
           repeat();
+        });
+  }
+
+  /// Moves the id of an older copy or disk image past the starts that its original has had since.
+  void catch_up_id() {
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    if (own == nullptr || node().identity->directory_id() == 0 || own->directory_id == id_) return;
+    const bool is_ahead = directory_generation(id_) > directory_generation(own->directory_id);
+    if (is_ahead || names_newer_directory(*view, node().id, id_)) return;
+    run_job(
+        lane::bulk,
+        [disk = node().ports.disk, named = own->directory_id, id = id_] {
+          return renew_directory_id(*disk, named, id);
+        },
+        [this](const result<std::uint64_t>& stored) {
+          if (!stored) return;
+          id_ = *stored;
+          node().identity->set_directory_id(id_);
         });
   }
 
@@ -181,8 +215,11 @@ class data_directory_monitor final : public node_actor {
 
   void on_checked(bool in_place) {
     check_last_copies();
-    if (in_place) announce_id();
-    if (in_place) return schedule_check();
+    if (in_place) {
+      catch_up_id();
+      announce_id();
+      return schedule_check();
+    }
     quit(permanent_failure("the data directory of " + node().name +
                            " was deleted or replaced while the node was running; start the node "
                            "again, which then uses the present directory"));
@@ -206,6 +243,7 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
     throw std::runtime_error{text};
   }
   if (auto usable = check_membership(disk); !usable) throw std::runtime_error{usable.error().text};
+  node->identity->set_directory_id(outdate_interim_directory(*node, id));
   return system.spawn<data_directory_monitor>(node);
 }
 

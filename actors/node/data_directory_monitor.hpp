@@ -6,9 +6,9 @@
 /// gracefully, so that leaders transfer leadership, and exits with an error. Its service manager
 /// then starts it in the ordinary way, which also reads the view and the settings of the directory.
 ///
-/// The actor gives a new directory its id, and has the view name that id (former_member_mark.hpp).
-/// It also ends a node whose directory belongs to a former member. The actor cannot start on such a
-/// directory, so the supervisor gives up.
+/// The actor gives a new directory its id, advances the id of an old one, and has the view name
+/// that id (former_member_mark.hpp). It also ends a node whose directory belongs to a former
+/// member. The actor cannot start on such a directory, so the supervisor gives up.
 ///
 /// While a replica's last copy is set aside, the actor reports it in the verdict (last_copy.hpp).
 

@@ -39,7 +39,7 @@ class Directories : public testing::Test {
           return name + " has not settled " + node(name).exit_message();
       return cluster_->describe_pending_moves();
     };
-    ASSERT_EQ(cluster_->await(find_problem, 60s), "");
+    ASSERT_EQ(cluster_->await(find_problem, 60s), "") << cluster_->console().status();
   }
 
   void grow_to(std::size_t count) {
@@ -133,6 +133,22 @@ TEST_F(Directories, ACopyReplacesItsOriginal) {
   settle();
   boot("c", original);
   expect_refusal("c");
+}
+
+TEST_F(Directories, ABackupOutlastsTheStartsOfItsOriginal) {
+  for (const bool is_copy : {false, true}) {
+    create("abc", {{"replication", "'leader-leader'"}});
+    add("a", 7);
+    const auto backup = unmount("b");
+    for (int start = 0; start < 3; ++start) {
+      node("b").restart();
+      settle();
+    }
+    ASSERT_TRUE(cluster_->try_lose_disk("b"));
+    boot("b", backup, is_copy);
+    settle();
+    EXPECT_EQ(add("b", 1), 8);
+  }
 }
 
 TEST_F(Directories, CopiesOfAWholeClusterStartAgainAndAgain) {

@@ -104,7 +104,6 @@ std::string find_dialed_original(deployment& original, deployment& copies,
 
 std::string find_double_count(deployment& cluster, const std::string& service,
                               sim::random_stream random) {
-  constexpr int first_amount = 1000, increments = 4;
   auto& world = cluster.world();
   const auto timeout = cluster.config().timing.election_timeout_min;
   const std::string key = "abandoned";
@@ -112,45 +111,77 @@ std::string find_double_count(deployment& cluster, const std::string& service,
       service, partition_of(key, cluster.config().find_service(service)->partitions));
   const auto writer_id = one_of(random, replicas);
   if (std::erase(replicas, writer_id); replicas.empty()) return {};
-  const auto unmounted = choose_unmounted(cluster, writer_id, one_of(random, replicas));
+  const auto survivor_id = one_of(random, replicas);
+  const auto survivor = cluster.view()->find(survivor_id)->name;
+  const auto unmounted = choose_unmounted(cluster, writer_id, survivor_id);
   if (unmounted.empty()) return {};
   const auto& writer = unmounted.front();
-  const auto add = [&](int amount) { return add_locally(cluster, writer, service, key, amount); };
+  std::int64_t sum = 0;
+  const auto add = [&](int amount) {
+    sum += amount;
+    return add_locally(cluster, writer, service, key, amount);
+  };
+  const auto add_slowly = [&] {
+    for (int i = 0; i < 3; ++i) {
+      world.run_for(1s + 10 * timeout);
+      add(1);
+      fill_logs(cluster);
+    }
+  };
+  const auto unmount = [&] {
+    for (int i = 0; i < 3; ++i) fill_logs(cluster);
+    std::map<std::string, sim::disk_backup> directories;
+    for (const auto& name : unmounted) {
+      world.node(name).kill();
+      directories.emplace(name, world.node(name).disk().back_up());
+    }
+    return directories;
+  };
+  const auto boot = [&](const std::string& name, const sim::disk_backup& directory) {
+    world.node(name).kill();
+    world.node(name).disk().restore(directory, /*copied=*/false);
+    world.node(name).start();
+  };
+  const auto find_excess = [&](const std::string& reader) {
+    const auto value = add_locally(cluster, reader, service, key, 0);
+    return value <= sum ? "" : fmt::format("a counter of {} reads as {}", sum, value);
+  };
 
   cluster.note(fmt::format("{} nodes will boot without their volumes", unmounted.size()));
-  add(first_amount);
+  add(1000);
   world.run_for(10 * timeout);
   for (const auto& name : cluster.members())
     if (std::ranges::count(unmounted, name) == 0) world.node(name).kill();
   add(1);
-  for (int i = 0; i < 3; ++i) fill_logs(cluster);
-  std::map<std::string, sim::disk_backup> volumes;
-  for (const auto& name : unmounted) {
-    world.node(name).kill();
-    volumes.emplace(name, world.node(name).disk().back_up());
-  }
+  const auto volumes = unmount();
   // To the Raft groups that go on meanwhile, a returning volume is an old disk image.
   for (const auto& name : unmounted) cluster.excused().add_hidden_rollback(name, {});
   cluster.damage.has_lost_commits = cluster.damage.has_hidden_rollback = true;
   for (const auto& name : unmounted) world.node(name).restart_empty();
   for (const auto& name : cluster.members()) world.node(name).start();
-  for (int i = 1; i < increments; ++i) {
-    world.run_for(1s + 10 * timeout);
-    add(1);
-    fill_logs(cluster);
-  }
+  add_slowly();
+  world.network().isolate(unmounted);
+  add(1);
+  const auto interim_directories = unmount();
+  world.network().heal();
 
-  for (const auto& name : unmounted) world.node(name).kill();
-  for (const auto& [name, volume] : volumes) {
-    world.node(name).disk().restore(volume, /*copied=*/false);
-    world.node(name).start();
-  }
+  // The volumes return, and further increments compact the counter.
+  for (const auto& [name, volume] : volumes) boot(name, volume);
   world.run_for(10 * timeout);
   cluster.await([&] { return find_broken_replica(cluster); }, 100 * timeout);
-  const auto value = add(0);
-  return value <= first_amount + increments
-             ? ""
-             : fmt::format("a counter of {} reads as {}", first_amount + increments, value);
+  if (auto problem = find_excess(writer); !problem.empty()) return problem;
+  add_slowly();
+
+  // A mount fails again, and uncovers the directory of the first time.
+  const auto unlucky = one_of(random, unmounted);
+  cluster.note(unlucky + " boots on its interim directory");
+  world.node(unlucky).kill();
+  const auto volume = world.node(unlucky).disk().back_up();
+  boot(unlucky, interim_directories.at(unlucky));
+  world.run_for(1s + 10 * timeout);
+  const auto problem = find_excess(survivor);
+  boot(unlucky, volume);
+  return problem;
 }
 
 }  // namespace understudy::swarm

@@ -14,7 +14,8 @@ std::string find_dialed_original(deployment& original, deployment& copies,
                                  sim::random_stream random);
 
 /// Boots a majority of the metadata group without their volumes, increments a counter of `service`
-/// before and meanwhile, and mounts the volumes again. Looks for an increment that counts twice.
+/// before and meanwhile, and mounts the volumes again. One node later boots on its interim
+/// directory once more. Looks for an increment that counts twice.
 std::string find_double_count(deployment& cluster, const std::string& service,
                               sim::random_stream random);
 

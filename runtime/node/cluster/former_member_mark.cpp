@@ -21,6 +21,17 @@ std::string directory_id_file() {
   return std::string{cluster_id_directory} + "/DIRECTORY";
 }
 
+/// The random half of an id has two parts. A copy keeps the lower one of its original as its upper.
+constexpr unsigned id_part_bits = 16;
+constexpr std::uint64_t id_part_mask = (1u << id_part_bits) - 1;
+
+/// Returns true if `id` belongs to the directory `named`, or to a copy of it, in any generation.
+bool descends_from_directory(std::uint64_t id, std::uint64_t named) {
+  const bool is_same = static_cast<std::uint32_t>(id) == static_cast<std::uint32_t>(named);
+  const bool is_copy = ((id >> id_part_bits) & id_part_mask) == (named & id_part_mask);
+  return is_same || is_copy;
+}
+
 }  // namespace
 
 std::uint64_t excluding_version(const cluster_view& view, const std::string& name,
@@ -39,7 +50,7 @@ bool is_replaced_in(const cluster_view& next, const cluster_view& own, node_id n
 
 bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id) {
   const auto* holder = view.find(node);
-  return id != 0 && holder != nullptr && holder->directory_id != id &&
+  return id != 0 && holder != nullptr && !descends_from_directory(id, holder->directory_id) &&
          directory_generation(holder->directory_id) >= directory_generation(id);
 }
 
@@ -55,7 +66,7 @@ bool is_copied_directory(disk& storage) {
 
 result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
                                          std::uint64_t random) {
-  const auto id = ((directory_generation(previous) + 1) << 32) | (random >> 32);
+  const auto id = ((directory_generation(previous) + 1) << 32) | static_cast<std::uint32_t>(random);
   auto stored = make_log_directory(storage, cluster_id_directory);
   if (stored)
     stored = write_manifest(storage, directory_id_file(),
@@ -68,8 +79,11 @@ std::uint64_t open_directory_id(disk& storage, random_source& random) {
   auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
   if (!stored) return 0;
   // A node with a full disk must still start, so a failure only keeps the original's id.
-  if (stored->is_copy)
-    (void)renew_directory_id(storage, stored->content.getDirectoryId(), random.next());
+  if (stored->is_copy) {
+    const auto original = stored->content.getDirectoryId();
+    (void)renew_directory_id(storage, original,
+                             (original << id_part_bits) | (random.next() & id_part_mask));
+  }
   return load_directory_id(storage);
 }
 

@@ -10,6 +10,12 @@
 ///
 /// The upper half of an id is a generation, and the lower half is random, because two directories
 /// may succeed the same one. The first of the two that a view names wins.
+///
+/// The *interim* directory of such a boot is just as dangerous if no view has named it, and the
+/// volume returns. It is one generation ahead of the volume, and would replace it at the next
+/// failed mount. The volume therefore advances its own generation at each start. That must not
+/// outdate its backups, so a view never refuses an id with the random half that it names, nor that
+/// of a copy, which repeats a part of its original's random half.
 
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/ports/disk.hpp"
@@ -33,14 +39,15 @@ bool is_replaced_in(const cluster_view& next, const cluster_view& own, node_id n
 constexpr std::uint64_t directory_generation(std::uint64_t id) {
   return id >> 32;
 }
-/// Returns true if `view` names another directory than `id` for `node`, and not an older one.
-/// Returns false if `id` is 0.
+/// Returns true if `view` names another directory than `id` or its original for `node`, and not an
+/// older one. Returns false if `id` is 0.
 bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id);
 /// Returns the id of the data directory, or 0 if the id is missing or unreadable.
 std::uint64_t load_directory_id(disk& storage);
 /// Returns true if the files are copies, and open_directory_id() has not renewed the id since.
 bool is_copied_directory(disk& storage);
-/// Gives the data directory an id that succeeds `previous`. Returns that id once it is durable.
+/// Gives the data directory an id that succeeds `previous`, and has the lower half of `random`.
+/// Returns that id once it is durable.
 result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
                                          std::uint64_t random);
 /// Like load_directory_id(), but first renews the id of a copy, which thus replaces its original.

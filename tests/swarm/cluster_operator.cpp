@@ -236,9 +236,11 @@ void cluster_operator::join() {
 void cluster_operator::add_node(bool is_random) {
   if (cluster_.machines.size() >= 2 * machines_max) return;
   const auto name = new_name();
-  machine added{.file = cluster_.machines.at(any_member()).file,
+  const auto& model = cluster_.machines.at(any_member());
+  machine added{.file = model.file,
                 .is_witness = is_random && random_.bernoulli(0.15),
-                .is_lost = true};
+                .is_lost = true,
+                .applies_settings = model.applies_settings};
   added.file.add_node(name);
   choices draw{random_.next()};
   if (is_random) draw_node(added.file, draw, name);

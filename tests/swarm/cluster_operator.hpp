@@ -31,6 +31,9 @@ class cluster_operator {
   void run(const planned_command& command);
   /// Runs `init` if the cluster still needs it. Returns an empty string once the cluster exists.
   std::string create_cluster();
+  /// Repeats the joins that have no answer yet. Describes one that fails, or returns an empty
+  /// string.
+  std::string continue_joins();
   /// Repeats the procedures that faults have interrupted, and undoes pauses and drains. Returns
   /// what remains to be done, or an empty string.
   std::string finish();
@@ -73,7 +76,6 @@ class cluster_operator {
   std::string send(const std::string& description, const command_writer& fill);
   void restart(const std::string& name);
   void await_readiness(const std::string& name);
-  std::string continue_joins();
   std::string unfreeze();
   std::string fail_blocked_flows();
   void destroy(const std::string& name);

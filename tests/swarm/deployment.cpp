@@ -40,6 +40,22 @@ own_settings own_settings_of(const std::string& name, const machine& host,
   return own;
 }
 
+status check_machine(const cluster_config& config) {
+  if (config.log.retain_for != unusable_retention) return done{};
+  return failure{errc::invalid_config, "this machine cannot run with these settings"};
+}
+
+/// Like node_language_of(), with the checks of a simulated machine.
+config_schema machine_language_of(const app& application, const run_options& options) {
+  auto language = node_language_of(application, options);
+  if (language.check_start)
+    language.check_start = [check_program = language.check_start](const cluster_config& config) {
+      const auto valid = check_program(config);
+      return valid ? check_machine(config) : valid;
+    };
+  return language;
+}
+
 /// Gives a node that has no actor yet the parts that make_live_node() takes from `config`.
 void apply_config(node_context& node, const cluster_config& config) {
   cluster_view listed;
@@ -194,7 +210,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
   if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings;
   auto started =
-      is_foreign ? listed : configure(*node, listed, node_language_of(application, options));
+      is_foreign ? listed : configure(*node, listed, machine_language_of(application, options));
   const auto valid =
       started ? validate_data_directory(*started, *node->ports.disk) : started.error();
   if (!valid) throw std::runtime_error{valid.error().text};

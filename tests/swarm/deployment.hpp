@@ -21,6 +21,10 @@
 
 namespace understudy::swarm {
 
+/// A `retain_seconds` that the cluster accepts, but with which no machine starts. It stands for a
+/// network interface that the machines lack.
+inline constexpr std::chrono::seconds unusable_retention{13};
+
 struct machine {
   /// The tables of this file also select the version of the program.
   cluster_file file;

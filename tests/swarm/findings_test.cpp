@@ -39,6 +39,13 @@ TEST(Findings, ASlowLeaderGivesWay) {
   }
 }
 
+TEST(Findings, TheGoodFileUndoesABadOne) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.requests = 0;
+  plan.regrets_rollout = true;
+  expect_no_finding(plan, 8);
+}
+
 TEST(Findings, ANewSingletonStartsAfterARestartOfAllNodes) {
   for (const auto* nodes : {"a", "abc"}) {
     auto plan = plan_for(nodes, {{"service.kv", {}}});

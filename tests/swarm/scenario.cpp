@@ -237,6 +237,7 @@ scenario draw_scenario(choices& draw) {
   plan.backups_freeze = draw.on("freeze", 0.6);
   plan.waits_to_stop = draw.on("stop_wait", 0.25);
   plan.poisons_storm = config.find_service("shop") && draw.on("poison_in_storm");
+  plan.regrets_rollout = draw.on("bad_file", 0.3);
   plan.adds_singleton = draw.on("new_singleton", 0.15);
   plan.repeats_poison = draw.on("poison", 0.3);
   plan.shuts_disk_down = draw.on("dead_disk", 0.1);
@@ -291,6 +292,7 @@ std::string to_string(const scenario& plan) {
                         plan.backups_freeze ? "freeze" : "do not freeze", plan.restore_factors);
   if (plan.waits_to_stop) text += "finally, all hosts but one restart with --stop-wait\n";
   if (plan.poisons_storm) text += "each kill comes with a request that crashes its node\n";
+  if (plan.regrets_rollout) text += "finally, a bad file is rolled out and back\n";
   if (plan.adds_singleton) text += "finally, all nodes restart with a further singleton\n";
   if (plan.repeats_poison) text += "finally, a client repeats a poison request\n";
   if (plan.shuts_disk_down) text += "finally, a file system shuts down\n";

@@ -102,6 +102,8 @@ struct scenario {
   bool waits_to_stop = false;
   /// True if each fault `kill` comes with a request that crashes its node.
   bool poisons_storm = false;
+  /// True if the operator finally rolls out a bad file, and takes it back (rollback_drill.hpp).
+  bool regrets_rollout = false;
   // The final drills of crash_drills.hpp.
   bool adds_singleton = false;
   bool repeats_poison = false;

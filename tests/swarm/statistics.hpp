@@ -29,6 +29,7 @@ enum class check {
   memory,
   restore,
   poison,
+  rollback,
   end,  ///< Progress, truth and leftovers, which need only that the run gets that far.
 };
 inline constexpr auto check_names =
@@ -51,6 +52,7 @@ inline constexpr auto check_names =
                                      "memory",
                                      "restore",
                                      "poison requests",
+                                     "rollback of a bad file",
                                      "progress, truth and leftovers"});
 static_assert(check_names.size() == static_cast<std::size_t>(check::end) + 1);
 

@@ -11,6 +11,7 @@
 #include "tests/swarm/effect_turns.hpp"
 #include "tests/swarm/majority.hpp"
 #include "tests/swarm/probes.hpp"
+#include "tests/swarm/rollback_drill.hpp"
 #include "tests/swarm/slow_nodes.hpp"
 #include "tests/swarm/volume_drills.hpp"
 
@@ -122,6 +123,11 @@ class trial {
     if (plan_.waits_to_stop) {
       require("stops", find_outage_by_stops(cluster_, draw.stream("stops"), timeout_of(cluster_)));
       require_progress(cluster_, admin_, "stops");
+    }
+    if (plan_.regrets_rollout) {
+      require("rollback", find_lasting_bad_change(cluster_, admin_, draw.stream("bad_file"),
+                                                  timeout_of(cluster_)));
+      require_progress(cluster_, admin_, "rollback", copy_time());
     }
     run_crash_drills(draw);
     if (plan_.starts_copies)

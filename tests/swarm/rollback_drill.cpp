@@ -1,0 +1,160 @@
+#include "tests/swarm/rollback_drill.hpp"
+
+#include "actors/cluster/metadata/settings_rules.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+class rollback_drill {
+ public:
+  rollback_drill(deployment& cluster, cluster_operator& admin, sim::random_stream& random)
+      : cluster_(cluster), admin_(admin), random_(random) {}
+
+  std::string run(duration limit) {
+    const auto bad = draw_bad_file();
+    if (!suits_all_machines(good_) || !suits_all_machines(bad) || !apply_good_file()) return {};
+    for (const auto& name : shuffled_members()) replace_file(name, good_);
+    if (auto problem = await_good_settings(limit); !problem.empty()) return problem;
+
+    cluster_.note("operator: rolls out a bad file");
+    cluster_.stats.mark(check::rollback);
+    // Kubernetes stops at a node that is not ready, but a script may go on.
+    const bool ignores_readiness = random_.bernoulli(0.5);
+    for (const auto& name : shuffled_members()) {
+      const bool is_ready = replace_file(name, bad);
+      disturb();
+      if ((!is_ready && !ignores_readiness) || random_.bernoulli(0.3)) break;
+    }
+
+    cluster_.note("operator: returns to the good file");
+    for (auto name = find_bad_machine(); !name.empty(); name = find_bad_machine()) {
+      replace_file(name, good_);
+      disturb();
+    }
+    return await_good_settings(limit);
+  }
+
+ private:
+  machine& host(const std::string& name) { return cluster_.machines.at(name); }
+
+  cluster_file draw_bad_file() {
+    auto bad = good_;
+    switch (random_.between(0, 2)) {
+      case 0: {
+        choices draw{random_.next()};
+        draw_settings(bad, draw, 0.3);
+        bad.shared["log"]["retain_seconds"] = "1000";  // Needs a restart.
+        break;
+      }
+      case 1:  // No cluster accepts this change.
+        bad.shared[bad.shared.contains("service.kv") ? "service.kv" : "service.shop"]
+                  ["partitions"] = "7";
+        break;
+      default: bad.shared["log"]["retain_seconds"] = std::to_string(unusable_retention.count());
+    }
+    return bad;
+  }
+
+  /// The files of the machines list different nodes, on which the validity of a key may depend.
+  bool suits_all_machines(const cluster_file& file) {
+    return std::ranges::all_of(cluster_.machines, [&](const auto& each) {
+      return each.second.is_lost || cluster_file{file.shared, each.second.file.nodes}.parse();
+    });
+  }
+
+  /// Undoes the commands of the storm. Returns false if the cluster refuses that.
+  bool apply_good_file() {
+    const versioned_text next{good_.parse()->file_settings, cluster_.view()->settings.version};
+    const auto fill = [&](auto command) {
+      write_text(next, command.initUpdateShared().initSettings());
+    };
+    return cluster_.console().command(fill).empty();
+  }
+
+  names shuffled_members() {
+    auto members = cluster_.members();
+    for (std::size_t i = 1; i < members.size(); ++i)
+      std::swap(members[i], members[random_.next() % (i + 1)]);
+    return members;
+  }
+
+  /// Returns a random machine without the good file, or an empty string.
+  std::string find_bad_machine() {
+    names found;
+    for (const auto& [name, each] : cluster_.machines)
+      if (each.applies_settings && each.file.shared != good_.shared) found.push_back(name);
+    return found.empty() ? "" : one_of(random_, found);
+  }
+
+  /// Restarts `name` with the shared tables of `file`. Returns true if the node is soon ready.
+  bool replace_file(const std::string& name, const cluster_file& file) {
+    cluster_.note("operator: " + name + " gets a file");
+    host(name).file.shared = file.shared;
+    host(name).applies_settings = true;
+    if (host(name).is_lost || !cluster_.view()->find(node_id_of(name))) return false;
+    auto& node = cluster_.world().node(name);
+    if (!node.stop()) node.kill();
+    node.start();
+    const duration patience = 6 * cluster_.config().timing.election_timeout_min;
+    return cluster_
+        .await([&] { return cluster_.console().unready_reason(name); },
+               random_.between(0s, 2 * patience))
+        .empty();
+  }
+
+  /// May end any node, or add one that has the file of any member.
+  void disturb() {
+    if (random_.bernoulli(0.15)) admin_.run({{}, "join", random_.next()});
+    if (random_.bernoulli(0.6)) return;
+    auto& node = cluster_.world().node(one_of(random_, cluster_.members()));
+    if (random_.bernoulli(0.5))
+      node.crash();
+    else
+      node.kill();
+    node.start();
+  }
+
+  std::string await_good_settings(duration limit) {
+    // Nodes that are ready take turns for their restarts, and each waits for all before it.
+    const auto count = std::ssize(cluster_.members());
+    const auto turns = count * count * node_departure::notice_time;
+    const auto find_problem = [this] {
+      const auto join = admin_.continue_joins();
+      return join.empty() ? find_other_settings() : join;
+    };
+    return cluster_.await(find_problem, limit + turns);
+  }
+
+  std::string find_other_settings() {
+    const auto stored = cluster_.view()->settings;
+    const auto wanted = with_removed_services(good_.parse()->file_settings, stored.text);
+    if (const auto changes = compare_settings(stored.text, wanted); !changes.empty())
+      return "the cluster's settings differ from the good file\n  " + changes.front().describe();
+    for (const auto& name : cluster_.members()) {
+      const auto& node = cluster_.world().node(name);
+      if (!node.running() || node.stopping()) return name + " is down\n  " + node.exit_message();
+      const auto& settings = *node.context()->access.settings;
+      if (settings.is_file_pending) return name + " has not applied the good file";
+      if (settings.current()->settings != stored || !settings.current()->restart_keys.empty())
+        return name + " runs with other settings than the good file";
+    }
+    return {};
+  }
+
+  deployment& cluster_;
+  cluster_operator& admin_;
+  sim::random_stream& random_;
+  const cluster_file good_ = host(cluster_.members().front()).file;
+};
+
+}  // namespace
+
+std::string find_lasting_bad_change(deployment& cluster, cluster_operator& admin,
+                                    sim::random_stream random, duration limit) {
+  return rollback_drill{cluster, admin, random}.run(limit);
+}
+
+}  // namespace understudy::swarm

@@ -268,6 +268,24 @@ TEST(Service, ReadsChangeNothing) {
   EXPECT_EQ(server.view.writes, before);
 }
 
+TEST(Service, BlamesACrashOnOneCommandAndItsKey) {
+  const auto service = make_service();
+  const auto classify = [&](const std::vector<std::string>& arguments) {
+    capnp::MallocMessageBuilder request;
+    auto into = request.initRoot<Command>().initArguments(static_cast<unsigned>(arguments.size()));
+    for (unsigned i = 0; i < arguments.size(); ++i)
+      into.set(i, {reinterpret_cast<const capnp::byte*>(arguments[i].data()), arguments[i].size()});
+    const auto [handler, key] = service.find(capnp::typeId<Command>())
+                                    ->class_of(request.getRoot<capnp::AnyPointer>().asReader());
+    return std::string{handler != nullptr ? handler : "none"} + "/" + std::string{key};
+  };
+  EXPECT_EQ(classify({"INCR", "n"}), "incr of kv/n");
+  EXPECT_EQ(classify({"get", "n"}), "get of kv/n");
+  EXPECT_EQ(classify({"DBSIZE"}), "dbsize of kv/");
+  EXPECT_EQ(classify({"GET"}), "get of kv/");
+  EXPECT_EQ(classify({}), "none/");
+}
+
 TEST(Service, RejectsFrontendCommandsAndInvalidCommands) {
   auto service = make_service();
   map_view view;

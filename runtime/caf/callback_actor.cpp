@@ -16,7 +16,7 @@ struct callback_actor final : caf::abstract_actor {
   callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
       : abstract_actor(config), receive(std::move(f)) {}
   bool enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
-    receive({std::move(mail->sender), mail->mid, std::move(mail->payload)});
+    receive({std::move(mail->sender), mail->mid, std::move(mail->payload), ctrl()});
     return true;
   }
   const char* name() const override { return "understudy.handle"; }
@@ -50,7 +50,7 @@ struct callback_actor final : caf::monitorable_actor {
   callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
       : monitorable_actor(config), receive(std::move(f)) {}
   void enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
-    receive({std::move(mail->sender), mail->mid, mail->move_content_to_message()});
+    receive({std::move(mail->sender), mail->mid, mail->move_content_to_message(), ctrl()});
   }
 
   std::function<void(caf_mail)> receive;

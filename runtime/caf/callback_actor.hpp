@@ -15,6 +15,7 @@ struct caf_mail {
   caf::strong_actor_ptr sender;
   caf::message_id id;
   caf::message content;
+  caf::strong_actor_ptr receiver = nullptr;  ///< Set only by make_callback_actor().
 };
 
 /// Returns an actor without a mailbox, which passes each message to `f` on the sender's thread.

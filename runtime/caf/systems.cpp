@@ -9,7 +9,10 @@
 #include <caf/io/network/multiplexer.hpp>
 
 #include <algorithm>
+#include <future>
 #include <latch>
+#include <thread>
+#include <tuple>
 #include <unistd.h>
 #include <utility>
 
@@ -20,7 +23,6 @@
 #include <kj/mutex.h>
 
 #include <map>
-#include <thread>
 #endif
 
 namespace understudy {
@@ -123,8 +125,10 @@ void call_on_loop(actor_loop& loop, std::function<void()> f) {
   static_cast<caf::io::network::multiplexer&>(loop).post(std::move(f));
 }
 
-loop_system::loop_system(unsigned workers)
-    : config_(loop_config(workers)), actors_(make_loop_actors(*config_)) {
+loop_system::loop_system(unsigned workers, std::function<void(std::size_t)> on_abandoned)
+    : config_(loop_config(workers)),
+      actors_(make_loop_actors(*config_)),
+      on_abandoned_(std::move(on_abandoned)) {
   // A thread can change only its own nice value. Each of these actors occupies another worker.
   const auto all_running = std::make_shared<std::latch>(workers);
   const auto lower_priority = [all_running](int increment) {
@@ -135,7 +139,23 @@ loop_system::loop_system(unsigned workers)
   for (unsigned i = 0; i < workers; ++i) actors_->spawn(lower_priority, 10);
 }
 
-loop_system::~loop_system() = default;
+loop_system::~loop_system() {
+  constexpr std::chrono::seconds wait_max{5};  // As for a job that ignores its stop token.
+  // CAF has no wait with a timeout.
+  std::packaged_task<void()> await_actors{
+      [&registry = actors_->registry()] { registry.await_running_count_equal(0); }};
+  const auto all_ended = await_actors.get_future();
+  std::thread waiter{std::move(await_actors)};
+  if (all_ended.wait_for(wait_max) == std::future_status::ready) {
+    waiter.join();
+    return;
+  }
+  // Destroying the system would wait for a handler or a detached actor, perhaps for ever.
+  waiter.detach();
+  if (on_abandoned_) on_abandoned_(actors_->registry().running());
+  std::ignore = actors_.release();
+  std::ignore = config_.release();
+}
 
 actor_loop* loop_system::loop() {
   return &actors_->middleman().backend();

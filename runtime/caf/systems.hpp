@@ -10,6 +10,7 @@
 #include <caf/fwd.hpp>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -26,13 +27,16 @@ void register_caf_types();
 /// a timer, which would wake two threads.
 void post_after_poll(actor_loop& loop, caf::actor to, task msg);
 
-/// An actor system with an I/O event loop. The destructor waits until all actors have terminated.
+/// An actor system with an I/O event loop.
 class loop_system {
  public:
   /// Gives CAF's scheduler `workers` threads for the application's CAF actors. They have the low
   /// CPU priority of jobs, so that they cannot delay the event loop or the storage. With 0, the
-  /// scheduler has one thread, for CAF's internal actors.
-  explicit loop_system(unsigned workers);
+  /// scheduler has one thread, for CAF's internal actors. See the destructor for `on_abandoned`.
+  loop_system(unsigned workers, std::function<void(std::size_t actors)> on_abandoned);
+  /// Waits up to 5 s until all actors have terminated. An application's CAF actor that is linked to
+  /// nothing may never do so. The destructor then passes the number of the remaining actors to
+  /// `on_abandoned`, which may be null, and leaves them running until the process ends.
   ~loop_system();
   loop_system(const loop_system&) = delete;
   loop_system& operator=(const loop_system&) = delete;
@@ -44,6 +48,7 @@ class loop_system {
  private:
   std::unique_ptr<caf::actor_system_config> config_;
   std::unique_ptr<caf::actor_system> actors_;
+  std::function<void(std::size_t)> on_abandoned_;
 };
 
 /// A deterministic actor system that runs actors only when the caller requests a step. CAF's timers

@@ -8,7 +8,9 @@
 
 namespace understudy {
 
-live_system::live_system(bool owns_process, unsigned workers) : loop_system(workers) {
+live_system::live_system(bool owns_process, unsigned workers,
+                         std::function<void(std::size_t)> on_abandoned)
+    : loop_system(workers, std::move(on_abandoned)) {
   if (!owns_process) return;
   retain_freed_memory(true);
   raise_descriptor_limit();

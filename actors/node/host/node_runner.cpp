@@ -252,7 +252,8 @@ class node_runner {
       : config_(config),
         options_(options),
         shutdown_(owner),
-        system_(!options.embedding, threads) {}
+        system_(!options.embedding, threads,
+                [this](std::size_t count) { report_abandoned(count); }) {}
 
   /// Opens the resources of `node`. Returns false if the owner has cancelled the start.
   result<bool> prepare(const node_config& node, std::unique_ptr<node_assembly> assembly);
@@ -262,10 +263,12 @@ class node_runner {
   void start(running_node& n);
   bool all_up();
   bool awaits_auto_init(const node_context& node) const;
+  void report_abandoned(std::size_t actor_count) const;
 
   const cluster_config& config_;
   const run_options& options_;
   shutdown_coordinator shutdown_;
+  std::shared_ptr<log_sink> log_;  ///< Of the last started node. Outlives the system.
   live_system system_;
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
@@ -310,6 +313,7 @@ result<bool> node_runner::prepare(const node_config& node,
 }
 
 void node_runner::start(running_node& n) {
+  log_ = n.node().ports.log;
   shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->starting_node()));
   shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
   if (!n.http) return;
@@ -337,6 +341,14 @@ int node_runner::run() {
     if (n.needs_new_start()) prepare_new_start(n.node(), config_);
   }
   return code;
+}
+
+void node_runner::report_abandoned(std::size_t actor_count) const {
+  if (!log_) return;
+  log_->write(severity::event,
+              fmt::format("the node has stopped, and leaves behind the CAF actors that still run: "
+                          "{}; spawn the children of an actor with caf::linked",
+                          actor_count));
 }
 
 // Returns true once every node is up. A node is up when the admin actor, which starts last, is

@@ -31,8 +31,28 @@ void strike(Bug bug) {
   }
 }
 
+/// Spawns a child that is linked to nothing, and that never ends.
+static caf::behavior spawn_orphans(caf::event_based_actor* parent) {
+  return {[parent](caf_message<Provoke>) {
+    parent->spawn([](caf::event_based_actor* self) -> caf::behavior {
+      self->send(self, true);
+      return {[self](bool) { self->delayed_send(self, std::chrono::milliseconds{100}, true); }};
+    });
+  }};
+}
+
+struct careless_parent : caf_actor<void(Provoke)> {
+  using caf_actor::caf_actor;
+};
+
+static app make_app() {
+  auto program = make_fragile_app();
+  program.actors.push_back(on_each_node<careless_parent>("parent", spawn_orphans));
+  return program;
+}
+
 }  // namespace understudy::fragile
 
 int main(int argc, char** argv) {
-  return understudy::main(argc, argv, understudy::fragile::make_fragile_app());
+  return understudy::main(argc, argv, understudy::fragile::make_app());
 }

@@ -143,6 +143,13 @@ class PoisonRequests(unittest.TestCase):
             cluster.repeat_until_parked(ENTITY, "xxx", bug="loop")
             self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
 
+    def test_an_unlinked_caf_actor_does_not_outlast_sigterm(self):
+        with FragileCluster(nodes="a") as cluster:
+            self.assertTrue(cluster.serves("a", "parent"))
+            cluster.processes["a"].terminate()
+            self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 0)
+            self.assertIn("CAF actors that still run: 1", cluster.output("a"))
+
 
 if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

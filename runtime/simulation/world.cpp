@@ -253,7 +253,7 @@ void world::run_to(duration end) {
 }
 
 bool world::run_until(const std::function<bool()>& done, duration limit) {
-  const auto end = now_ + limit;
+  const auto end = now_ + std::min(limit, duration::max() / 2);  // Prevents an overflow.
   while (!done()) {
     if (step(end)) continue;
     now_ = end;

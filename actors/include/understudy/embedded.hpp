@@ -155,7 +155,7 @@ class embedded_node final : public caller {
   /// Blocks until the node meets the condition of `/readyz`, or for `timeout`. With a timeout of 0,
   /// checks once.
   /// @returns the reason why the node is not ready.
-  status wait_until_ready(std::chrono::milliseconds timeout);
+  status wait_until_ready(any_duration timeout);
   /// Handles an HTTP request of the program's own web server as the node's `admin` address would,
   /// which the node need not have. Does not block. Serves only the public requests, reads and
   /// watches of entities, and /api/v1/openapi.json.

@@ -332,10 +332,10 @@ status embedded_node::init() {
   return runner_->init();
 }
 
-status embedded_node::wait_until_ready(std::chrono::milliseconds timeout) {
+status embedded_node::wait_until_ready(any_duration timeout) {
   if (runner_->calls->is_on_event_loop())
     throw std::logic_error{"a handler cannot wait for its own node"};
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  const auto deadline = std::chrono::steady_clock::now() + clamp_duration(timeout);
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{20})) {
     const auto reason = runner_->calls->find_unready_reason();
     if (reason.empty()) return done{};

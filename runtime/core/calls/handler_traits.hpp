@@ -5,6 +5,7 @@
 #include <understudy/record.hpp>
 
 #include <type_traits>
+#include <utility>
 
 namespace understudy::detail {
 
@@ -14,24 +15,25 @@ template <class F>
 struct signature {
   static constexpr bool is_typed = false;
 };
-template <class First, bool Mutable>
+template <class Result, class First, bool Mutable>
 struct typed_signature {
   static constexpr bool is_typed = true;
   static constexpr bool is_mutable = Mutable;
   using first = std::remove_cvref_t<First>;
+  using result = Result;
 };
 template <class R, class First, class... Rest>
-struct signature<R (*)(First, Rest...)> : typed_signature<First, false> {};
+struct signature<R (*)(First, Rest...)> : typed_signature<R, First, false> {};
 template <class R, class First, class... Rest>
-struct signature<R (*)(First, Rest...) noexcept> : typed_signature<First, false> {};
+struct signature<R (*)(First, Rest...) noexcept> : typed_signature<R, First, false> {};
 template <class C, class R, class First, class... Rest>
-struct signature<R (C::*)(First, Rest...) const> : typed_signature<First, false> {};
+struct signature<R (C::*)(First, Rest...) const> : typed_signature<R, First, false> {};
 template <class C, class R, class First, class... Rest>
-struct signature<R (C::*)(First, Rest...) const noexcept> : typed_signature<First, false> {};
+struct signature<R (C::*)(First, Rest...) const noexcept> : typed_signature<R, First, false> {};
 template <class C, class R, class First, class... Rest>
-struct signature<R (C::*)(First, Rest...)> : typed_signature<First, true> {};
+struct signature<R (C::*)(First, Rest...)> : typed_signature<R, First, true> {};
 template <class C, class R, class First, class... Rest>
-struct signature<R (C::*)(First, Rest...) noexcept> : typed_signature<First, true> {};
+struct signature<R (C::*)(First, Rest...) noexcept> : typed_signature<R, First, true> {};
 
 template <class F>
 struct handler_traits : signature<F> {};
@@ -54,7 +56,8 @@ constexpr bool is_records = false;
 template <class T>
 constexpr bool is_records<records<T>> = true;
 
-template <class Handler>
+/// Checks a handler that may return void or `OtherResult`.
+template <class Handler, class OtherResult = void>
 constexpr bool check_signature() {
   using shape = handler_traits<Handler>;
   static_assert(
@@ -66,9 +69,21 @@ constexpr bool check_signature() {
     static_assert(!shape::is_mutable,
                   "a handler is not 'mutable': captured state is not replicated and is lost on "
                   "failover. Store the state in a record");
+    using result = typename shape::result;
+    static_assert(std::is_void_v<result> || std::is_same_v<result, OtherResult>,
+                  "the result of this handler would be ignored: write into the Builder, or throw "
+                  "understudy::rejected. A periodic task returns void or bool");
     return !shape::is_mutable;
   }
   return false;
+}
+
+/// Calls `merge`, which must write its result into `out`.
+template <class Merge, class Readers, class Builder>
+void run_merge(const Merge& merge, Readers& inputs, Builder out) {
+  static_assert(std::is_void_v<decltype(merge(inputs, std::move(out)))>,
+                "the result of a merge function would be ignored: write into its Builder");
+  merge(inputs, std::move(out));
 }
 
 template <class KeyOf, class Request>

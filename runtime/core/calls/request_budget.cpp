@@ -67,6 +67,11 @@ void request_budget::resize_buffer(std::size_t old_bytes, std::size_t new_bytes)
   buffer_bytes_ = total;
 }
 
+void request_budget::keep(std::shared_ptr<capnp::MessageBuilder> message) {
+  resize_buffer(0, size_in_bytes(*message));
+  kept_.push_front(std::move(message));
+}
+
 void request_budget::check_message(const capnp::MessageBuilder& message, std::size_t bytes) {
   const bool is_reply = &message == reply_;
   check("changes and reply", is_reply ? change_bytes_ + bytes : bytes, limits_.bytes_max);

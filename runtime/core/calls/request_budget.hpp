@@ -18,6 +18,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <forward_list>
+#include <memory>
 #include <string>
 
 #include "messages/request.capnp.h"
@@ -101,6 +103,8 @@ class request_budget {
   void charge_read(std::size_t bytes);
   /// Charges the growth or shrinkage of a buffer that the handler holds.
   void resize_buffer(std::size_t old_bytes, std::size_t new_bytes);
+  /// Charges `message` as a buffer, and keeps it alive for as long as this budget.
+  void keep(std::shared_ptr<capnp::MessageBuilder> message);
   /// Checks that `message` may grow to `bytes`. The reply counts together with the changes.
   void check_message(const capnp::MessageBuilder& message, std::size_t bytes);
   /// Checks that `message`, which has `used_bytes`, may add an object of `added_bytes`. Except in
@@ -126,6 +130,7 @@ class request_budget {
   std::size_t read_bytes_ = 0;
   std::size_t buffer_bytes_ = 0;
   std::exception_ptr stopped_by_;
+  std::forward_list<std::shared_ptr<capnp::MessageBuilder>> kept_;
 };
 
 /// Returns the rejection text for a request whose `subject` takes `bytes`, more than `bytes_max`.

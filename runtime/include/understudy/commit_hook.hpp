@@ -37,8 +37,8 @@ class committed_records {
   virtual record_bytes get(std::string_view key) const = 0;
   /// Calls `visit` for records until `budget` is spent. Pass 0 as the first `cursor`.
   /// @returns the cursor for the next call, or 0 after the last record.
-  virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
-                             const record_callback& visit) const = 0;
+  [[nodiscard]] virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
+                                           const record_callback& visit) const = 0;
 };
 
 /// The new state of one record.

@@ -26,8 +26,9 @@ class http_transport;
 /// Fails the attempt of an effect, and delays the next attempt, also across a failover.
 struct retry_after : std::runtime_error {
   /// Asks for a delay of at least `length`. `text` describes the failure.
-  explicit retry_after(std::chrono::duration<double, std::milli> length,
-                       const std::string& text = "the effect has asked for a delay")
+  [[nodiscard("throw the retry_after")]] explicit retry_after(
+      std::chrono::duration<double, std::milli> length,
+      const std::string& text = "the effect has asked for a delay")
       : std::runtime_error(text), delay(length) {}
 
   /// The shortest time until the next attempt.
@@ -56,7 +57,7 @@ struct request {
 };
 
 /// The response of an outside service.
-struct response {
+struct [[nodiscard("a status such as 404 throws nothing: check ok()")]] response {
   /// The HTTP status code.
   int status = 200;
   /// The complete body.
@@ -65,7 +66,9 @@ struct response {
   std::map<std::string, std::string> headers = {};
 
   /// Returns true if the status is between 200 and 299.
-  bool ok() const { return status >= 200 && status < 300; }
+  bool ok() const {
+    return status >= 200 && status < 300;
+  }
 };
 
 /// Sends blocking HTTP requests for one attempt of an effect. The client verifies TLS certificates

@@ -11,6 +11,8 @@
 /// after an earlier edit() silently shows empty elements. These functions finish their copy before
 /// the field changes. They also keep the fields that a newer schema has added to the elements.
 
+#include "runtime/core/calls/request_budget.hpp"
+
 #include <capnp/any.h>
 #include <capnp/message.h>
 
@@ -24,7 +26,8 @@
 namespace understudy {
 
 /// A list of `T` that owns its elements, and that can be used wherever a Reader of such a list is
-/// expected. Readers that are copied from this object are valid only while the object exists.
+/// expected. In a handler, Readers that are copied from this object are valid until the handler
+/// returns or waits, so `list = append(list, element)` works. Elsewhere, they end with the object.
 template <class T>
 class owned_list : public capnp::List<T>::Reader {
  public:
@@ -38,6 +41,7 @@ class owned_list : public capnp::List<T>::Reader {
         copy.set(i, elements[i]);
     }
     capnp::List<T>::Reader::operator=(copy.asReader());
+    if (auto* budget = request_budget::current()) budget->keep(memory_);
   }
 
  private:
@@ -62,8 +66,8 @@ class owned_list : public capnp::List<T>::Reader {
     }
   }
 
-  std::unique_ptr<capnp::MallocMessageBuilder> memory_ =
-      std::make_unique<capnp::MallocMessageBuilder>(64);
+  std::shared_ptr<capnp::MessageBuilder> memory_ =
+      std::make_shared<capnp::MallocMessageBuilder>(64);
 };
 
 namespace detail {

@@ -391,14 +391,15 @@ class records {
     view_.clear();
   }
   /// Scans the next chunk of records, like Redis's SCAN. Calls `f(std::string_view key, T::Reader)`
-  /// for at most a few thousand records. `f` must not modify records.
+  /// for at most a few thousand records. `f` must not modify records, and its arguments are valid
+  /// only until it returns.
   ///
   /// Start with cursor 0, and continue in a later request or a later run of a periodic task. The
   /// node serves no other request while a handler runs, so scanning all records in one handler
   /// would block the service. A record that exists during the entire scan is visited exactly once.
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
-  std::uint32_t scan(std::uint32_t cursor, F&& f) {
+  [[nodiscard]] std::uint32_t scan(std::uint32_t cursor, F&& f) {
     scan_budget budget;
     return scan(cursor, budget, f);
   }
@@ -406,7 +407,7 @@ class records {
   /// early by calling `budget.exhaust()`.
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
-  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, F&& f) {
+  [[nodiscard]] std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, F&& f) {
     flush();
     return view_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
       capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};

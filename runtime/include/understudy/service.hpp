@@ -39,6 +39,7 @@
 #include "runtime/core/records/key.hpp"      // IWYU pragma: export
 #include "runtime/core/records/key_set.hpp"  // IWYU pragma: export
 #include "runtime/core/records/record_kinds.hpp"
+#include "runtime/core/time.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>
@@ -63,11 +64,16 @@ std::string checked_error_code(std::string code);
 /// The exception that a handler throws to reject its request. The client receives the exception's
 /// message, and the handler's changes are discarded.
 struct rejected : std::runtime_error {
-  using std::runtime_error::runtime_error;
+  /// Creates a rejection with a `text` for people.
+  [[nodiscard("throw the rejection")]] explicit rejected(const std::string& text)
+      : std::runtime_error(text) {}
+  /// Like the previous constructor, for a null-terminated text.
+  [[nodiscard("throw the rejection")]] explicit rejected(const char* text)
+      : std::runtime_error(text) {}
   /// Creates a rejection with a `text` for people, and a `code` that programs can test, as in
   /// `rejected{"only 3 are left", "out_of_stock"}`.
   /// @throws std::invalid_argument unless `code` has at most 64 letters, digits, '_', '-' and '.'.
-  rejected(const std::string& text, std::string code)
+  [[nodiscard("throw the rejection")]] rejected(const std::string& text, std::string code)
       : std::runtime_error(text), code_(detail::checked_error_code(std::move(code))) {}
 
   /// Returns the code, or an empty string if the rejection has none.
@@ -81,8 +87,12 @@ struct rejected : std::runtime_error {
 /// the reason `forbidden`, which is status 403 over HTTP.
 struct forbidden : rejected {
   /// Creates a rejection with a general message.
-  forbidden() : rejected{"the caller may not make this request"} {}
-  using rejected::rejected;
+  [[nodiscard("throw the rejection")]] forbidden()
+      : rejected{"the caller may not make this request"} {}
+  /// Creates a rejection with the `text` and the `code` of a `rejected`.
+  [[nodiscard("throw the rejection")]] explicit forbidden(const std::string& text,
+                                                          std::string code = {})
+      : rejected{text, std::move(code)} {}
 };
 
 /// Returns `value + amount`. Use it for amounts that a client chooses, because a plain sum that
@@ -154,8 +164,8 @@ class service {
 
   /// Sets for how long a client can fetch the reply to an open request after the entity has
   /// replied. The default is one day. The time also applies to the replies that are already kept.
-  service& keep_replies(std::chrono::milliseconds length) {
-    reply_retention_ = length;
+  service& keep_replies(any_duration length) {
+    reply_retention_ = clamp_to_ms(length);
     return *this;
   }
 
@@ -241,7 +251,7 @@ class service {
                           readers.push_back(messages.back()->template getRoot<T>());
                         }
                         capnp::MallocMessageBuilder merged;
-                        merge(readers, merged.initRoot<T>());
+                        detail::run_merge(merge, readers, merged.initRoot<T>());
                         return to_bytes(merged);
                       });
     return *this;
@@ -337,19 +347,19 @@ class service {
   /// If the task throws, writes a record of another partition, or changes more data than one
   /// request may change, all changes of that run are discarded. Requests wait while the task runs,
   /// so a task should process one chunk at a time (see records::scan()).
-  /// @param interval the time between two runs.
+  /// @param interval the time between two runs, at least 1 ms.
   /// @param handler a function `handler(records<T>&)` that returns void or bool. The result true
   ///   means that more work is pending. The task then runs again within 2 ms, after the requests
   ///   that arrived in the meantime.
   template <class Handler>
-  service& every(std::chrono::milliseconds interval, Handler handler) {
-    if constexpr (detail::check_signature<Handler>()) {
+  service& every(any_duration interval, Handler handler) {
+    if constexpr (detail::check_signature<Handler, bool>()) {
       has_captures_ |= detail::has_captures<Handler>;
       using records_type = typename detail::handler_traits<Handler>::first;
       using type = typename records_type::type;
       kinds_->mark_used(capnp::Schema::from<type>());
       periodic_tasks_.push_back(
-          {interval,
+          {std::max(clamp_to_ms(interval), std::chrono::milliseconds{1}),
            [handler, kinds = kinds_](record_view& view) {
              bool has_more = false;
              kinds->with_view(view, capnp::typeId<type>(), [&](record_view& kind_records) {
@@ -544,7 +554,7 @@ key_set all_partitions(Merge merge) {
       readers.push_back(messages.back()->template getRoot<Reply>());
     }
     capnp::MallocMessageBuilder merged;
-    merge(readers, merged.initRoot<Reply>());
+    detail::run_merge(merge, readers, merged.initRoot<Reply>());
     return to_bytes(merged);
   }};
 }

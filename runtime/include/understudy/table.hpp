@@ -26,6 +26,7 @@
 #include <algorithm>
 #include <concepts>
 #include <cstdint>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -96,17 +97,20 @@ class row_page {
   /// Returns true if the page has no row.
   bool empty() const { return rows_.empty(); }
   /// Returns the row at `index`. Throws std::out_of_range if there is none.
-  const row<Row>& operator[](unsigned index) const { return rows_.at(index); }
+  row<Row> operator[](unsigned index) const { return rows_.at(index); }
   /// Returns the position of the last row, or the position at which an empty page has started.
-  const std::string& cursor() const { return cursor_; }
+  std::string cursor() const { return cursor_; }
   /// Returns true if the range has further rows.
   bool has_more() const { return has_more_; }
   /// For table_reader::after(): returns true if the given cursor lies before the start of the
   /// table, so that the reader may have missed deleted rows. A table that has been empty keeps no
   /// record of its former rows, so all their cursors have a gap. An empty cursor never has a gap.
   bool has_gap() const { return has_gap_; }
-  /// Copies the rows into `list`, which must have size() elements.
+  /// Copies the rows into `list`.
+  /// @throws std::invalid_argument unless `list` has size() elements.
   void copy_to(typename capnp::List<Row>::Builder list) const {
+    if (list.size() != size())
+      throw std::invalid_argument{"copy_to() needs a list that was initialized with page.size()"};
     for (unsigned i = 0; i < size(); ++i) list.setWithCaveats(i, rows_[i].value);
   }
 

@@ -176,7 +176,7 @@ TEST_F(TypedRecords, ScanIncludesUnflushedChanges) {
   all["a"].edit().setBalance(10);
   all["b"].edit().setBalance(20);
   std::string scanned;
-  all.scan(0, [&](std::string_view key, Account::Reader account) {
+  (void)all.scan(0, [&](std::string_view key, Account::Reader account) {
     scanned += std::string{key} + std::to_string(account.getBalance());
   });
   EXPECT_EQ(scanned, "a10b20");
@@ -197,7 +197,7 @@ TEST_F(TypedRecords, BuilderStaysValidAcrossSizeAndScan) {
   auto a = all["a"].edit();
   a.setBalance(1);
   a.setBalance(static_cast<std::int64_t>(all.size()) + 5);
-  all.scan(0, [](auto, auto) {});
+  (void)all.scan(0, [](auto, auto) {});
   a.setOwner("ada");
   all.flush();
   EXPECT_EQ(stored("a"), 6);

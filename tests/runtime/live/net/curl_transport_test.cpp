@@ -171,9 +171,9 @@ TEST_F(EffectHttp, RequestsShareAConnectionAndNothingElse) {
     }};
     const auto url = "http://" + recording.address + "/";
     const auto transport = std::make_shared<curl_transport>();
-    http::client{transport, "secret", {}}.send(
+    (void)http::client{transport, "secret", {}}.send(
         {.method = "HEAD", .url = url, .headers = {{"Authorization", "Bearer secret"}}});
-    http::client{transport, "id-2", {}}.get(url + "second");
+    (void)http::client{transport, "id-2", {}}.get(url + "second");
   }
   ASSERT_EQ(connections.size(), 1u);
   EXPECT_THAT(

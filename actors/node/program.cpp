@@ -7,6 +7,7 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/entity/relay.hpp"
 #include "actors/application/entity/watch_hub.hpp"
+#include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/application/plain/port_calls.hpp"
@@ -172,6 +173,15 @@ child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
 }
 
+/// Returns the time for the stop() of an actor on each node. These actors stop one after another,
+/// so those that can wait share the time.
+duration stop_timeout_of_each_actor(const app& application) {
+  const auto waiting = std::ranges::count_if(application.actors, [](const app_actor& each) {
+    return each.start && each.receiver && each.receiver->stop.make_coroutine != nullptr;
+  });
+  return duration{detail::actor_stop_timeout} / std::max<std::ptrdiff_t>(waiting, 1);
+}
+
 /// Returns the supervisor of the actors that use the node's replicas.
 supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
@@ -204,7 +214,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (actor.start)
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
-                               .restart = restart::isolated});
+                               .restart = restart::isolated,
+                               .drain_timeout = stop_timeout_of_each_actor(application)});
   // The connections stop before the actors that they call.
   for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
   spec.children.push_back(

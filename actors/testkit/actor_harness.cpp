@@ -57,6 +57,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
                              const alone_options& options)
     : receiver_(std::move(receiver)),
       node_(options.node),
+      stop_timeout_(options.is_singleton ? duration{singleton_config{}.drain_timeout}
+                                         : actor_stop_timeout),
       simulation_(std::make_unique<simulation>(simulation_options{.nodes = {node_}},
                                                spawn_scripted_nodes)) {
   set_job_duration(options.job_duration);
@@ -154,7 +156,7 @@ void actor_harness::set_reachable(const std::string& name, bool is_reachable) {
 }
 
 void actor_harness::stop() {
-  simulation_->after(singleton_config{}.drain_timeout, [this] {
+  simulation_->after(stop_timeout_, [this] {
     if (auto& host = simulation_->node(node_); host.running())
       host.call([&] { kill_now(tested_); });
   });

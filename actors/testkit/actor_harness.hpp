@@ -60,6 +60,7 @@ class actor_harness final : private call_transport {
 
   receiver_info receiver_;
   std::string node_;
+  duration stop_timeout_;
   probe_table probes_;
   std::shared_ptr<std::vector<std::string>> log_lines_ =
       std::make_shared<std::vector<std::string>>();

@@ -8,6 +8,23 @@
 
 namespace understudy {
 
+namespace detail {
+
+/// Fails to compile if `f(args...)` is a coroutine. Nobody would await the result of a callback,
+/// and the coroutine would outlive the closure and the arguments.
+template <class F, class... Args>
+constexpr void refuse_coroutine() {
+  constexpr bool returns_coroutine = requires {
+    typename std::invoke_result_t<F&, Args...>::promise_type;
+  };
+  static_assert(
+      !returns_coroutine,
+      "a callback cannot be a coroutine: co_await the call or after(delay) in a coroutine, "
+      "or let the callback start one with spawn(function, arguments...)");
+}
+
+}  // namespace detail
+
 template <class Signature>
 class shared_function;
 
@@ -20,6 +37,7 @@ class shared_function<Result(Args...)> {
   template <class F, class = std::enable_if_t<!std::is_same_v<F, shared_function> &&
                                               std::is_invocable_r_v<Result, F&, Args...>>>
   shared_function(F f) {  // NOLINT(google-explicit-constructor)
+    detail::refuse_coroutine<F, Args...>();
     if constexpr (std::is_pointer_v<F> || requires { f.target_type(); })
       if (!f) return;
     closure_ = std::make_shared<F>(std::move(f));

@@ -41,10 +41,12 @@ class responder {
     capnp::MallocMessageBuilder message{64};
     auto root = entity_ != nullptr ? entity_->add_reply(id_, capnp::Schema::from<Reply>())
                                    : message.getRoot<capnp::AnyPointer>();
-    if constexpr (std::is_same_v<Fill, typename Reply::Reader>)
+    if constexpr (std::is_convertible_v<Fill, typename Reply::Reader>) {
       root.template setAs<Reply>(fill);
-    else
+    } else {
+      detail::refuse_coroutine<Fill, typename Reply::Builder>();
       fill(root.template initAs<Reply>());
+    }
     if (entity_ == nullptr) complete_(true, to_bytes(message), {});
   }
   /// Rejects the request with the explanation `text`, and with `code` as rejected::code(). In an

@@ -23,7 +23,7 @@ struct command_counter : actor {
 struct line_echo : connection {
   explicit line_echo(actor_ledger* shared) : ledger(*shared) {}
 
-  void stop() override {
+  void stop() {
     has_stopped = true;
     for (const auto& text : last_wills) run(text);
   }
@@ -62,11 +62,31 @@ struct line_echo : connection {
   bool has_stopped = false;
 };
 
+/// Starts and stops in several steps.
+struct patient_line_echo : line_echo {
+  using line_echo::line_echo;
+
+  coroutine<> start() {
+    co_await after(2ms);
+    if (!line.empty()) ledger.violation = "input arrives before start() has ended";
+  }
+  coroutine<> stop() {
+    has_stopped = true;
+    co_await after(2ms);
+    for (const auto& text : last_wills) {
+      const auto fill = [&](auto command) { command.setKey(text); };
+      co_await call<fragile::Provoke>(ref<command_counter>{node().name}, fill);
+    }
+  }
+};
+
 }  // namespace
 
 void add_line_actors(app& application, actor_ledger& ledger) {
   application.actors.push_back(on_each_node<command_counter>("commands", &ledger));
-  application.actors.push_back(on_each_connection<line_echo>("lines", &ledger));
+  application.actors.push_back(ledger.has_coroutine_steps
+                                   ? on_each_connection<patient_line_echo>("lines", &ledger)
+                                   : on_each_connection<line_echo>("lines", &ledger));
 }
 
 void connection_trial::start_client() {

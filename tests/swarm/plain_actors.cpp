@@ -12,6 +12,8 @@
 namespace understudy::swarm {
 namespace {
 
+using namespace std::chrono_literals;
+
 [[noreturn]] void throw_as_planned() {
   throw std::runtime_error{planned_exception};
 }
@@ -25,13 +27,18 @@ unsigned own_priority(const node_context& node) {
 recorded_actor::recorded_actor(std::string name, actor_ledger* ledger)
     : name_(std::move(name)), ledger_(ledger) {}
 
-recorded_actor::~recorded_actor() {
-  auto* own = life();
-  if (own == nullptr) return;
-  const auto& host = ledger_->world->node(own->node);
-  own->ended_at = ledger_->world->now();
-  own->has_outside_cause |=
-      !host.running() || !host.current_incarnation()->alive || host.stopping();
+/// Records the end of the actor. The destructor would come too late, because it waits for the jobs.
+/// This is the first coroutine of the actor, and so the last to be destroyed.
+coroutine<> recorded_actor::await_end() {
+  const auto at_end = kj::defer([this] {
+    auto* own = life();
+    if (own == nullptr) return;
+    const auto& host = ledger_->world->node(own->node);
+    own->ended_at = ledger_->world->now();
+    own->has_outside_cause |=
+        !host.running() || !host.current_incarnation()->alive || host.stopping();
+  });
+  co_await std::suspend_always{};
 }
 
 void recorded_actor::start() {
@@ -41,6 +48,7 @@ void recorded_actor::start() {
   ledger_->lives.push_back({name_, node().name, world->node(node().name).start_count(),
                             world->now(), own_priority(context_of(node())),
                             start_context().reason});
+  spawn(&recorded_actor::await_end);
   if (ledger_->on_start) ledger_->on_start(*index_);
   if (world->now() < ledger_->broken_until[{name_, node().name}]) throw_as_planned();
 }
@@ -58,12 +66,44 @@ void recorded_actor::stop() {
                            granters == nullptr || !granters->has_replica(node().id);
 }
 
-void chore_actor::start() {
+coroutine<> chore_actor::start() {
   recorded_actor::start();
+  if (ledger_->has_coroutine_steps) co_await after(0s);
   watch_nodes(while_alive("a watch of the nodes", [](const auto&) {}));
+  has_started_ = true;
 }
 
-coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
+coroutine<> chore_actor::stop() {
+  if (!has_started_) ledger_->violation = "stop() runs before start() has ended";
+  recorded_actor::stop();
+  if (!ledger_->has_coroutine_steps) co_return;
+  const auto check_alive = while_alive("stop()", [] {});
+  co_await after(1ms);
+  check_alive();
+}
+
+call_result<Total> chore_actor::idle(Chore::Reader chore) {
+  return call<Idle>(ref<clerk>{node().name}, [&](auto out) { out.setMillis(chore.getMillis()); });
+}
+
+coroutine<std::uint64_t> chore_actor::take_steps(Chore::Reader chore) {
+  const auto check_alive = while_alive("a coroutine", [] {});
+  const auto at_end = kj::defer(while_alive("a coroutine's destructor", [] {}));
+  co_await idle(chore);
+  check_alive();
+  co_await after(0s);
+  check_alive();
+  co_await start_job(chore.getId(), {}, false);
+  check_alive();
+  if (chore.getAct() == Chore::Act::THROW_IN_COROUTINE) throw_as_planned();
+  if (chore.getAct() == Chore::Act::REJECT_IN_COROUTINE) {
+    record_answer(chore.getId());
+    throw rejected{"the chore asks for a rejection", "asked_for"};
+  }
+  co_return chore.getId();
+}
+
+coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   const auto id = chore.getId();
   const auto act = chore.getAct();
   const std::chrono::milliseconds length{chore.getMillis()};
@@ -71,6 +111,7 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
     ledger_->chores[id].executors.push_back(*index_);
     ledger_->chores[id].started_at = ledger_->world->now();
   }
+  if (!has_started_) ledger_->violation = "a request runs before start() has ended";
   if (chore.getIsSlow()) simulate_work(slow_chore_time);
   idle_timeout_.cancel();
   idle_timeout_ = after(length, [this, number = ++chore_count_] {
@@ -78,30 +119,24 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   });
   const auto finish = [this, id, act, caller] {
     if (act == Chore::Act::THROW_IN_HANDLER || act == Chore::Act::THROW_IN_TIMER ||
-        act == Chore::Act::THROW_IN_CALL || act == Chore::Act::THROW_IN_COROUTINE)
+        act == Chore::Act::THROW_IN_CALL)
       throw_as_planned();
     record_answer(id);
     caller.reply([&](auto out) { out.setValue(static_cast<std::int64_t>(index_.value_or(0))); });
   };
-  const auto idle = [&] {
-    return call<Idle>(ref<clerk>{node().name}, [&](auto out) { out.setMillis(chore.getMillis()); });
-  };
   if (act >= Chore::Act::REPLY_FROM_COROUTINE && act <= Chore::Act::THROW_IN_COROUTINE) {
-    const auto check_alive = while_alive("a coroutine", [] {});
-    const auto at_end = kj::defer(while_alive("a coroutine's destructor", [] {}));
-    co_await idle();
-    check_alive();
-    co_await start_job(id, {}, false);
-    check_alive();
-    if (chore.getId() != id) ledger_->violation = "the request of a coroutine has changed";
+    const auto awaited_id = co_await take_steps(chore);
+    if (awaited_id != id) ledger_->violation = "the request of a coroutine has changed";
   }
   switch (act) {
     case Chore::Act::REPLY:
     case Chore::Act::REPLY_FROM_COROUTINE:
-    case Chore::Act::THROW_IN_COROUTINE:
     case Chore::Act::THROW_IN_HANDLER: finish(); break;
-    case Chore::Act::REJECT:
+    case Chore::Act::THROW_IN_COROUTINE:
     case Chore::Act::REJECT_IN_COROUTINE:
+      ledger_->violation = "the exception of an awaited coroutine is lost";
+      break;
+    case Chore::Act::REJECT:
       record_answer(id);
       throw rejected{"the chore asks for a rejection", "asked_for"};
     case Chore::Act::DROP_RESPONDER: record_answer(id); break;
@@ -124,7 +159,7 @@ coroutine chore_actor::on(Chore::Reader chore, responder<Total> caller) {
       break;
     case Chore::Act::REPLY_FROM_CALL:
     case Chore::Act::THROW_IN_CALL:
-      idle().then(while_alive("a call's callback", [finish](const auto&) { finish(); }));
+      idle(chore).then(while_alive("a call's callback", [finish](const auto&) { finish(); }));
   }
 }
 

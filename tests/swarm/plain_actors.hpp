@@ -86,6 +86,7 @@ struct actor_ledger {
   std::map<std::uint64_t, chore_trace> chores;
   bool has_porters = false;
   bool has_connections = false;
+  bool has_coroutine_steps = false;
   struct command_counts {
     int deliveries = 0;
     int runs = 0;
@@ -107,12 +108,11 @@ struct actor_ledger {
 class recorded_actor : public actor {
  public:
   recorded_actor(std::string name, actor_ledger* ledger);
-  ~recorded_actor() override;
-  void start() override;
-  void stop() override;
+  void start();
+  void stop();
 
  protected:
-  /// Wraps a callback, so that it reports a violation if it runs after this object has ended.
+  /// Wraps a callback, so that it reports a violation if it runs after this actor has ended.
   template <class F>
   auto while_alive(const char* what, F f) {
     return [ledger = ledger_, index = index_, what, f = std::move(f)](auto&&... args) {
@@ -127,6 +127,9 @@ class recorded_actor : public actor {
   std::string name_;
   actor_ledger* ledger_;
   std::optional<std::size_t> index_;
+
+ private:
+  coroutine<> await_end();
 };
 
 class chore_actor : public recorded_actor {
@@ -134,13 +137,18 @@ class chore_actor : public recorded_actor {
   using requests = list<Chore>;
   using messages = list<Job>;
   using recorded_actor::recorded_actor;
-  void start() override;
+  /// Takes several steps if the ledger has `has_coroutine_steps`, and so does stop().
+  coroutine<> start();
+  coroutine<> stop();
   /// Replies with the index of this object's life.
-  coroutine on(Chore::Reader chore, responder<Total> caller);
+  coroutine<> on(Chore::Reader chore, responder<Total> caller);
   /// Handles a burst_call.
   void on(Job::Reader job, responder<Total> caller);
 
  private:
+  /// Waits for a call, a pause and a job. Returns the id of `chore`, or ends as the chore asks.
+  coroutine<std::uint64_t> take_steps(Chore::Reader chore);
+  call_result<Total> idle(Chore::Reader chore);
   void record_answer(std::uint64_t id);
   /// Starts a job on behalf of the open request `chore`, or one that must run in any case.
   job_result<std::monostate> start_job(std::optional<std::uint64_t> chore, duration length,
@@ -148,6 +156,7 @@ class chore_actor : public recorded_actor {
 
   timer_handle idle_timeout_;  ///< Each chore replaces it.
   std::uint64_t chore_count_ = 0;
+  bool has_started_ = false;
 };
 
 struct worker : chore_actor {
@@ -161,7 +170,7 @@ class clerk : public recorded_actor {
  public:
   using messages = list<Idle, Haul>;
   using recorded_actor::recorded_actor;
-  void start() override;
+  void start();
   void on(Idle::Reader idle, responder<Total> caller);
   /// Sends the burst_calls with these ids.
   void on(Haul::Reader burst);

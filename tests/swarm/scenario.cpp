@@ -157,6 +157,7 @@ actor_plan draw_actor_plan(choices& draw) {
                   .has_long_timeouts = draw.on("long_timeouts"),
                   .has_outside_calls = draw.on("outside_calls"),
                   .has_porters = draw.on("caf_actors"),
+                  .has_coroutine_steps = draw.on("coroutine_steps"),
                   .bursts = draw.pick("call_bursts", 0, {10, 40}, 0.7),
                   .connections = draw.pick("connections", 0, {5, 30}, 0.7),
                   .crashes = draw.pick("actor_crashes", 0, {1, 3, 12}),
@@ -176,12 +177,14 @@ std::string describe_actors(const actor_plan& plan) {
   names acts;
   for (const auto each : plan.acts) acts.emplace_back(kj::str(each).cStr());
   return fmt::format(
-      "{} chores{}{}{}: {}; {} bursts, {} connections, {} crashes of actors, {} broken starts; "
+      "{} chores{}{}{}: {}; {} bursts, {} connections, {} crashes of actors, {} broken starts{}; "
       "drills: {}\n",
       plan.calls, plan.has_long_timeouts ? " with long timeouts" : "",
       plan.has_outside_calls ? ", also from outside" : "",
       plan.has_porters ? ", also through CAF actors" : "", fmt::join(acts, ", "), plan.bursts,
-      plan.connections, plan.crashes, plan.broken_starts, fmt::join(plan.drills, ", "));
+      plan.connections, plan.crashes, plan.broken_starts,
+      plan.has_coroutine_steps ? ", start() and stop() in steps" : "",
+      fmt::join(plan.drills, ", "));
 }
 
 }  // namespace

@@ -40,12 +40,13 @@ struct actor_plan {
   int calls = 0;
   std::vector<Chore::Act> acts;
   bool has_long_timeouts = false;
-  bool has_outside_calls = false;  ///< True if some chores come from clients outside the cluster.
-  bool has_porters = false;        ///< True if some chores pass an ordinary CAF actor.
-  int bursts = 0;                  ///< How often a clerk starts bursts of calls (call_bursts.hpp).
-  int connections = 0;             ///< The number of TCP clients (connection_trial.hpp).
-  int crashes = 0;                 ///< The number of faults of the kind `crash_actor`.
-  int broken_starts = 0;           ///< The number of periods in which start() throws.
+  bool has_outside_calls = false;    ///< True if some chores come from clients outside the cluster.
+  bool has_porters = false;          ///< True if some chores pass an ordinary CAF actor.
+  bool has_coroutine_steps = false;  ///< True if start() and stop() take several steps.
+  int bursts = 0;         ///< How often a clerk starts bursts of calls (call_bursts.hpp).
+  int connections = 0;    ///< The number of TCP clients (connection_trial.hpp).
+  int crashes = 0;        ///< The number of faults of the kind `crash_actor`.
+  int broken_starts = 0;  ///< The number of periods in which start() throws.
   names drills;
 };
 

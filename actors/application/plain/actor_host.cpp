@@ -4,6 +4,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_proxy.hpp"
+#include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
@@ -36,6 +37,69 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
 }
 
 }  // namespace
+
+/// The coroutines of one handler. Keeps the handler's parameters alive, and runs each step under
+/// the limits of the request.
+class actor_host::handler_stack final : public coroutine_stack {
+ public:
+  handler_stack(actor_host& host, std::shared_ptr<actor_request> request, request_body body,
+                const handler_info& handler)
+      : host_(host), request_(std::move(request)), body_(std::move(body)), handler_(handler) {
+    // A handler that returns its reply writes nothing before it ends, and only a message with a
+    // root has a size.
+    (void)reply_.getRoot<capnp::AnyPointer>();
+  }
+  ~handler_stack() noexcept override { host_.suspended_.remove(charged_bytes_); }
+
+  capnp::MessageBuilder& reply() { return reply_; }
+  /// Counts the memory of the suspended handler, which stays even after its caller has left.
+  void charge_memory() {
+    const auto frame_bytes = request_->frame_bytes();
+    const auto local_words = frame_bytes == 0 ? body_.first.targetSize().wordCount : 0;
+    charged_bytes_ = sizeof(actor_request) + frame_bytes +
+                     (local_words + reply_.sizeInWords()) * sizeof(capnp::word);
+    host_.suspended_.add(charged_bytes_);
+  }
+  void run_step(kj::FunctionParam<void()> step) override {
+    if (is_in_step_) return step();
+    is_in_step_ = true;
+    const auto leave = kj::defer([this] { is_in_step_ = false; });
+    host_.run_step(*request_, body_, handler_, reply_, [&] {
+      step();
+      return has_root_ended();
+    });
+  }
+  using coroutine_stack::has_root_ended;
+
+ private:
+  actor_host& host_;
+  std::shared_ptr<actor_request> request_;
+  request_body body_;
+  const handler_info& handler_;
+  counted_message_builder reply_{64};
+  std::size_t charged_bytes_ = 0;
+  bool is_in_step_ = false;
+};
+
+/// The coroutines of start() or stop().
+class actor_host::lifecycle_stack final : public coroutine_stack {
+ public:
+  lifecycle_stack(actor_host& host, std::function<void()> on_end)
+      : host_(host), on_end_(std::move(on_end)) {}
+
+  /// In start(), the gate is the transport, so that it learns of the watches and reads.
+  void run_step(kj::FunctionParam<void()> step) override {
+    auto& transport = host_.object_->transport_;
+    const auto restore = kj::defer([&transport, outer = transport] { transport = outer; });
+    if (host_.lifecycle_ == lifecycle::starting) transport = &*host_.gate_;
+    step();
+    if (has_root_ended() && on_end_) std::exchange(on_end_, nullptr)();
+  }
+
+ private:
+  actor_host& host_;
+  std::function<void()> on_end_;
+};
 
 actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
                        std::shared_ptr<understudy::actor> object, const singleton_context& start,
@@ -81,19 +145,50 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
 void actor_host::start_object() {
   const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
-  auto* const transport = std::exchange(object_->transport_, &*gate_);
-  object_->start();
-  object_->transport_ = transport;
+  lifecycle_ = lifecycle::starting;
+  shared_function<void()> release_requests = [] {};
+  if (receiver_.start.make_coroutine != nullptr)
+    release_requests = gate_->hold(message::Reason::UNREACHABLE,
+                                   "the end of its start(), which should spawn() an endless loop");
+  run_lifecycle_step(receiver_.start, [this, release_requests] {
+    lifecycle_ = lifecycle::running;
+    release_requests();
+  });
 }
 
 void actor_host::stop_object() {
-  if (std::exchange(is_object_stopped_, true)) return;
+  if (is_object_stopped()) return;
+  const bool has_started = lifecycle_ == lifecycle::running;
   announce(false);
   queue_.clear();
   gate_->clear();
   scope_.begin_stop();
-  object_->stop();
-  quit_if_drained();
+  // Suppose that start() loads two values, and stop() saves both. After half a start(), a stop()
+  // would overwrite the second value with its default.
+  if (!has_started) return quit(caf::exit_reason::user_shutdown);
+  lifecycle_ = lifecycle::stopping;
+  run_lifecycle_step(receiver_.stop, [this] {
+    lifecycle_ = lifecycle::stopped;
+    quit_if_drained();
+  });
+}
+
+/// Runs start() or stop(), and then `on_end`, unless the step throws.
+void actor_host::run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end) {
+  if (step.run != nullptr) {
+    lifecycle_stack{*this, nullptr}.run_step([&] { step.run(*object_); });
+    return on_end();
+  }
+  const auto stack = std::make_shared<lifecycle_stack>(*this, std::move(on_end));
+  lifecycle_stack_ = stack;
+  stack->run_step([&] { stack->start(step.make_coroutine(*object_)); });
+}
+
+void actor_host::report_cut_off(const char* step) {
+  node().ports.log->write(severity::warning, "actor_cut_off",
+                          {{"actor", receiver_.name},
+                           {"step", step},
+                           {"reason", "the actor has ended while this coroutine was waiting"}});
 }
 
 void actor_host::on_exit() {
@@ -106,10 +201,21 @@ void actor_host::on_exit() {
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
+  if (!lifecycle_stack_.expired()) report_cut_off(is_stop_suspended() ? "stop" : "start");
+  {
+    const work_scope blamed{*node().ports.crash_recorder, own_work_};
+    const auto running = scope_.enter();
+    scope_.close();
+  }
+  const auto jobs = scope_.take_job_owner();
+  if (!jobs) return destroy_object();
+  // The object refers to this host, so the handle keeps the host's memory too.
+  jobs->adopt(object_, task{[this, keep_alive = handle()] { destroy_object(); }});
+}
+
+void actor_host::destroy_object() {
   const work_scope blamed{*node().ports.crash_recorder, own_work_};
   const auto running = scope_.enter();
-  scope_.close();  // Leaves the handlers that wait for an awaitable of the application.
-  while (!frames_.empty()) frames_.extract(frames_.begin()).value().destroy();
   object_.reset();
   transport_.reset();
 }
@@ -123,7 +229,7 @@ caf::behavior actor_host::make_behavior() {
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
   return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped_) gate_->admit(delivery.request);
+                 if (!is_object_stopped()) gate_->admit(delivery.request);
                }});
 }
 
@@ -173,44 +279,39 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
   const handler_scope blamed{node().ports, work};
   const request_scope on_behalf{request};
-  small_message_builder short_reply;
-  const auto kept_reply =
-      handler->is_coroutine ? std::make_shared<counted_message_builder>(64) : nullptr;
-  auto& reply = kept_reply ? *kept_reply : short_reply;
-  invocation run{.key = {}, .body = body.first, .reply = reply, .actor = object_.get()};
-  if (handler->has_responder)
-    run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-  run_step(*request, body, *handler, reply, run.started, [&] {
+  const auto invoke = [&](capnp::MessageBuilder& reply) {
+    invocation run{.key = {}, .body = body.first, .reply = reply, .actor = object_.get()};
+    if (handler->has_responder)
+      run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
     require_known_fields(handler->request, body.first);
     handler->run(run);
-  });
-  const auto wrapper = run.started.wrapper.lock();
-  if (!wrapper) return;
-  const auto local_words = request->frame_bytes() == 0 ? body.first.targetSize().wordCount : 0;
-  const auto bytes = sizeof(actor_request) + request->frame_bytes() +
-                     (local_words + kept_reply->sizeInWords()) * sizeof(capnp::word);
-  suspended_.add(bytes);
-  const auto frame = *frames_.insert(run.started.frame).first;
-  auto end = kj::defer([this, bytes, frame] { frames_.erase(frame), suspended_.remove(bytes); });
-  *wrapper = [this, request, body, handler, kept_reply, started = run.started, end = std::move(end),
-              is_in_step = false](auto step) mutable {
-    if (std::exchange(is_in_step, true)) return step();
-    run_step(*request, body, *handler, *kept_reply, started, step);
-    is_in_step = false;
+    return std::move(run.handler);
   };
+  if (handler->is_coroutine) {
+    const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
+    stack->run_step([&] { stack->start(*invoke(stack->reply())); });
+    if (!stack->has_root_ended()) stack->charge_memory();
+    return;
+  }
+  small_message_builder reply;
+  run_step(*request, body, *handler, reply, [&] {
+    invoke(reply);
+    return true;
+  });
 }
 
-/// Runs a handler, or a part of one if the handler is the coroutine `started`. Ends the request if
-/// the handler throws, or has returned without a responder.
+/// Runs a handler, or a part of one if the handler is a coroutine. `step` returns true if the
+/// handler has ended. Ends the request if the handler throws, or has ended without a responder.
 void actor_host::run_step(actor_request& request, const request_body& body,
                           const handler_info& handler, capnp::MessageBuilder& reply,
-                          const coroutine& started, kj::FunctionParam<void()> step) {
+                          kj::FunctionParam<bool()> step) {
   std::optional<request_budget> budget{
       std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply};
   attempt_outcome outcome;
   try {
-    budget->run(step);
-    if (handler.has_responder || !started.wrapper.expired()) return;
+    bool has_ended = false;
+    budget->run([&] { has_ended = step(); });
+    if (handler.has_responder || !has_ended) return;
     if (handler.is_coroutine) budget->check_message(reply, size_in_bytes(reply));
     outcome.emplace().reply = to_bytes(reply);
     outcome->kind = outcome_kind::done;
@@ -245,7 +346,7 @@ std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request
 
 // The transport sends some calls of stop() from a deferred task, which is already in the mailbox.
 void actor_host::quit_if_drained() {
-  if (is_object_stopped_ && (open_requests_.empty() || !drains_requests()))
+  if (lifecycle_ == lifecycle::stopped && (open_requests_.empty() || !drains_requests()))
     defer([this] { quit(caf::exit_reason::user_shutdown); });
 }
 

@@ -7,8 +7,9 @@
 /// except while the host has requests in the scheduler. The scheduler's next turn may then be a
 /// task of this host, and a backlog in the mailbox would hold up all services of the node.
 ///
-/// On `user_shutdown`, the host takes no more requests, and runs the object's stop() once. However
-/// the host ends, the requests that are still open end as unknown at that moment.
+/// On `user_shutdown`, the host takes no more requests, runs the object's stop() once, and waits
+/// until that has ended. Its parent bounds this wait with a kill. However the host ends, the
+/// requests that are still open end as unknown at that moment.
 
 #include <understudy/plain_actor.hpp>
 
@@ -24,9 +25,12 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 
 namespace understudy::detail {
+
+/// The time for a stop() that is a coroutine, except in a singleton. This is half of the time in
+/// which a node must stop all actors that use its replicas.
+inline constexpr std::chrono::seconds actor_stop_timeout{4};
 
 class actor_host : public node_actor, public answering_actor {
  public:
@@ -42,17 +46,21 @@ class actor_host : public node_actor, public answering_actor {
   caf::behavior make_behavior() override;
   /// Tells all nodes whether this instance takes requests.
   virtual void announce(bool is_live);
-  /// Returns true once the object's stop() has run.
-  bool is_object_stopped() const { return is_object_stopped_; }
+  /// Returns true once stop_object() has been called.
+  bool is_object_stopped() const { return lifecycle_ >= lifecycle::stopping; }
+  /// Returns true while the object's stop() is a suspended coroutine.
+  bool is_stop_suspended() const { return lifecycle_ == lifecycle::stopping; }
+  /// Returns true if the object's stop() is a coroutine.
+  bool has_coroutine_stop() const { return receiver_.stop.make_coroutine != nullptr; }
   /// Runs the object's start().
   void start_object();
-  /// Runs the object's stop(), unless it has run, and then ends this actor.
+  /// Runs the object's stop(), unless it has run or start() has not ended. Then ends this actor.
   void stop_object();
   /// Passes the object's calls and watches to `outer`. Returns their previous receiver.
   call_transport& replace_transport(call_transport& outer);
   /// Returns the transport to the cluster, or null if the constructor got another one.
   actor_transport* cluster_transport() { return transport_ ? &*transport_ : nullptr; }
-  /// Returns true once the watches and reads of the object's start() have delivered.
+  /// Returns true once the object's start() has ended, and its watches and reads have delivered.
   bool is_ready() const { return gate_->is_open(); }
   /// Returns what a crash counts against if no request has started the code.
   const running_work& own_work() const { return own_work_; }
@@ -60,6 +68,11 @@ class actor_host : public node_actor, public answering_actor {
   actor_scope& scope() { return scope_; }
 
  private:
+  /// Only a coroutine keeps the object in `starting` or `stopping` beyond one message.
+  enum class lifecycle { constructed, starting, running, stopping, stopped };
+  class handler_stack;
+  class lifecycle_stack;
+
   /// Runs after each message, as a part of its handler, even if the message was dropped.
   virtual void after_message() {}
   /// Returns false if the actor must drop its next message, unless that is a kill.
@@ -67,15 +80,19 @@ class actor_host : public node_actor, public answering_actor {
   /// Returns true if a stopped instance runs on until its open requests have ended.
   virtual bool drains_requests() const { return false; }
 
+  /// Reports that the coroutine `step`, which is "start" or "stop", will not reach its end.
+  virtual void report_cut_off(const char* step);
+
   void intercept(kj::FunctionParam<void()> handle_message) final;
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
   void run_step(actor_request& request, const request_body& body, const handler_info& handler,
-                capnp::MessageBuilder& reply, const coroutine& started,
-                kj::FunctionParam<void()> step);
+                capnp::MessageBuilder& reply, kj::FunctionParam<bool()> step);
+  void run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
+  void destroy_object();
 
   receiver_info receiver_;
   running_work own_work_{intern_handler_label("actor " + receiver_.name)};
@@ -83,14 +100,14 @@ class actor_host : public node_actor, public answering_actor {
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::optional<request_gate> gate_;
   std::shared_ptr<understudy::actor> object_;
-  bool is_object_stopped_ = false;
+  lifecycle lifecycle_ = lifecycle::constructed;
+  std::weak_ptr<lifecycle_stack> lifecycle_stack_;  ///< The suspended start() or stop().
   understudy::epoch epoch_;
   call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
   /// The requests of the handlers that are suspended coroutines.
   memory_claim suspended_{&node(), memory_use::waiting_requests};
-  std::set<std::coroutine_handle<>> frames_;  ///< The coroutines of these handlers.
   /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;

@@ -10,10 +10,9 @@
 
 namespace understudy::detail {
 
-shared_function<void()> actor_scope::after(duration delay, task work) {
+shared_function<void()> actor_scope::after(any_duration delay, task work) {
   if (is_closed()) return {};
-  constexpr std::chrono::years delay_max{100};  // Prevents an overflow.
-  const std::pair key{host_.now() + std::clamp<duration>(delay, {}, delay_max), ++last_id_};
+  const std::pair key{host_.now() + clamp_duration(delay), ++last_id_};
   timers_.emplace(key, std::move(work));
   request_wake_up();
   return [this, stop = stop_.get_token(), key] {
@@ -63,11 +62,12 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   const auto id = ++last_id_;
   jobs_.emplace(id, std::move(on_end));
   ++own_count;
-  const auto body = std::make_shared<job_body>(job_body{std::move(work), current_work(),
-                                                        node().ports.crash_recorder,
-                                                        stop_.get_token(), observes_stop});
+  const auto body = std::shared_ptr<job_body>{new job_body{std::move(work), current_work(),
+                                                           node().ports.crash_recorder,
+                                                           stop_.get_token(), observes_stop}};
+  if (!job_owner_) job_owner_ = std::make_shared<job_owner>();
   post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
-                          task{[this, id, user, body] { finish_job(id, user, *body); }},
+                          job_owner_, task{[this, id, user, body] { finish_job(id, user, *body); }},
                           request && request->is_open() ? request : nullptr, host_.now(), user});
 }
 
@@ -99,6 +99,26 @@ void actor_scope::watch_nodes(node_watcher::callback f) {
 void actor_scope::log(std::string_view text) const {
   host_.node().ports.log->write(severity::info, "actor_log",
                                 {{"actor", receiver_.name}, {"text", entities::shortened(text)}});
+}
+
+// Through the clock, a simulation runs the task in the actor's own node.
+shared_function<void(shared_function<void()>)> actor_scope::poster() {
+  return [this, address = host_.address(), drop_count = drop_count_](shared_function<void()> f) {
+    const auto alive = caf::actor_cast<caf::actor>(address);
+    if (!alive) return;
+    node().ports.clock->after({}, alive, task{[this, drop_count, f = std::move(f)] {
+                                if (f && drop_count == drop_count_) f();
+                              }});
+  };
+}
+
+// The jobs stay in `jobs_`, because they keep their slots.
+void actor_scope::drop_callbacks() {
+  ++drop_count_;
+  for (auto& [id, on_end] : jobs_) on_end = [](const call_outcome&) {};
+  // The destructor of a capture may cancel a timer, so no container destroys its own elements.
+  const auto timers = std::exchange(timers_, {});
+  const auto node_watchers = std::exchange(node_watchers_, {});
 }
 
 void actor_scope::close() {

@@ -7,6 +7,7 @@
 /// with the actor, on the event loop.
 
 #include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/node_watcher.hpp"
@@ -25,6 +26,7 @@
 namespace understudy::detail {
 
 struct job_body;
+class job_owner;
 
 class actor_scope {
  public:
@@ -49,18 +51,23 @@ class actor_scope {
 
   // These implement the members of `actor` with the same names.
   /// Returns the function that cancels the timer.
-  shared_function<void()> after(duration delay, task work);
+  shared_function<void()> after(any_duration delay, task work);
   /// Calls `on_end` once, from a later task of the host, unless the actor ends first. The job
   /// belongs to request_scope::current() if that request is open; see job_runner.hpp.
   void run_job(kj::Function<void(std::stop_token)> work, bool observes_stop, job_callback on_end);
   void watch_nodes(node_watcher::callback f);
   void log(std::string_view text) const;
+  shared_function<void(shared_function<void()>)> poster();
 
   /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
   void begin_stop() { stopping_since_ = host_.now(); }
+  /// Drops the callbacks of the timers, jobs, node watches and posters that exist now.
+  void drop_callbacks();
   /// Tells the jobs to stop, and destroys all callbacks and coroutines. Call
   /// when the actor ends. Nothing starts afterwards.
   void close();
+  /// Returns what the running jobs hold, or null if no job has been submitted. Call after close().
+  std::shared_ptr<job_owner> take_job_owner() { return std::move(job_owner_); }
 
   std::uint32_t default_user = 0;  ///< In whose turn a job starts that belongs to no request.
 
@@ -81,7 +88,9 @@ class actor_scope {
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, job_callback> jobs_;       ///< The running and the waiting jobs.
   std::map<std::uint32_t, std::size_t> job_counts_;  ///< By user.
+  std::shared_ptr<job_owner> job_owner_;
   std::vector<node_watcher> node_watchers_;
+  unsigned drop_count_ = 0;  ///< The calls of drop_callbacks().
 };
 
 }  // namespace understudy::detail

@@ -34,7 +34,7 @@ caf_call::~caf_call() {
 void caf_call::reply(caf::message content) {
   const auto sender = std::exchange(mail_.sender, nullptr);
   if (mail_.id.is_request() || !content.empty())
-    send_mail(sender, {nullptr, mail_.id.response_id(), std::move(content)});
+    send_mail(sender, {mail_.receiver, mail_.id.response_id(), std::move(content)});
 }
 
 // An error that nobody has requested would end its receiver.

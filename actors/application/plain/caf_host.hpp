@@ -49,10 +49,10 @@ class caf_call {
   bool is_started_ = false;
 };
 
-/// Responds to `call` with the outcome of `pending`. A coroutine ends with the host, and so
+/// Responds to `call` with the outcome of `pending`. A spawned coroutine ends with the host, and so
 /// responds then at the latest. CAF 0.17 ignores even a kill while an actor is in `await()`.
 template <class Reply>
-coroutine respond(std::shared_ptr<caf_call> call, call_result<Reply> pending) {
+coroutine<> respond(std::shared_ptr<caf_call> call, call_result<Reply> pending) {
   co_await pending;
   if (!pending.done())
     call->fail(pending.state()->result());
@@ -68,7 +68,8 @@ bool call_as(caller& from, const ref<T>& to, std::chrono::milliseconds timeout,
              const std::shared_ptr<caf_call>& call) {
   if constexpr (is_schema_struct<Request>) {
     if (const auto request = call->take<Request>()) {
-      respond(call, from.call<Request>(to, **request, {.timeout = timeout}));
+      from.spawn(respond<reply_of<T, Request>>, call,
+                 from.call<Request>(to, **request, {.timeout = timeout}));
       return true;
     }
   }
@@ -103,7 +104,7 @@ class caf_host : public actor {
  public:
   using on_response = shared_function<void(const caf::message&)>;
 
-  void start() override;
+  void start();
   /// Sends `request` to the CAF actor. Passes the response to `on_reply`, unless it is an error.
   void forward(caf::message request, on_response on_reply);
 

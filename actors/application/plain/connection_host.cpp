@@ -13,6 +13,8 @@
 #include <caf/actor_system.hpp>
 
 #include <bit>
+#include <list>
+#include <vector>
 
 namespace understudy::detail {
 
@@ -77,12 +79,13 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void on_exit() override {
-    if (phase_ != phase::starting && phase_ != phase::ended) count_loss("stop");
+    if (phase_ != phase::starting && phase_ < phase::stopping) count_loss("stop");
     flush();
     socket_->close();
     socket_->on_change = [] {};
     turn_.reset();
     actor_host::on_exit();
+    calls_.clear();
   }
 
  private:
@@ -94,7 +97,8 @@ class connection_host final : public actor_host, private call_transport {
     /// stop() waits for room at the port, and nothing else runs. The socket stays open, so that the
     /// limit on connections also bounds these actors.
     closing,
-    ended  ///< stop() has run, or the actor has failed.
+    stopping,  ///< stop() is a suspended coroutine. Only what it has started can call back.
+    ended      ///< stop() has ended, or the actor has failed.
   };
   /// The connection's place in the port's queue.
   struct awaited_turn {
@@ -118,7 +122,11 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void announce(bool) override {}  // The actor has no address.
-  bool may_run() const override { return phase_ < phase::closing && !client_.is_closing_; }
+  bool may_run() const override {
+    return phase_ == phase::stopping || (phase_ < phase::closing && !client_.is_closing_);
+  }
+  // Clients decide how often this happens, so it gets no log line of its own.
+  void report_cut_off(const char* step) override { count_loss(step); }
 
   // -- The phases
 
@@ -130,6 +138,7 @@ class connection_host final : public actor_host, private call_transport {
       if (must_close()) begin_closing();
     }
     if (phase_ == phase::closing) try_stop();
+    if (phase_ == phase::stopping) await_stop();
     if (!awaits_turn()) turn_.reset();  // An unused turn passes to the next connection.
   }
 
@@ -156,7 +165,7 @@ class connection_host final : public actor_host, private call_transport {
     if (client_.is_closing_ || socket_->is_closed() || has_expired_) return true;
     // A paused actor may still hold commands of its client.
     const bool is_idle =
-        calls_ == 0 && scope().job_count() == 0 && (!client_.is_paused_ || is_stopping());
+        calls_.empty() && scope().job_count() == 0 && (!client_.is_paused_ || is_stopping());
     return phase_ == phase::draining && is_idle;
   }
 
@@ -170,7 +179,31 @@ class connection_host final : public actor_host, private call_transport {
 
   void try_stop() {
     if (!take_room()) return;
+    if (has_coroutine_stop()) {
+      drop_callbacks();
+      has_expired_ = false;
+      expire_after(actor_stop_timeout);
+      phase_ = phase::stopping;
+      return stop_object();
+    }
     stop_object();
+    send_queued_calls();
+    end();
+  }
+
+  /// Messages will run again for the sake of stop(). Without this, a timer that marks the client as
+  /// online could overtake the stop() that marks it as offline.
+  void drop_callbacks() {
+    scope().drop_callbacks();
+    for (const auto& each : std::exchange(calls_, {})) each->drop_callback();
+    for (const auto& each : std::exchange(watches_, {}))
+      if (const auto watch = each.lock()) watch->cancel();
+    if (auto* cluster = cluster_transport()) cluster->hold_watches(false);
+  }
+
+  void await_stop() {
+    flush();
+    if (is_stop_suspended() && !has_expired_) return;
     send_queued_calls();
     end();
   }
@@ -190,14 +223,17 @@ class connection_host final : public actor_host, private call_transport {
     const auto bytes = call_bytes + body_bytes_of(request);
     auto state = next_.start_call(std::move(request));
     pending_bytes_ += bytes;
-    ++calls_;
-    state->add_callback([this, bytes] {
+    state->add_callback([this, bytes, place = calls_.insert(calls_.end(), state)] {
       pending_bytes_ -= bytes;
-      --calls_;
+      calls_.erase(place);
     });
     return state;
   }
   void start_watch(std::shared_ptr<watch_state> watch) override {
+    // Pruning only before the vector grows keeps the cost of many watches linear.
+    if (watches_.size() == watches_.capacity())
+      std::erase_if(watches_, [](const auto& each) { return each.expired(); });
+    watches_.push_back(watch);
     next_.start_watch(std::move(watch));
   }
 
@@ -322,7 +358,7 @@ class connection_host final : public actor_host, private call_transport {
   void count_loss(const char* what) const {
     auto losses = node().metrics->make_counter(
         "understudy_connection_losses_total",
-        "Input, calls and runs of stop() that were dropped when a connection ended",
+        "Input, calls, and runs of start() or stop() that a connection's end has cut off",
         {{"protocol", name()}, {"kind", what}});
     losses.add();
     // Nobody scrapes a node that shuts down. Clients cause the losses, so the lines get ever rarer.
@@ -339,7 +375,8 @@ class connection_host final : public actor_host, private call_transport {
   std::shared_ptr<port_calls> port_;
   std::shared_ptr<awaited_turn> turn_;  ///< Null unless the connection has asked for a turn.
   phase phase_ = phase::starting;
-  std::size_t calls_ = 0;  ///< The pending calls.
+  std::list<std::shared_ptr<call_state>> calls_;  ///< The pending calls.
+  std::vector<std::weak_ptr<watch_state>> watches_;
   std::size_t pending_bytes_ = 0;
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
@@ -347,7 +384,7 @@ class connection_host final : public actor_host, private call_transport {
   bool is_awake_ = false;      ///< True while the task of wake() is in the mailbox.
   bool is_suspected_ = false;  ///< True while this client seems to block another node.
   bool has_deadline_ = false;  ///< True once the client's departure has started a timer.
-  bool has_expired_ = false;   ///< True if the actor has used up its time for draining.
+  bool has_expired_ = false;   ///< True if the actor has used up its time to drain or stop.
 };
 
 namespace {

@@ -3,10 +3,12 @@
 #include "runtime/node/crashes/work_scope.hpp"
 
 #include <caf/actor_system.hpp>
+#include <kj/mutex.h>
 
 #include <algorithm>
 #include <map>
 #include <utility>
+#include <vector>
 
 namespace understudy::detail {
 
@@ -17,6 +19,8 @@ void run_job_body(job_body& body) {
   const work_scope blamed{*body.recorder, body.origin};
   auto work = std::move(body.work);
   body.has_run = true;
+  body.is_running = true;
+  const auto on_return = kj::defer([&body] { body.is_running = false; });
   try {
     work(body.stop);
   } catch (...) {
@@ -42,12 +46,18 @@ class job_runner final : public node_actor {
   void on_exit() override {
     node_actor::on_exit();
     pools_.clear();
+    for (const auto& [number, job] : std::exchange(running_, {}))
+      if (job.body->is_running) job.object->leak_object();
   }
 
  private:
   struct ended_job {
     time_point at;
     duration length{};
+  };
+  struct running_job {
+    std::shared_ptr<job_body> body;
+    std::shared_ptr<job_owner> object;
   };
   struct job_pool {
     unsigned running = 0;
@@ -115,14 +125,16 @@ class job_runner final : public node_actor {
     if (is_stopped(job) || !job.may_start()) return drop(job);
     ++pool.running;
     pool.last_user = job.user;
+    running_.emplace(++start_count_, running_job{job.body, job.object.lock()});
     node().ports.executor->run_job(
         {.work = [body = job.body] { run_job_body(*body); },
          .actor = job.actor,
          .stop = job.body->observes_stop ? job.body->stop : std::stop_token{}},
         handle(),
-        task{[this, &pool, owner = job.owner, on_end = job.on_end,
+        task{[this, &pool, number = start_count_, owner = job.owner, on_end = job.on_end,
               type = job.request ? job.request->type() : 0, started_at = now()] {
           --pool.running;
+          running_.erase(number);
           pool.last_jobs[type] = {now(), now() - started_at};
           post(caf::actor_cast<caf::actor>(owner), on_end);
           if (is_stopping() && is_idle()) return quit();
@@ -161,9 +173,17 @@ class job_runner final : public node_actor {
 
   duration drain_timeout_;
   std::map<std::string, job_pool> pools_;  ///< By the name of the plain actor.
+  std::map<std::uint64_t, running_job> running_;
+  std::uint64_t start_count_ = 0;
 };
 
 }  // namespace
+
+void job_owner::leak_object() const {
+  // The objects stay reachable, so that a leak checker does not report them.
+  static auto& leaked = *new kj::MutexGuarded<std::vector<std::shared_ptr<void>>>;
+  leaked.lockExclusive()->push_back(object_.lock());
+}
 
 actor_key job_runner_key() {
   return actor_key_of("job runner");

@@ -27,6 +27,7 @@
 
 #include <kj/function.h>
 
+#include <atomic>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -41,11 +42,34 @@ struct job_body {
   kj::Function<void(std::stop_token)> work;
   running_work origin;  ///< What has started the job, and is blamed if the job crashes.
   std::shared_ptr<crash_recorder> recorder;
-  std::stop_token stop;        ///< Is stopped when the owner ends.
-  bool observes_stop = false;  ///< True if the user's function takes the token.
+  std::stop_token stop;                  ///< Is stopped when the owner ends.
+  bool observes_stop = false;            ///< True if the user's function takes the token.
+  std::atomic<bool> is_running = false;  ///< True while the job's thread is inside `work`.
   bool has_run = false;
   bool is_dropped = false;
   std::exception_ptr thrown = {};
+};
+
+/// Keeps the object of an ended actor alive while its jobs run. A job should not use the object.
+/// But if two jobs do, the first one fails the actor, and the second one must get an exception too,
+/// and not freed memory. The runner holds a reference for each running job, on the event loop.
+class job_owner {
+ public:
+  job_owner() = default;
+  job_owner(const job_owner&) = delete;
+  ~job_owner() { destroy_object_(); }
+
+  /// Runs `destroy_object`, which owns `object`, after the last running job.
+  void adopt(std::weak_ptr<void> object, task destroy_object) {
+    object_ = std::move(object);
+    destroy_object_ = std::move(destroy_object);
+  }
+  /// Keeps the object until the process ends, for a job that nobody waits for any longer.
+  void leak_object() const;
+
+ private:
+  std::weak_ptr<void> object_;
+  task destroy_object_;
 };
 
 struct submit_job {
@@ -56,6 +80,7 @@ struct submit_job {
   /// only while the owner is alive.
   std::function<bool()> may_start;
   caf::actor_addr owner;
+  std::weak_ptr<job_owner> object;  ///< Expires only after the job has been told to stop.
   task on_end;  ///< Runs in the owner when the job has returned, or could not start.
   std::shared_ptr<actor_request> request;  ///< The request that has started the job, or null.
   time_point submitted_at;

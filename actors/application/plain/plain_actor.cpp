@@ -61,10 +61,17 @@ time_point actor::now() const {
   return scope("now()").node().ports.clock->now();
 }
 
-timer_handle actor::after(duration delay, shared_function<void()> f) {
+timer_handle actor::after(any_duration delay, shared_function<void()> f) {
   auto& own = scope_for_callback("after()");
   return timer_handle{
       own.after(delay, task{continue_current_work(own.node().ports, std::move(f))})};
+}
+
+// Unlike a timer, a call passes the current request on to the rest of the coroutine.
+timer_awaiter actor::after(any_duration delay) {
+  const auto state = std::make_shared<detail::call_state>();
+  after(delay, [state] { state->complete({outcome_kind::done}); });
+  return timer_awaiter{state};
 }
 
 void actor::log(std::string_view text) const {
@@ -75,17 +82,12 @@ void actor::watch_nodes(node_watcher::callback f) {
   scope_for_callback("watch_nodes()").watch_nodes(std::move(f));
 }
 
-// Through the clock, a simulation runs the task in the actor's own node.
 shared_function<void(shared_function<void()>)> actor::poster() const {
-  auto& host = scope("poster()").host();
-  return [&host, address = host.address()](shared_function<void()> f) {
-    if (const auto alive = caf::actor_cast<caf::actor>(address))
-      host.node().ports.clock->after({}, alive, task{std::move(f)});
-  };
+  return scope("poster()").poster();
 }
 
 detail::call_transport& actor::transport() {
-  scope_for_callback("call(), read() or watch()");
+  scope_for_callback("call(), read(), watch() or spawn()");
   return *transport_;
 }
 

@@ -1,10 +1,11 @@
 #pragma once
-/// Holds the requests of a new instance until each watch and read of its start() has delivered a
-/// result or an error. A cache would otherwise answer from its empty members after each restart.
+/// Holds the requests of a new instance until its start() has ended, and each watch and read of
+/// that function has delivered a result or an error. A cache would otherwise answer from its empty
+/// members after each restart.
 ///
-/// Calls hold nothing back, because two actors that call each other in start() would wait for each
-/// other. The instance counts as running meanwhile, so neither its supervisor nor `/readyz`
-/// notices.
+/// A call that start() does not await holds nothing back, because two actors that greet each other
+/// would wait for each other. The instance counts as running meanwhile, so neither its supervisor
+/// nor `/readyz` notices.
 ///
 /// The gate also holds requests while an ordinary CAF actor is busy (caf_host.hpp). The users of
 /// the waiting requests take turns, so that one user's flood does not stop the others. Under

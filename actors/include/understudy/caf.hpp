@@ -16,8 +16,7 @@
 #include "actors/application/plain/caf_host.hpp"
 #include "runtime/caf/caf_message.hpp"  // IWYU pragma: export
 
-#include <caf/actor_system.hpp>
-#include <caf/event_based_actor.hpp>
+#include <caf/all.hpp>  // IWYU pragma: export
 
 namespace understudy {
 
@@ -35,7 +34,8 @@ struct caf_context {
   ///
   /// A request with one `caf_message<Request>` becomes a caller::call(), and keeps its order among
   /// the sender's other calls. The response is a `caf_message<Reply>`, nothing if the handler has
-  /// no reply, or a call_error. A message that is no request gets the reply, but no error. Once
+  /// no reply, or a call_error. A message that is no request gets the reply, but no error. Each
+  /// reply has the handle as its sender. Once
   /// this instance has ended or has lost its lease, the handle rejects all requests.
   /// @param to the receiver.
   /// @param timeout see submit_options::timeout. The handle cannot see the timeout of `request()`.
@@ -72,12 +72,12 @@ class caf_actor : public detail::caf_host,
   template <class F, class... Args>
   explicit caf_actor(F f, Args... args)
       : caf_host(sizeof...(Signatures) > 0, [f, args...](const caf_context& context) {
-          return spawn(*context.link.system, f, resolve(args, context)...);
+          return spawn_in(*context.link.system, f, resolve(args, context)...);
         }) {}
 
  private:
   template <class F, class... Args>
-  static caf::actor spawn(caf::actor_system& system, F f, Args... args) {
+  static caf::actor spawn_in(caf::actor_system& system, F f, Args... args) {
     static_assert(!std::is_invocable_v<F, caf::blocking_actor*, Args...>,
                   "a caf_actor is event-based: let it spawn the blocking actor");
     if constexpr (std::is_invocable_v<F, caf::actor_system&, Args...>)

@@ -19,13 +19,13 @@ struct connection_peer {
 ///
 /// The actor ends with its connection. If the client leaves, the actor first gets the received
 /// input, and the results of its calls and jobs. Then stop() runs, unless the actor has failed. Its
-/// calls are sent, but no callback runs after it, and what it writes reaches the client only in a
-/// shutdown. An exception closes only this connection.
+/// calls are sent, and it can await them as a coroutine. No earlier callback runs any more, and
+/// what it writes reaches the client only in a shutdown. An exception closes only this connection.
 class connection : public actor {
  public:
   /// Receives the next piece of the input, which is valid until the function returns. A piece may
-  /// end anywhere. The input waits for the watches and reads of start(), and while the client does
-  /// not read, or many calls or jobs are pending.
+  /// end anywhere. To use `co_await`, spawn() a coroutine. The input waits for start(), and while
+  /// the client does not read, or many calls or jobs are pending.
   virtual void on_bytes(std::string_view bytes) = 0;
 
  protected:
@@ -70,6 +70,7 @@ app_actor on_each_connection(std::string key, Args... args) {
   static_assert(
       std::is_same_v<typename T::requests, list<>> && std::is_same_v<typename T::messages, list<>>,
       "the actor of a connection receives no requests: let it watch an entity instead");
+  detail::check_constructor_arguments<Args...>();
   return {.name = key,
           .start = {},
           .make_instance = [args...] { return std::make_shared<T>(args...); },

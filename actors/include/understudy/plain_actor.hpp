@@ -7,7 +7,7 @@
 /// @code
 ///   struct greeter : understudy::actor {
 ///     using requests = understudy::list<Ping>;
-///     void start() override {
+///     void start() {
 ///       call<Ping>(understudy::ref<greeter>{"b"}).then([](auto pong) { ... });
 ///     }
 ///     void on(Ping::Reader ping, Pong::Builder pong) { pong.setNumber(ping.getNumber()); }
@@ -26,6 +26,7 @@
 
 #include <kj/function.h>
 
+#include <concepts>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -103,6 +104,8 @@ auto invoke_job(Job& job, const std::stop_token& stop) {
     job(stop);
     return std::monostate{};
   } else {
+    static_assert(!is_coroutine<decltype(job(stop))>,
+                  "a job cannot be a coroutine: it has a thread of its own, and may block");
     return job(stop);
   }
 }
@@ -124,11 +127,11 @@ class job_result : call_result<no_reply> {
   job_result(std::shared_ptr<detail::call_state> state, std::shared_ptr<std::optional<Value>> slot)
       : call_result(std::move(state)), slot_(std::move(slot)) {}
 
-  using call_result::await_ready, call_result::await_suspend, call_result::completed,
-      call_result::done, call_result::error_message, call_result::rejected;
+  using call_result::await_ready, call_result::completed, call_result::done,
+      call_result::error_message, call_result::rejected;
 
   /// Returns what the job has returned. The reference is valid while any copy of this handle
-  /// exists.
+  /// exists. A coroutine keeps the value until it ends, or until the same `co_await` runs again.
   /// @throws rejected if the job is rejected. In a handler, that rejects the request as overloaded.
   Value& value() const {
     detail::require_job_result(*state());
@@ -137,9 +140,15 @@ class job_result : call_result<no_reply> {
   /// Calls `f(job_result)` in the actor when the job completes, unless the actor ends first.
   template <class F>
   void then(F f) const {
+    detail::refuse_coroutine<F, job_result>();
     call_result::then([slot = slot_, f = std::move(f)](const call_result& ended) mutable {
-      f(job_result{ended.state(), slot});
+      (void)f(job_result{ended.state(), slot});
     });
+  }
+  /// @internal See call_result::await_ready().
+  template <class Promise>
+  bool await_suspend(std::coroutine_handle<Promise> suspended, int line = __builtin_LINE()) const {
+    return detail::await_call(*state(), suspended, line, slot_);
   }
   /// @internal See call_result::await_ready().
   job_result await_resume() const { return *this; }
@@ -148,12 +157,28 @@ class job_result : call_result<no_reply> {
   std::shared_ptr<std::optional<Value>> slot_;
 };
 
+/// The result of actor::after(delay), which a coroutine must `co_await`.
+class [[nodiscard(
+    "after(delay) pauses only with co_await; after(delay, f) sets a timer")]] timer_awaiter
+    : call_result<no_reply> {
+ public:
+  /// @internal Creates a pause that ends when `state` completes.
+  explicit timer_awaiter(std::shared_ptr<detail::call_state> state)
+      : call_result(std::move(state)) {}
+
+  using call_result::await_ready, call_result::await_suspend;
+  /// @internal See call_result::await_ready().
+  void await_resume() const {}
+};
+
 /// The base class of plain actors.
 ///
 /// A subclass lists its request types in `requests`, and has one public handler for each type:
-/// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(M::Reader,
-/// responder<Reply>)`. A handler may return `coroutine` instead, and `co_await` calls and jobs.
-/// Other requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
+/// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)`, `Reply::Reader on(M::Reader)` or
+/// `void on(M::Reader, responder<Reply>)`. A returned Reader is copied after the return, so it must
+/// not refer to a local variable. A handler may instead return `coroutine<>` or
+/// `coroutine<Reply::Reader>`, and `co_await` calls, jobs, pauses and other coroutines. Other
+/// requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
 /// most once, and each actor's in order. If a handler throws `rejected`, the request is rejected.
 /// Any other exception is an internal error with an unknown outcome. It terminates the actor, and
 /// the node starts a new object after a backoff of at most 5 s. An exception in the constructor, in
@@ -161,8 +186,9 @@ class job_result : call_result<no_reply> {
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other
-/// threads. Timers, calls, watches and jobs end with the object, or have their results
-/// dropped. docs/write/actors.md is the guide.
+/// threads. Coroutines, timers, calls, watches and jobs end with the actor, or have their results
+/// dropped. The object is destroyed once its running jobs have returned. docs/write/actors.md is
+/// the guide.
 class actor : public caller {
  public:
   /// The request types that the actor handles. Clients outside the cluster can send these types
@@ -179,14 +205,18 @@ class actor : public caller {
   static constexpr auto kind_of_receiver = detail::receiver_kind::actor;
 
   virtual ~actor() = default;
-  /// Runs once. Requests wait until each watch() and read() that this function starts has passed a
-  /// result or an error to the actor.
-  virtual void start() {}
+  /// Runs once. Redeclare it as a public function that returns `void` or `coroutine<>`. Requests
+  /// wait until it has ended, and until each watch() and read() that it starts has passed a result
+  /// or an error to the actor.
+  void start() {}
   /// Runs once, after the last request, when the node shuts down or a singleton is about to move.
-  /// Does not run after a failure. Complete the responders here that would otherwise stay open: a
-  /// singleton waits up to `drain_ms` for them, and an actor on each node does not wait. Calls that
-  /// this function starts are sent, but the actor may end before their callbacks run.
-  virtual void stop() {}
+  /// Redeclare it like start(). Does not run after a failure, or if start() has not ended.
+  ///
+  /// Complete the responders here that would otherwise stay open: a singleton waits up to
+  /// `drain_ms` for them, and an actor on each node does not wait. Calls that this function starts
+  /// are sent, but the actor waits for their results only while this function is a suspended
+  /// coroutine. docs/reference/actors.md gives the time that such a coroutine has.
+  void stop() {}
 
  protected:
   /// Returns the actor's node, with its `name`.
@@ -200,14 +230,16 @@ class actor : public caller {
   /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const;
   /// Runs `f()` in this actor after `delay`. The timer is not durable, and ends with the actor.
-  timer_handle after(duration delay, shared_function<void()> f);
+  timer_handle after(any_duration delay, shared_function<void()> f);
+  /// Pauses a coroutine for `delay`, as in `co_await after(1s)`. Other requests run meanwhile.
+  timer_awaiter after(any_duration delay);
   /// Writes `text` to the node's log, as the record `actor_log` with the actor's name.
   void log(std::string_view text) const;
 
   /// Runs long or blocking work on a thread of its own, and then passes the result to this actor.
   /// At most `concurrency` jobs run at a time. Users take turns, and a user's jobs start in order.
   /// @param job a function `job()` or `job(std::stop_token)`, which runs at most once. It must own
-  ///   its inputs, and must not touch the actor or a responder, because it can outlive the actor.
+  ///   its inputs, and must not touch the actor or a responder, whose code runs on another thread.
   ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
   ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, or if it
@@ -255,6 +287,28 @@ namespace detail {
 /// @internal Returns the definition of an actor whose objects `make_object` constructs.
 app_actor place_actor(receiver_info receiver, std::function<std::shared_ptr<actor>()> make_object);
 
+/// @internal Returns the start() or stop() of the class `T`, which `Call{}(T&)` calls. They cannot
+///   be virtual functions, because a subclass chooses their return type.
+template <class T, class Call>
+lifecycle_step describe_step(Call) {
+  constexpr bool is_function = requires(T & object) {
+    { Call{}(object) } -> std::same_as<void>;
+  };
+  constexpr bool is_coroutine = requires(T & object) {
+    { Call{}(object) } -> std::same_as<coroutine<>>;
+  };
+  static_assert(is_function || is_coroutine,
+                "start() and stop() are public, have no parameters, and return void or "
+                "understudy::coroutine<>");
+  constexpr auto call = [](actor& object) -> decltype(auto) {
+    if constexpr (is_function || is_coroutine) return Call{}(static_cast<T&>(object));
+  };
+  if constexpr (is_coroutine)
+    return {.make_coroutine = call};
+  else
+    return {.run = call};
+}
+
 /// @internal Returns the description of the plain actor class `T`.
 template <class T>
 receiver_info describe_actor(std::string name) {
@@ -264,6 +318,8 @@ receiver_info describe_actor(std::string name) {
   auto info = describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
     f(static_cast<T&>(*static_cast<actor*>(run.actor)));
   });
+  info.start = describe_step<T>([](auto& of) -> decltype(of.start()) { return of.start(); });
+  info.stop = describe_step<T>([](auto& of) -> decltype(of.stop()) { return of.stop(); });
   info.is_caf_actor = std::is_base_of_v<caf_host, T>;
   info.concurrency = T::concurrency;
   info.queued_jobs_max = T::queued_jobs_max;
@@ -277,6 +333,7 @@ receiver_info describe_actor(std::string name) {
 /// @param args the constructor arguments. Each start constructs a new object from copies of them.
 template <class T, class... Args>
 app_actor on_each_node(std::string name, Args... args) {
+  detail::check_constructor_arguments<Args...>();
   return detail::place_actor(detail::describe_actor<T>(std::move(name)),
                              [args...] { return std::make_shared<T>(args...); });
 }
@@ -289,6 +346,7 @@ app_actor on_each_node(std::string name, Args... args) {
 /// @param args the constructor arguments. Each start constructs a new object from copies of them.
 template <class T, class... Args>
 app_actor on_one_node(std::string name, Args... args) {
+  detail::check_constructor_arguments<Args...>();
   auto receiver = detail::describe_actor<T>(std::move(name));
   receiver.is_singleton = true;
   return detail::place_actor(std::move(receiver),
@@ -296,3 +354,13 @@ app_actor on_one_node(std::string name, Args... args) {
 }
 
 }  // namespace understudy
+
+/// @cond
+// Explains the error that the compiler would report as a missing promise type.
+template <std::derived_from<understudy::actor> Actor, class... Parameters>
+struct std::coroutine_traits<void, Actor&, Parameters...> {
+  static_assert(std::is_void_v<Actor>,
+                "a function with co_await returns understudy::coroutine<>. on_bytes() cannot, and "
+                "starts such a function with spawn(function, arguments...)");
+};
+/// @endcond

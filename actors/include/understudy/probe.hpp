@@ -22,10 +22,12 @@ class probed {
   /// @internal Wraps `message`.
   explicit probed(std::shared_ptr<detail::probed_message> message) : message_(std::move(message)) {}
 
-  /// Returns the message. The Reader is valid while any copy of this object exists.
-  typename Message::Reader request() const { return message_->body().template getAs<Message>(); }
+  /// Returns the message.
+  owned_reader<Message> request() const {
+    return {message_->body().template getAs<Message>(), message_};
+  }
   /// Returns the value that effect::id() has for this message.
-  const std::string& id() const { return message_->id(); }
+  std::string id() const { return message_->id(); }
   /// Returns true if the entity in `alone` has cancelled this request to a handler with a
   /// responder. The entity has then received an abandoned answer, and a later response is dropped.
   bool cancelled() const { return message_->is_cancelled; }
@@ -75,6 +77,7 @@ class probe {
   /// `f` is a failed attempt of the effect.
   template <class Message, class Reply = detail::reply_of<T, Message>, class F>
   void on(F f) const {
+    detail::refuse_coroutine<F, const probed<Message, Reply>&>();
     state_->handlers[capnp::typeId<Message>()] = [f = std::move(f)](const auto& message) mutable {
       const probed<Message, Reply> received{message};
       f(received);

@@ -77,8 +77,8 @@ struct room : us::entity<Room> {
 struct guest : us::connection {
   std::string line, place, name;
 
-  void start() override { write("Enter a room and your name, such as: hall ann\n"); }
-  void stop() override { write("This node stops. Connect to another.\n"); }
+  void start() { write("Enter a room and your name, such as: hall ann\n"); }
+  void stop() { write("This node stops. Connect to another.\n"); }
   void on_bytes(std::string_view bytes) override {
     for (const unsigned char c : bytes) {
       if (c == '\n') name.empty() ? enter(std::exchange(line, {})) : say(std::exchange(line, {}));

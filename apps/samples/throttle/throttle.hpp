@@ -20,7 +20,7 @@ class throttle : public understudy::actor {
   static constexpr std::size_t waiting_max = 20;
 
   // The previous instance may have granted a permit just now, so a new instance pauses first.
-  void start() override { pause(); }
+  void start() { pause(); }
 
   void on(Acquire::Reader, understudy::responder<Permit> response) {
     if (waiting_.size() == waiting_max) throw understudy::rejected{"too many callers are waiting"};

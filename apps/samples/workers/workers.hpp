@@ -33,7 +33,7 @@ struct worker : us::actor {
   static constexpr unsigned concurrency = 2;
   static constexpr unsigned queued_jobs_max = 0;  // A job that waits could run on another node.
 
-  us::coroutine on(Search::Reader search, Found::Builder found) {
+  us::coroutine<> on(Search::Reader search, Found::Builder found) {
     const auto job = [from = search.getFrom(), below = search.getBelow()](std::stop_token stop) {
       return count_primes(from, below, stop);
     };
@@ -51,7 +51,7 @@ class dispatcher : public us::actor {
   static constexpr std::chrono::seconds job_timeout{60};
   static constexpr std::chrono::milliseconds rest_after_failure{200};
 
-  void start() override {
+  void start() {
     watch_nodes([this](const std::set<std::string>& reachable) {
       keep_workers(reachable);
       dispatch();
@@ -59,7 +59,7 @@ class dispatcher : public us::actor {
   }
 
   // The next instance can start only when no request is open.
-  void stop() override {
+  void stop() {
     keep_workers({});
     while (!waiting_.empty()) give_up(waiting_.front().sum, "the dispatcher moves; ask again");
   }
@@ -104,10 +104,10 @@ class dispatcher : public us::actor {
     for (std::size_t busy = 0; busy < worker::concurrency; ++busy)
       for (auto& [name, state] : workers_)
         if (!waiting_.empty() && state.running.size() <= busy && now() >= state.rests_until)
-          run_next_job(name, ++last_attempt_);
+          spawn(&dispatcher::run_next_job, name, ++last_attempt_);
   }
 
-  us::coroutine run_next_job(std::string name, std::uint64_t attempt) {
+  us::coroutine<> run_next_job(std::string name, std::uint64_t attempt) {
     const auto job = workers_[name].running[attempt] = waiting_.front();
     waiting_.pop_front();
     const auto fill = [&](Search::Builder search) {

@@ -98,40 +98,6 @@ capnp::AnyPointer::Reader call_state::reply() {
   return reader_->getRoot<capnp::AnyPointer>();
 }
 
-bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
-                          const step_wrapper* wrapper) {
-  struct frame_owner {
-    std::coroutine_handle<> owned;
-    std::optional<std::stop_callback<std::function<void()>>> on_actor_end;
-    void destroy() {
-      if (owned) std::exchange(owned, {}).destroy();
-    }
-    ~frame_owner() { destroy(); }
-  };
-  const auto owner = std::make_shared<frame_owner>();
-  if (wrapper != nullptr) owner->owned = suspended;
-  shared_function<void()> callback = [owner, suspended, wrapper] {
-    if (wrapper == nullptr) return suspended.resume();
-    if (!owner->owned) return;
-    owner->on_actor_end.reset();
-    auto step = [&] {
-      suspended.resume();
-      owner->owned = {};  // The coroutine has ended, or its next call owns it.
-    };
-    const auto wrap = *wrapper;  // The original ends with the coroutine.
-    wrap ? wrap(step) : step();
-    owner->destroy();
-  };
-  if (!call->add_callback_if_pending(callback)) {
-    owner->owned = {};
-    return false;
-  }
-  // The local variables may refer to the actor's members, and so must end before those do.
-  if (running_actor != nullptr)
-    owner->on_actor_end.emplace(running_actor->get_token(), [&of = *owner] { of.destroy(); });
-  return true;
-}
-
 void watch_state::settle() {
   if (on_settled) std::exchange(on_settled, nullptr)();
 }

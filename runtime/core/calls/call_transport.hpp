@@ -11,16 +11,13 @@
 #include <capnp/message.h>
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
-#include <kj/function.h>
 
 #include <atomic>
 #include <condition_variable>
-#include <coroutine>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -56,10 +53,12 @@ struct no_fill {
 /// Writes the root of `message` by the function `fill(Root::Builder)`, or copies the Reader `fill`.
 template <class Root, class Fill>
 void fill_root(capnp::MessageBuilder& message, Fill&& fill) {
-  if constexpr (std::is_convertible_v<Fill, typename Root::Reader>)
+  if constexpr (std::is_convertible_v<Fill, typename Root::Reader>) {
     message.setRoot(typename Root::Reader(fill));
-  else
-    fill(message.initRoot<Root>());
+  } else {
+    refuse_coroutine<Fill, typename Root::Builder>();
+    (void)fill(message.initRoot<Root>());
+  }
 }
 
 struct call_address {
@@ -125,18 +124,6 @@ class call_state {
   call_outcome result_;
   std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
 };
-
-/// The plain actor whose code this thread is running, or null. Is stopped when that actor ends.
-inline constinit thread_local const std::stop_source* running_actor = nullptr;
-
-/// If set, runs each further step of a coroutine, from one `co_await` to the next.
-using step_wrapper = shared_function<void(kj::FunctionParam<void()> step)>;
-
-/// Makes `call` resume `suspended` when it completes. Returns false if the call is complete
-/// already. `wrapper` is null for a coroutine type of the application. An understudy::coroutine is
-/// destroyed if it throws, if the call will never complete, or if the running actor ends.
-bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
-                          const step_wrapper* wrapper);
 
 /// One watch of an entity's state or of a query.
 struct watch_state {

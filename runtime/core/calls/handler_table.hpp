@@ -18,12 +18,6 @@ class cancelled;
 
 namespace understudy::detail {
 
-/// True if `T` is a struct that Cap'n Proto has generated, and not its Reader or Builder.
-template <class T>
-constexpr bool is_schema_struct = requires {
-  typename T::Builder::Builds;
-};
-
 /// The struct that the reply parameter `Second` writes, or no_reply.
 template <class Second, class = void>
 struct reply_in : std::type_identity<no_reply> {};
@@ -31,16 +25,29 @@ template <class Second>
 struct reply_in<Second, std::void_t<typename Second::Builds>>
     : std::type_identity<typename Second::Builds> {};
 
+/// The value that a handler with the return type `Result` yields, at once or by `co_return`.
+template <class Result>
+struct returned_value : std::type_identity<Result> {};
+template <class Value>
+struct returned_value<coroutine<Value>> : std::type_identity<Value> {};
+
+/// The reply type of a handler that returns a `Value`, and whose reply parameter is `Second`.
+template <class Value, class Second>
+struct reply_type : reply_in<Second> {};
+template <struct_reader Value, class Second>
+struct reply_type<Value, Second> : std::type_identity<typename Value::Reads> {};
+
 /// Describes one overload of `on()`. `Second` is the type of the reply parameter, or void.
 template <class Result, class Second, bool Const, class Owner = void>
 struct handler_shape {
   static constexpr bool is_found = true;
   static constexpr bool is_const = Const;
   using owner = Owner;  ///< The class that declares the handler.
-  using result = Result;
-  static constexpr bool is_coroutine = std::is_same_v<Result, coroutine>;
+  using value = typename returned_value<Result>::type;
+  static constexpr bool is_coroutine = detail::is_coroutine<Result>;
+  static constexpr bool returns_reply = struct_reader<value>;
   using second = Second;
-  using reply = typename reply_in<Second>::type;
+  using reply = typename reply_type<value, Second>::type;
 };
 struct missing_handler : handler_shape<void, void, false> {
   static constexpr bool is_found = false;
@@ -118,14 +125,14 @@ constexpr bool is_sent = requires {
 template <class T, class Shape>
 constexpr bool check_handler_shape() {
   using second = typename Shape::second;
-  constexpr bool has_valid_result =
-      std::is_void_v<typename Shape::result> ||
-      (Shape::is_coroutine && T::kind_of_receiver == receiver_kind::actor);
-  static_assert(
-      has_valid_result,
-      "a handler returns void, or understudy::coroutine in a plain actor: write the reply "
-      "into a second parameter Reply::Builder. An entity receives later results as "
-      "messages");
+  constexpr bool has_valid_value =
+      std::is_void_v<typename Shape::value> || (Shape::returns_reply && std::is_void_v<second>);
+  constexpr bool may_be_coroutine = T::kind_of_receiver == receiver_kind::actor;
+  constexpr bool has_valid_result = has_valid_value && (may_be_coroutine || !Shape::is_coroutine);
+  static_assert(has_valid_result,
+                "a handler returns void, or Reply::Reader if it has no second parameter. Only a "
+                "plain actor may return either from an understudy::coroutine: an entity receives "
+                "later results as messages");
   constexpr bool is_responder = std::is_constructible_v<second, invocation&>;
   constexpr bool may_reply_later =
       T::kind_of_receiver == receiver_kind::actor ||
@@ -134,7 +141,7 @@ constexpr bool check_handler_shape() {
                 "an effect or a const handler cannot reply later with a responder: take "
                 "Reply::Builder");
   constexpr bool is_plain =
-      std::is_void_v<second> || std::is_same_v<second, typename Shape::reply::Builder>;
+      std::is_void_v<second> || std::is_same_v<second, typename reply_in<second>::type::Builder>;
   static_assert(is_plain || is_responder,
                 "the second parameter of a handler is Reply::Builder, without const and &");
   return Shape::is_found && has_valid_result && (is_plain || (is_responder && may_reply_later));
@@ -147,7 +154,8 @@ constexpr bool check_answer_handler() {
       T::kind_of_receiver == receiver_kind::entity && !is_listed<Answer>(typename T::requests{});
   static_assert(is_allowed, "only an entity receives an answer<M>, and lists it in `messages`");
   using shape = find_handler<T, Answer>;
-  constexpr bool is_found = shape::is_found && std::is_void_v<typename shape::second>;
+  constexpr bool is_found =
+      shape::is_found && std::is_void_v<typename shape::second> && !shape::returns_reply;
   static_assert(is_found,
                 "the class lists answer<M>, but has no public member function "
                 "void on(understudy::answer<M>)");
@@ -162,12 +170,25 @@ constexpr bool check_answer_handler() {
   return false;
 }
 
+/// Makes the Reader that `handler` yields the root of `reply`.
+template <class Reader>
+coroutine<> await_reply(coroutine<Reader> handler, capnp::MessageBuilder& reply) {
+  const auto value = co_await std::move(handler);
+  reply.setRoot(value);
+}
+
 /// Calls the handler of `receiver` for `Message`.
 template <class Message, class T>
 void call_handler(T& receiver, invocation& run) {
   if constexpr (is_answer<Message>) {
     run.reply.initRoot<no_reply>();
     receiver.on(Message{run});
+  } else if constexpr (find_handler<T, typename Message::Reader>::returns_reply) {
+    auto result = receiver.on(run.body.getAs<Message>());
+    if constexpr (is_coroutine<decltype(result)>)
+      run.handler.emplace(await_reply(std::move(result), run.reply));
+    else
+      run.reply.setRoot(result);
   } else {
     using shape = find_handler<T, typename Message::Reader>;
     using second = typename shape::second;
@@ -182,7 +203,7 @@ void call_handler(T& receiver, invocation& run) {
         return receiver.on(request, second{run});
     };
     if constexpr (shape::is_coroutine)
-      run.started = call();
+      run.handler.emplace(call());
     else
       call();
   }
@@ -276,6 +297,44 @@ constexpr void check_listing(handler_probe<T> probe) {
   };
 }
 
+/// Fails to compile if `T` declares a setting that only another kind of receiver has.
+template <class T>
+constexpr void check_settings() {
+  constexpr bool has_entity_setting = requires {
+    std::bool_constant<T::parallel>{};
+  }
+  || requires {
+    std::bool_constant<T::public_state>{};
+  }
+  || requires {
+    std::bool_constant<T::tolerates_repeats>{};
+  }
+  || requires {
+    typename T::tables;
+  };
+  static_assert(!has_entity_setting || T::kind_of_receiver == receiver_kind::entity,
+                "only an entity has `parallel`, `public_state`, `tolerates_repeats` and `tables`: "
+                "an effect or an actor limits its threads with `concurrency`");
+  constexpr bool has_concurrency = requires {
+    std::integral_constant<unsigned, T::concurrency>{};
+  };
+  static_assert(!has_concurrency || T::kind_of_receiver != receiver_kind::entity,
+                "an entity has no `concurrency`: declare `parallel` to use further threads");
+  constexpr bool has_job_queue = requires {
+    std::integral_constant<unsigned, T::queued_jobs_max>{};
+  };
+  static_assert(!has_job_queue || T::kind_of_receiver == receiver_kind::actor,
+                "only a plain actor has jobs: remove `queued_jobs_max`");
+}
+
+/// Fails to compile if the `Args` from which a node constructs each new object include a view.
+template <class... Args>
+constexpr void check_constructor_arguments() {
+  static_assert(!(borrows_memory<Args> || ...),
+                "the node keeps these arguments for each new object, and a view would outlive its "
+                "memory: pass a std::string or a container");
+}
+
 /// Returns the description of the class `T` with all handlers that the class lists.
 template <class T, class WithReceiver>
 receiver_info describe_receiver(std::string name, const WithReceiver& with_receiver) {
@@ -285,6 +344,7 @@ receiver_info describe_receiver(std::string name, const WithReceiver& with_recei
   static_assert(has_lists || T::kind_of_receiver == receiver_kind::actor,
                 "the class receives nothing: declare its message types with "
                 "using requests = understudy::list<...> or using messages = understudy::list<...>");
+  check_settings<T>();
   receiver_info info{T::kind_of_receiver, std::move(name), typeid(T).name()};
   add_handlers<T>(info, typename T::requests{}, true, with_receiver);
   add_handlers<T>(info, typename T::messages{}, false, with_receiver);

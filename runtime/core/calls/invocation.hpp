@@ -162,7 +162,8 @@ struct invocation {
   void* actor = nullptr;  ///< The object of a plain actor.
   /// Completes the request of a plain actor. A handler that replies later takes this function.
   deferred_reply complete = {};
-  coroutine started = {};  ///< The result of a handler that is a coroutine.
+  /// Set if the handler is a coroutine, which the host of the plain actor must then start.
+  std::optional<coroutine<>> handler = {};
 };
 
 }  // namespace understudy::detail

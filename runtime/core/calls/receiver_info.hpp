@@ -12,8 +12,11 @@
 #include <vector>
 
 namespace understudy {
+class actor;
+template <class Value>
+class coroutine;
 struct ending;
-}
+}  // namespace understudy
 
 namespace understudy::detail {
 
@@ -67,6 +70,12 @@ struct state_usage {
   std::vector<capnp::StructSchema> rows;    ///< The row types of the tables that the entities use.
 };
 
+/// The start() or the stop() of a plain actor. Exactly one of the members is set.
+struct lifecycle_step {
+  void (*run)(actor&) = nullptr;
+  coroutine<void> (*make_coroutine)(actor&) = nullptr;
+};
+
 enum class receiver_kind : unsigned char { entity, effect, actor };
 
 struct receiver_info {
@@ -92,6 +101,8 @@ struct receiver_info {
   std::vector<step_info> steps = {};
   /// Calls the entity's `finished()`.
   std::function<void(invocation&, const ending&)> finish_steps = {};
+  lifecycle_step start = {};  ///< Set for a plain actor.
+  lifecycle_step stop = {};   ///< Set for a plain actor.
 
   /// Returns the handler for messages, or for the answers to messages, with the Cap'n Proto type id
   /// `type`. Returns null if there is no such handler.

@@ -14,15 +14,36 @@
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/coroutine.hpp"  // IWYU pragma: export
 #include "runtime/core/calls/handler_table.hpp"
-#include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
+#include "runtime/core/calls/outcome.hpp"       // IWYU pragma: export
+#include "runtime/core/calls/owned_reader.hpp"  // IWYU pragma: export
 
 #include <coroutine>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 
 namespace understudy {
+
+namespace detail {
+
+/// @internal Makes `call` resume `suspended`. Returns false if the call is complete already. See
+///   coroutine_promise::keep_result() for `line` and `result`.
+template <class Promise>
+bool await_call(call_state& call, std::coroutine_handle<Promise> suspended, int line,
+                std::shared_ptr<const void> result) {
+  if constexpr (std::is_base_of_v<coroutine_promise, Promise>) {
+    suspended.promise().keep_result(line, std::move(result));
+    return suspended.promise().stack().resume_on_completion(call, suspended);
+  } else {  // The application owns the frames of its own coroutine types.
+    shared_function<void()> resume = [suspended] { suspended.resume(); };
+    return call.add_callback_if_pending(resume);
+  }
+}
+
+}  // namespace detail
 
 /// A handle to the future outcome of one call: done, rejected (certainly not executed), unknown,
 /// or accepted (still open). All copies refer to the same call, and the call continues if all
@@ -49,7 +70,7 @@ class call_result {
   /// Returns true if an entity has executed the request, which was then cancelled without a reply.
   bool cancelled() const { return outcome() == outcome_kind::cancelled; }
   /// Returns the id of the open request if the call is accepted, and otherwise an empty string.
-  const std::string& id() const { return result().id; }
+  std::string id() const { return result().id; }
   /// Returns true if the request was certainly not executed.
   bool rejected() const { return outcome() == outcome_kind::rejected; }
   /// Returns true if the request may or may not have been executed.
@@ -60,10 +81,10 @@ class call_result {
   /// has the outcome of an earlier attempt under the same idempotency key.
   message::Reason reason() const { return result().reason; }
   /// Returns the explanation of an outcome other than done.
-  const std::string& error_message() const { return result().text; }
+  std::string error_message() const { return result().text; }
   /// Returns the rejected::code() with which the handler has rejected the request, or with which
   /// the flow of a cancelled request has failed. Returns an empty string if there is no such code.
-  const std::string& error_code() const { return result().code; }
+  std::string error_code() const { return result().code; }
   /// Returns the status that the node's HTTP API has for this outcome, such as 200, 422 for a
   /// handler's rejection, 503 if a retry may succeed, and 504 for an unknown outcome. The read of
   /// an entity that does not exist has the status 404.
@@ -78,15 +99,15 @@ class call_result {
   std::optional<duration> age() const { return result().age; }
   /// Returns the token that gives later reads read-your-writes with leader-leader or leaderless
   /// replication. See outcome::session_token.
-  const std::string& session_token() const { return result().session_token; }
+  std::string session_token() const { return result().session_token; }
 
-  /// Returns the reply. The Reader is valid while any copy of this handle exists.
+  /// Returns the reply, as a `Reply::Reader` that keeps the message alive.
   /// @throws std::logic_error if the call is not done.
-  typename Reply::Reader reply() const {
+  owned_reader<Reply> reply() const {
     if constexpr (std::is_same_v<Reply, capnp::AnyPointer>)
-      return state_->reply();
+      return {state_->reply(), state_};
     else
-      return state_->reply().template getAs<Reply>();
+      return {state_->reply().template getAs<Reply>(), state_};
   }
   /// For caller::read(): returns true if the entity exists.
   /// @throws std::logic_error if the call is not done.
@@ -98,9 +119,10 @@ class call_result {
   /// but must not wait or access the nodes.
   template <class F>
   void then(F f) const {
+    detail::refuse_coroutine<F, call_result>();
     // The state owns the callback, so a strong reference in the callback would form a cycle.
     state_->add_callback([weak = std::weak_ptr{state_}, f = std::move(f)]() mutable {
-      if (auto state = weak.lock()) f(call_result{state});
+      if (auto state = weak.lock()) (void)f(call_result{state});
     });
   }
   /// Waits until the call has completed, and returns this handle. Blocks the thread in a program
@@ -113,13 +135,11 @@ class call_result {
 
   /// @internal With the next two functions, makes `co_await` return this handle once the call has
   ///   completed. The coroutine resumes where a callback of then() would run.
-  bool await_ready() const { return completed(); }
-  /// @internal See await_ready().
+  bool await_ready() const { return false; }
+  /// @internal See await_ready(). `line` is that of the `co_await`.
   template <class Promise>
-  bool await_suspend(std::coroutine_handle<Promise> suspended) const {
-    if constexpr (std::is_same_v<Promise, coroutine::promise_type>)
-      return detail::resume_on_completion(state_, suspended, suspended.promise().wrapper.get());
-    return detail::resume_on_completion(state_, suspended, nullptr);
+  bool await_suspend(std::coroutine_handle<Promise> suspended, int line = __builtin_LINE()) const {
+    return detail::await_call(*state_, suspended, line, state_);
   }
   /// @internal See await_ready().
   call_result await_resume() const { return *this; }
@@ -138,6 +158,29 @@ namespace detail {
 template <class Handle, class... Args>
 using handle_for =
     std::conditional_t<(std::is_trivially_destructible_v<Args> && ...), Handle, const Handle>;
+
+/// @internal Checks that a spawned coroutine cannot outlive its inputs. C++ can inspect neither the
+///   captures of a lambda nor the arguments of a coroutine that has already been called, so all
+///   inputs must pass through caller::spawn() itself.
+template <class Function, class... Arguments>
+constexpr bool check_spawn() {
+  static_assert(!is_coroutine<Function>,
+                "spawn() takes the function and its arguments apart, as in spawn(&T::work, name)");
+  constexpr bool captures_at_most_this =
+      !std::is_class_v<Function> ||
+      (sizeof(Function) <= sizeof(void*) && std::is_trivially_copyable_v<Function>);
+  static_assert(captures_at_most_this || is_coroutine<Function>,
+                "a spawned lambda captures only `this`: pass the other values as arguments, as in "
+                "spawn([this](std::string name) -> understudy::coroutine<> {...}, name)");
+  // A string literal is an array, and so passes.
+  constexpr bool owns_arguments =
+      !((borrows_memory<Arguments> || std::is_same_v<Arguments, const char*>) || ...);
+  static_assert(
+      owns_arguments,
+      "a spawned coroutine cannot keep a Reader, a Builder or a view: pass a std::string, "
+      "an owned_reader<T> or a responder<Reply>, or co_await the coroutine");
+  return captures_at_most_this && owns_arguments;
+}
 
 }  // namespace detail
 
@@ -332,12 +375,57 @@ class caller {
     return watch_read<reply>(std::move(query), std::move(f));
   }
 
+  /// Starts the coroutine `function(arguments...)`, and returns as soon as it waits or ends, as in
+  /// `spawn(&session::log_in, name)`. Nobody awaits the coroutine, so an exception that leaves it
+  /// counts like one from a callback. In a plain actor, the coroutine ends with the actor.
+  /// @param function a member function of this object, a free function, or a lambda that captures
+  ///   at most `this`.
+  /// @param arguments are copied or moved, like those of std::thread, and live until the coroutine
+  ///   ends. A `caller` is passed by reference. A Reader, a Builder or a view does not compile.
+  template <class Function, class... Arguments>
+  void spawn(Function function, Arguments&&... arguments) {
+    if constexpr (detail::check_spawn<Function, std::remove_cvref_t<Arguments>...>()) {
+      (void)transport();  // Throws unless this thread may use the caller.
+      if constexpr (std::is_member_function_pointer_v<Function>)
+        start_coroutine(function, object_of(function), keep(std::forward<Arguments>(arguments))...);
+      else
+        start_coroutine(std::move(function), keep(std::forward<Arguments>(arguments))...);
+    }
+  }
+
  protected:
   ~caller() = default;
   /// @internal Returns the object that carries the calls and watches to the cluster.
   virtual detail::call_transport& transport() = 0;
 
  private:
+  template <class Member, class Owner>
+  Owner* object_of(Member Owner::*) {
+    auto* const object = dynamic_cast<Owner*>(this);
+    if (object == nullptr)
+      throw std::logic_error{"spawn() takes a member function only of the object that calls it"};
+    return object;
+  }
+  template <class Argument>
+  static decltype(auto) keep(Argument&& argument) {
+    if constexpr (std::is_base_of_v<caller, std::decay_t<Argument>>)
+      return std::ref(argument);
+    else
+      return std::forward<Argument>(argument);
+  }
+  template <class... Parts>
+  static void start_coroutine(Parts&&... parts) {
+    constexpr bool is_valid = detail::creates_coroutine<std::decay_t<Parts>...>;
+    static_assert(is_valid,
+                  "spawn() takes a function that returns understudy::coroutine<>, and one argument "
+                  "for each parameter. A parameter T& needs std::ref(), as for std::thread");
+    if constexpr (is_valid) {
+      auto kept =
+          std::make_unique<std::tuple<std::decay_t<Parts>...>>(std::forward<Parts>(parts)...);
+      std::make_shared<detail::coroutine_stack>()->start(detail::run_spawned(std::move(kept)));
+    }
+  }
+
   template <class Request, class Reply, class Fill>
   static detail::call_request make_request(detail::call_address to, Fill&& fill) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
@@ -355,6 +443,9 @@ class caller {
 
   template <class State, class F>
   watch_handle watch_read(detail::call_request read, F f) {
+    using notification = std::conditional_t<std::is_invocable_v<F&, typename State::Reader>,
+                                            typename State::Reader, const update<State>&>;
+    detail::refuse_coroutine<F, notification>();
     auto watching = std::make_shared<detail::watch_state>();
     watching->read = std::move(read);
     watching->sees_ending = !std::is_invocable_v<F&, typename State::Reader>;
@@ -362,9 +453,9 @@ class caller {
                                           const call_outcome* ending) mutable {
       const update<State> changed{root, is_stale, ending};
       if constexpr (!std::is_invocable_v<F&, typename State::Reader>)
-        f(changed);
+        (void)f(changed);
       else if (!is_stale)
-        f(changed.state());
+        (void)f(changed.state());
     };
     transport().start_watch(watching);
     return watch_handle{[watching] { watching->cancel(); }};

@@ -30,6 +30,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <stop_token>
 #include <string>
@@ -160,8 +161,10 @@ class answer {
 ///
 /// A subclass lists its message types in `requests` and `messages`, and has one public handler for
 /// each type: `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)`,
-/// `void on(M::Reader, responder<Reply>)` or `void on(answer<M>)`. A `const` handler is a read and
-/// needs no log entry. A subclass has no data members, because only the state is replicated.
+/// `Reply::Reader on(M::Reader)`, `void on(M::Reader, responder<Reply>)` or `void on(answer<M>)`.
+/// A returned Reader is copied after the return, so it must refer to the state, a row or the
+/// request, or be an owned_reader. A `const` handler is a read and needs no log entry. A subclass
+/// has no data members, because only the state is replicated.
 ///
 /// A handler runs to completion on the node's event loop, and must neither block nor contact other
 /// systems (see `effect`). If the handler throws, nothing changes and nothing is sent. Throw
@@ -305,6 +308,15 @@ class entity {
         ->add_outgoing(
             {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms})
         .template initAs<Message>();
+  }
+  /// @internal Refuses a bare delay, as in `timer<Expire>(5000)`, which would be due in 1970.
+  template <class Message, std::integral Number>
+  requires(sizeof(Number) < sizeof(std::int64_t)) typename Message::Builder
+      timer(Number, std::string = {}) {
+    static_assert(
+        std::is_void_v<Message>,
+        "timer() takes a duration, such as 5s, or a time like now_ms(), which has 64 bits");
+    return nullptr;
   }
   /// Sets a durable timer that is due after `delay`. See the other overload.
   template <class Message, class Count, class Unit>
@@ -455,7 +467,8 @@ receiver_info describe_entity(std::string name) {
   info.usage = &usage_of_state<state>();
   info.open_requests_max = T::open_requests_max;
   info.tables = describe_tables(typename T::tables{});
-  if constexpr (requires { T::describe_steps(info); }) T::describe_steps(info);
+  if constexpr (requires { T::template describe_steps<T>(info); })
+    T::template describe_steps<T>(info);
   return info;
 }
 
@@ -465,6 +478,7 @@ receiver_info describe_effect(std::string name, Args... args) {
   static_assert(std::is_same_v<typename T::requests, list<>>,
                 "only entities send to an effect: list the message types in `messages`");
   static_assert(T::concurrency > 0, "the concurrency of an effect must be at least 1");
+  check_constructor_arguments<Args...>();
   auto info = describe_receiver<T>(std::move(name), [args...](invocation& run, const auto& f) {
     auto receiver = T(args...);
     receiver_access::attach<effect>(receiver, run);

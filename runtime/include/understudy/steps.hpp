@@ -86,8 +86,12 @@ class steps : public entity<State> {
   /// Runs once after the last step or the last undo. Redeclare it as a public member function.
   void finished(const ending&) {}
 
-  /// @internal Adds the plan to `info`.
+  /// @internal Adds the plan of the entity class `T` to `info`.
+  template <class T>
   static void describe_steps(detail::receiver_info& info) {
+    static_assert(std::is_same_v<T, Derived>,
+                  "this flow would run the plan of another class: derive it directly from "
+                  "steps<ItsOwnClass, State>");
     const auto in_entity = [](auto function) {
       return [function](detail::invocation& run, const auto&... end) {
         Derived receiver;

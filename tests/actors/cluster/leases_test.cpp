@@ -60,7 +60,7 @@ class instance_history {
       if (added != nullptr) added->has_ended = true;
     }
 
-    void start() override {
+    void start() {
       const auto& context = start_context();
       added = &history->all.emplace_back(instance{node().name,
                                                   history->sim_->node(node().name).start_count(),

@@ -25,11 +25,11 @@ class faulty : public actor {
  public:
   using requests = list<Add>;
   explicit faulty(place where) : where_(where) { pass(place::constructor); }
-  void start() override {
+  void start() {
     pass(place::start);
     after(10ms, [this] { pass(place::timer); });
   }
-  void stop() override { pass(place::stop); }
+  void stop() { pass(place::stop); }
   void on(Add::Reader add, Total::Builder total) {
     pass(place::handler);
     total.setValue(add.getAmount());
@@ -207,7 +207,7 @@ TEST(Application, MayExitOnlyInTheProcessThatMeetsADiskFault) {
 struct id_maker : actor {
   using id = std::tuple<std::string, std::uint64_t, std::uint64_t>;
   explicit id_maker(std::multiset<id>* made) : ids(made) {}
-  void start() override { ids->emplace(node().name, context_of(node()).incarnation, 1); }
+  void start() { ids->emplace(node().name, context_of(node()).incarnation, 1); }
   std::multiset<id>* ids;
 };
 

@@ -17,13 +17,17 @@ TEST(LineClient, JoinsThePiecesOfALine) {
   EXPECT_EQ(it.written(), "tea 7\n");
 }
 
-TEST(OrderedClient, RepliesInOrderBeforeItQuits) {
-  us::alone<ordered_client> it{"a"};
-  it.send("tea\nmilk\nquit\nsugar\n");
-  it.probe(us::ref<counter>{"milk"}).expect<Add>().reply([](auto sum) { sum.setValue(2); });
-  EXPECT_EQ(it.written(), "");
-  it.probe(us::ref<counter>{"tea"}).expect<Add>().reply([](auto sum) { sum.setValue(1); });
-  EXPECT_EQ(it.written(), "1\n2\n");
+TEST(PatientClient, RetriesAndRepliesInOrderAfterItsInputHasEnded) {
+  us::alone<patient_client> it{"a"};
+  it.send("tea\nmilk\n");
+  it.end_input();
+  auto tea = it.probe(us::ref<counter>{"tea"});
+  tea.expect<Add>().reject("busy");
+  EXPECT_TRUE(tea.empty());
+  it.advance(1s);
+  tea.expect<Add>().reply([](auto sum) { sum.setValue(1); });
+  it.probe(us::ref<counter>{"milk"}).expect<Add>().fail("crashed");
+  EXPECT_EQ(it.written(), "1\nfailed\n");
   EXPECT_FALSE(it.is_open());
 }
 

@@ -29,26 +29,34 @@ struct line_client : us::connection {
       write(key + " " + (sum.done() ? std::to_string(sum.reply().getValue()) : "failed") + "\n");
     });
   }
-  void stop() override { write("goodbye\n"); }
+  void stop() { write("goodbye\n"); }
 };
 
-struct ordered_client : line_client {
-  std::deque<us::call_result<Total>> sums;
-  bool has_quit = false;
+struct patient_client : line_client {
+  std::deque<std::string> keys;
 
   void count(const std::string& key) override {
-    has_quit |= key == "quit";
-    if (!has_quit) {
-      sums.push_back(call<Add>(us::ref<counter>{key}, [](auto add) { add.setAmount(1); }));
-      sums.back().then([this](auto) { write_completed(); });
-    }
-    write_completed();
+    keys.push_back(key);
+    if (keys.size() == 1) spawn(&patient_client::count_all);
   }
-  void write_completed() {
-    for (; !sums.empty() && sums[0].completed(); sums.pop_front())
-      write(sums[0].done() ? std::to_string(sums[0].reply().getValue()) + "\n" : "failed\n");
-    if (has_quit && sums.empty()) close();
-    has_quit || sums.size() >= 64 ? pause_reading() : resume_reading();
+  us::coroutine<> count_all() {
+    pause_reading();
+    while (!keys.empty()) {
+      const auto total = co_await increment(keys.front());
+      write(total + "\n");
+      keys.pop_front();
+    }
+    resume_reading();
+  }
+  us::coroutine<std::string> increment(std::string key) {
+    const auto one = [](auto add) { add.setAmount(1); };
+    for (int attempt = 0; attempt < 3; ++attempt) {
+      const auto sum = co_await call<Add>(us::ref<counter>{key}, one);
+      if (sum.done()) co_return std::to_string(sum.reply().getValue());
+      if (!sum.rejected()) break;  // The call may have run.
+      co_await after(std::chrono::seconds{1});
+    }
+    co_return "failed";
   }
 };
 

@@ -25,7 +25,7 @@ struct driver : us::actor {
   int window() const { return phase % 2 == 1 ? 100 : 1; }
   bool is_local() const { return phase < 2; }
 
-  void start() override {
+  void start() {
     if (node().name == "a") after(2s, [this] { begin_phase(); });
   }
   void begin_phase() {

@@ -244,7 +244,11 @@ void embed_a_node(const understudy::ref<counter>& visitors) {
   // clang-format on
 }
 
-understudy::coroutine show_total(understudy::caller& cluster, std::string key) {
+understudy::coroutine<> show_total(understudy::caller& cluster, std::string key) {
   const auto total = co_await cluster.read(understudy::ref<counter>{key});
   if (total.done()) std::cout << total.reply().getValue() << '\n';
+}
+
+void show_visitors(understudy::caller& cluster) {
+  cluster.spawn(show_total, cluster, "visitors");
 }

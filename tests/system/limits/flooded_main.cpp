@@ -30,7 +30,7 @@ struct tally_client : connection {
       if (command >= 'a') increment({command});
     }
   }
-  void stop() override {
+  void stop() {
     for (int i = 0; i < last_wills; ++i) increment("departures");
   }
   void increment(const std::string& key) {

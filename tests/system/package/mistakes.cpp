@@ -4,8 +4,6 @@
 
 #include "shop.hpp"
 
-#include <coroutine>
-
 struct with_data_member : understudy::entity<Ticket> {
   using requests = understudy::list<Hold>;
   int holds = 0;
@@ -43,19 +41,9 @@ struct with_responder : understudy::entity<Ticket> {
   void on(Hold::Reader, understudy::responder<Ticket>) const {}
 };
 
-struct coroutine {
-  struct promise_type {
-    coroutine get_return_object() { return {}; }
-    std::suspend_never initial_suspend() { return {}; }
-    std::suspend_never final_suspend() noexcept { return {}; }
-    void return_void() {}
-    void unhandled_exception() {}
-  };
-};
-
 struct with_coroutine : understudy::entity<Ticket> {
   using requests = understudy::list<Hold>;
-  coroutine on(Hold::Reader) { co_return; }
+  understudy::coroutine<> on(Hold::Reader) { co_return; }
 };
 
 struct with_reply_by_reference : understudy::entity<Ticket> {

@@ -38,7 +38,7 @@ set(expected_errors
     "does not list that answer"
     "does not list that M in"
     "a const handler cannot reply later with a responder"
-    "a handler returns void, or understudy::coroutine in a plain actor"
+    "an entity receives later results as messages"
     "the second parameter of a handler is Reply::Builder"
     "Reply must be the reply type of the receiver's handler"
     "only an entity receives an answer"

@@ -21,7 +21,7 @@ struct numbering_actor : actor {
   numbering_actor(std::uint64_t* shared_count, const bool* fails)
       : count(shared_count), fails_to_start(fails) {}
 
-  void start() override {
+  void start() {
     if (*fails_to_start) throw std::runtime_error{"on purpose"};
   }
   void on(TakeLater::Reader take, responder<Ticket> response) {

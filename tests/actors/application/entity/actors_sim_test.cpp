@@ -113,7 +113,7 @@ struct greeter : us::actor {
   using requests = us::list<Ping, Lookup>;
   explicit greeter(std::vector<std::string>* shared_log) : log(shared_log) {}
 
-  void start() override {
+  void start() {
     watch(us::ref<sink>{"k"}, [this](Sink::Reader state) { watched = state.getCount(); });
     after(1s, [this] { ++ticks; });
     if (node().name == "a")
@@ -218,7 +218,7 @@ struct importer : us::actor {
   importer(const bool* is_database_up, bool connects_early) : is_up(is_database_up) {
     if (connects_early) start();
   }
-  void start() final {
+  void start() {
     if (!*is_up) throw std::runtime_error{"the database is down"};
   }
   void on(Count::Reader, Receipt::Builder) {}
@@ -250,7 +250,7 @@ TEST(PlainActorThatCannotStart, StartsOnceItCanWhileTheServicesServe) {
 struct clerk : us::actor {
   using requests = us::list<Count>;
 
-  void start() override {
+  void start() {
     call<Lookup, Receipt>(us::service_ref{"courier"}, [](auto lookup) {
       lookup.setKey("x");
     }).then([this](auto found) {
@@ -359,11 +359,11 @@ struct awaiter : us::actor {
   using requests = us::list<Ping>;
   explicit awaiter(std::shared_ptr<int> held) : token(std::move(held)) {}
 
-  void start() override {
-    after(0s, [this] { hold(std::move(token)); });
+  void start() {
+    after(0s, [this] { spawn(&awaiter::hold, std::move(token)); });
   }
   void on(Ping::Reader) { throw std::runtime_error{"broken"}; }
-  us::coroutine hold([[maybe_unused]] std::shared_ptr<int> held) { co_await read(awaited); }
+  us::coroutine<> hold([[maybe_unused]] std::shared_ptr<int> held) { co_await read(awaited); }
 
   std::shared_ptr<int> token;
   us::ref<sink> awaited{"k"};

@@ -24,7 +24,7 @@ struct stock : us::entity<Stock> {
   void on(Restock::Reader in) {
     edit().setCount(us::checked_add(read().getCount(), in.getCount()));
   }
-  void on(Count::Reader, Stock::Builder reply) const { reply.setCount(read().getCount()); }
+  Stock::Reader on(Count::Reader) const { return read(); }
   void on(Reserve::Reader) {
     if (read().getCount() == 0) throw us::rejected{"sold out"};
     edit().setCount(read().getCount() - 1);
@@ -67,7 +67,7 @@ struct display : us::actor {
   using requests = us::list<Count>;
   std::uint32_t shown = 0;
 
-  void start() override {
+  void start() {
     watch(us::ref<stock>{"tea"}, [this](Stock::Reader tea) { shown = tea.getCount(); });
   }
   void on(Count::Reader, Stock::Builder reply) { reply.setCount(shown); }

@@ -49,7 +49,7 @@ struct careless : us::entity<Club> {
   static constexpr bool tolerates_repeats = true;
 
   void on(Count::Reader) { send<Ring>(us::ref<unregistered>{"u"}); }
-  void on(Emit::Reader) { timer<Ring>(30); }
+  void on(Emit::Reader) { timer<Ring>(std::int64_t{30}); }
   void on(Add::Reader) { timer<Note>(1s); }
   void on(Ring::Reader) {}
 };

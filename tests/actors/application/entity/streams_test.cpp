@@ -160,8 +160,8 @@ TEST_F(SimulatedFeed, LogsTheEndOfAWatchOnlyIfTheCallbackCannotSeeIt) {
   EXPECT_EQ(cluster.world().timeline().count("watch_ended"), 1u);
 }
 
-us::coroutine post_twice_and_watch(us::caller& client, const us::ref<feed>& room,
-                                   std::string& seen) {
+us::coroutine<> post_twice_and_watch(us::caller& client, const us::ref<feed>& room,
+                                     std::string& seen) {
   co_await client.call<Fill>(room, posts(1, 1));
   co_await client.call<Fill>(room, posts(2, 1));
   client.watch<Page>(room, us::detail::no_fill{},
@@ -170,7 +170,8 @@ us::coroutine post_twice_and_watch(us::caller& client, const us::ref<feed>& room
 
 TEST_F(SimulatedFeed, LetsACoroutineCallAndWatch) {
   std::string seen;
-  post_twice_and_watch(cluster.client_at("a"), room, seen);
+  auto& client = cluster.client_at("a");
+  client.spawn(post_twice_and_watch, client, room, std::ref(seen));
   EXPECT_TRUE(cluster.advance_until([&] { return seen == "1 2"; }, 10s)) << seen;
 }
 

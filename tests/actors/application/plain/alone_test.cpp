@@ -61,12 +61,12 @@ TEST(AloneActor, DrainsItsRequestsOnlyAsASingleton) {
 
 struct fragile : us::actor {
   explicit fragile(std::string failing) : place(std::move(failing)) {}
-  void start() override {
+  void start() {
     fail_in("start");
     after(1s, [this] { fail_in("timer"); });
     watch_nodes([this](const auto& reachable) { fail_in(*reachable.rbegin()); });
   }
-  void stop() override { fail_in("stop"); }
+  void stop() { fail_in("stop"); }
   void fail_in(const std::string& here) const {
     if (here == place) throw std::logic_error{"a bug in " + here};
   }

@@ -75,6 +75,23 @@ TEST(CafActors, KeepTheOrderOfTheirCallsAcrossHandles) {
   for (int i = 0; i < 5; ++i) EXPECT_EQ(receiver.expect<Add>().request().getAmount(), i);
 }
 
+TEST(CafActors, GetTheReplyToASendFromItsHandle) {
+  std::vector<bool> is_from_left;
+  const auto ask_both = [&](caf::event_based_actor* self, caf::actor left,
+                            caf::actor right) -> caf::behavior {
+    self->send(left, number{});
+    self->send(right, number{});
+    return {[&is_from_left, self, left, right](number) {
+      EXPECT_TRUE(self->current_sender() == left || self->current_sender() == right);
+      is_from_left.push_back(self->current_sender() == left);
+    }};
+  };
+  us::alone<asker> it{"a", ask_both, us::ref<adder>{"b"}, us::ref<adder>{"c"}};
+  it.probe(us::ref<adder>{"c"}).expect<Add>().reply();
+  it.probe(us::ref<adder>{"b"}).expect<Add>().reply();
+  EXPECT_THAT(is_from_left, ElementsAre(false, true));
+}
+
 TEST(CafActors, HaveTimersAndTimeoutsInVirtualTime) {
   std::vector<caf::error> errors;
   const auto wait = [&](caf::event_based_actor* self, caf::actor silent) -> caf::behavior {
@@ -197,7 +214,7 @@ TEST(CafActors, EndWithALostLeaseAfterWhichTheirHandlesReject) {
 TEST(CafActors, GetOneRequestAtATimeAndNoneWhoseCallerHasLeft) {
   struct slow : adder {
     using adder::adder;
-    void start() override {
+    void start() {
       post = poster();
       adder::start();
     }

@@ -33,19 +33,19 @@ struct teller : us::connection {
   }
   ~teller() override { --seen.objects; }
 
-  void start() override {
+  void start() {
     if (seen.watches_in_start) watch(shared_tank, [this](Add::Reader) { write("ready"); });
-    for (int i = 0; i < seen.calls_in_start; ++i) add();
+    for (int i = 0; i < seen.calls_in_start; ++i) spawn(&teller::add);
   }
-  void stop() override {
+  void stop() {
     ++seen.stops;
     write("bye");
-    for (int i = 0; i < seen.calls_in_stop; ++i) add();
+    for (int i = 0; i < seen.calls_in_stop; ++i) spawn(&teller::add);
     call<Add>(us::ref<tank>{""}, [](auto) {}).then([this](auto) { write("after the goodbye"); });
   }
   void on_bytes(std::string_view bytes) override {
     for (const char command : bytes) switch (command) {
-        case 'C': add(); break;
+        case 'C': spawn(&teller::add); break;
         case 'J':
           run_job([&jobs = seen.jobs] { ++jobs; }).then([this](auto) { write("j"); });
           break;
@@ -61,7 +61,7 @@ struct teller : us::connection {
         default: write({&command, 1});
       }
   }
-  us::coroutine add() {
+  us::coroutine<> add() {
     seen.calls_max = std::max(seen.calls_max, ++seen.calls);
     const auto added = call<Add>(shared_tank, [](auto out) { out.setAmount(1); });
     co_await added;

@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 struct listener : us::actor {
   std::set<std::string> live;
 
-  void start() override {
+  void start() {
     watch_nodes([this](const std::set<std::string>& reachable) { live = reachable; });
   }
 };
@@ -31,7 +31,7 @@ TEST(Listener, ForgetsANodeThatFails) {
 struct scheduler : us::actor {
   using requests = us::list<Locate>;
 
-  void start() override {
+  void start() {
     if (start_context().reason == us::start_reason::takeover)
       log("took over from " + node().name_of(start_context().previous_node));
   }

@@ -109,7 +109,7 @@ struct adder : us::actor {
   explicit adder(std::vector<std::string>* shared_ends) : ends(shared_ends) {}
   ~adder() override { ends->push_back("object"); }
 
-  us::coroutine on(Add::Reader add, Add::Builder sum) {
+  us::coroutine<> on(Add::Reader add, Add::Builder sum) {
     if (add.getAmount() == 0) co_return;
     if (add.getAmount() < 0) throw us::rejected{"early"};
     const auto at_end = kj::defer([this] { ends->push_back("coroutine"); });
@@ -120,11 +120,11 @@ struct adder : us::actor {
     if (sum.getAmount() == 13) throw us::rejected{"unlucky"};
     if (sum.getAmount() == 666) throw std::runtime_error{"on purpose"};
   }
-  us::coroutine on(Locate::Reader, us::responder<Location> response) {
+  us::coroutine<> on(Locate::Reader, us::responder<Location> response) {
     co_await run_job([] {});
     after(1s, [response] { response.reply([](auto at) { at.setEpoch(3); }); });
   }
-  us::coroutine on(Play::Reader, Location::Builder out) {
+  us::coroutine<> on(Play::Reader, Location::Builder out) {
     co_await run_job([] {});
     out.initNode(200u << 20);
   }
@@ -194,7 +194,7 @@ struct sleeper : us::actor {
     void await_suspend(std::coroutine_handle<> suspended) const { self->after(1s, suspended); }
     sleeper* self;
   };
-  us::coroutine on(Add::Reader add, Add::Builder out) {
+  us::coroutine<> on(Add::Reader add, Add::Builder out) {
     const auto at_end = kj::defer([this] { ends->push_back("coroutine"); });
     co_await nap{{}, this};
     co_await run_job([] {});
@@ -203,7 +203,7 @@ struct sleeper : us::actor {
     if (add.getAmount() == 666) throw std::runtime_error{"on purpose"};
     out.setAmount(add.getAmount());
   }
-  us::coroutine on(Locate::Reader, Location::Builder out) {
+  us::coroutine<> on(Locate::Reader, Location::Builder out) {
     co_await nap{{}, this};
     out.initNode(50u << 20);
   }
@@ -238,7 +238,7 @@ TEST_F(OwnAwaitables, LetTheHandlerFailItsActorAndEndWithIt) {
 /// Keeps each request for a minute.
 struct hoarder : us::actor {
   using requests = us::list<Location, Add>;
-  us::coroutine on(Location::Reader) {
+  us::coroutine<> on(Location::Reader) {
     const us::submit_options options{.timeout = 1min};
     co_await read(tea, options);
   }
@@ -312,7 +312,7 @@ TEST(SuspendedCoroutines, EndBeforeTheObjectOfASingletonThatLosesItsLease) {
 struct cache : us::actor {
   using requests = us::list<Add>;
   explicit cache(std::function<void(cache&)> f) : on_start(std::move(f)) {}
-  void start() override { on_start(*this); }
+  void start() { on_start(*this); }
   void on(Add::Reader add, Add::Builder out) { out.setAmount(shown += add.getAmount()); }
 
   std::function<void(cache&)> on_start;
@@ -424,6 +424,97 @@ TEST(MisusedMembers, ThrowInAJobOnAnotherThreadAndAfterTheEnd) {
   });
   EXPECT_THAT([&] { lone.it.advance(1s); }, is_misuse);
   EXPECT_THAT([&] { lone.it->now(); }, is_misuse);
+}
+
+/// Starts jobs that use their actor, and so fail it.
+struct meddler : us::actor {
+  using requests = us::list<Add>;
+  explicit meddler(std::vector<std::string>* shared_ends) : ends(shared_ends) {}
+  ~meddler() override {
+    log("destroyed");
+    ends->push_back("object");
+  }
+  void on(Add::Reader) {
+    for (int i = 0; i < 3; ++i)
+      after(i * 100ms, [this] {
+        (void)run_job([this] {
+          ends->push_back(key);
+          call<Add>(us::ref<store>{key});
+        });
+      });
+  }
+
+  std::vector<std::string>* ends;
+  std::string key = "job";
+};
+
+TEST(MisusedMembers, FailOnlyTheActorEvenInAJobThatOutlastsIt) {
+  std::vector<std::string> ends;
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                shop_with<meddler>(placement::each_node, &ends)};
+  cluster.allow_failure("is available only in the actor");
+  cluster.advance(3s);
+  cluster.world().set_job_duration(1s);
+  cluster.client_at("a").call<Add>(us::ref<meddler>{"a"});
+  cluster.advance(3s);
+  EXPECT_THAT(ends, ElementsAre("job", "job", "job", "object"));
+}
+
+/// Loads a sum in two steps, and saves it in two steps.
+struct saver : us::actor {
+  using requests = us::list<Add>;
+  explicit saver(us::duration length) : pause(length) {}
+  us::coroutine<> start() {
+    for (const auto* key : {"first", "second"})
+      sum += (co_await read(us::ref<store>{key})).reply().getAmount();
+  }
+  us::coroutine<> stop() {
+    co_await call<Add>(us::ref<store>{"first"}, amount(1));
+    co_await after(pause);
+    co_await call<Add>(us::ref<store>{"second"}, amount(sum - 1));
+  }
+  void on(Add::Reader add, Add::Builder out) { out.setAmount(sum += add.getAmount()); }
+
+  us::duration pause;
+  int sum = 0;
+};
+
+TEST(ActorStop, SavesInSeveralStepsBeforeTheNextInstanceLoads) {
+  for (const auto where : {placement::each_node, placement::one_node}) {
+    us::simulated_cluster cluster{{.seed = us::test_seed()}, shop_with<saver>(where, 1s)};
+    cluster.advance(3s);
+    const bool is_singleton = where == placement::one_node;
+    const auto home = is_singleton ? cluster.singleton_node("it") : "a";
+    const auto it = is_singleton ? us::ref<saver>{} : us::ref<saver>{home};
+    auto& client = cluster.client_at(home == "b" ? "c" : "b");
+    ASSERT_TRUE(client.call<Add>(it, amount(7)).wait().done());
+    ASSERT_TRUE(cluster.node(home).stop());
+    cluster.node(home).start();
+    EXPECT_EQ(client.call<Add>(it).wait().reply().getAmount(), 7);
+    EXPECT_EQ(cluster.world().timeline().count("actor_cut_off"), 0u);
+  }
+}
+
+TEST(ActorStop, IsCutOffAndLoggedIfItTakesTooLong) {
+  for (const auto where : {placement::each_node, placement::one_node}) {
+    us::simulated_cluster cluster{{.seed = us::test_seed()}, shop_with<saver>(where, 1h)};
+    cluster.advance(3s);
+    auto& home = cluster.node(where == placement::one_node ? cluster.singleton_node("it") : "a");
+    EXPECT_TRUE(home.stop(8s));
+    EXPECT_EQ(cluster.world().timeline().count("actor_cut_off"), 1u);
+  }
+}
+
+TEST(ActorStop, DoesNotOutlastTheLeaseOfASingleton) {
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                shop_with<saver>(placement::one_node, 4s)};
+  cluster.advance(3s);
+  const auto home = cluster.singleton_node("it");
+  cluster.node(home).request_stop();
+  cluster.advance(200ms);
+  cluster.network().isolate({home});
+  cluster.advance(2s);  // Longer than the lease, and shorter than the pause.
+  EXPECT_EQ(cluster.world().timeline().count("actor_cut_off"), 1u);
 }
 
 TEST(Poster, RunsTheFunctionsOfAnotherThreadInTheActorUntilItEnds) {

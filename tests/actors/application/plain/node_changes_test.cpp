@@ -85,7 +85,7 @@ struct set_keeper : us::actor {
   using last_sets = std::map<std::string, std::set<std::string>>;
   explicit set_keeper(last_sets* all) : by_watcher(all) {}
 
-  void start() override {
+  void start() {
     watch_nodes([this](const auto& reachable) { (*by_watcher)[node().name] = reachable; });
   }
 

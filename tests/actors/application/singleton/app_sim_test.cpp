@@ -24,7 +24,7 @@ struct versatile_desk : ticket_desk {
   using requests = list<Take, TakeLater, Hold, Crash>;
   using ticket_desk::on;
 
-  void stop() override {
+  void stop() {
     for (const auto& [response, bytes] : held) response.reject(std::string(bytes, 'x'));
   }
   void on(Hold::Reader hold, responder<Ticket> response) {

@@ -37,7 +37,7 @@ struct call_desk : actor {
   using messages = list<Decline>;
   explicit call_desk(call_record* shared) : record(shared) {}
 
-  void start() override {
+  void start() {
     if (record->fails_to_start) throw std::runtime_error{"crashed on purpose"};
   }
   void on(Take::Reader take, Ticket::Builder ticket) {
@@ -478,9 +478,13 @@ TEST_P(ActorCalls, DropOnlyTheJobsThatNobodyAwaits) {
   const auto from_callback = [&](call_desk& self, response to) {
     self.call<Take>(desk).then([&self, to](const auto&) { self.reply_from_job(to); });
   };
-  const auto from_coroutine = [&](call_desk& self, response to) -> coroutine {
-    co_await self.call<Take>(desk);
-    self.reply_from_job(to);
+  const auto from_coroutine = [&](call_desk& host, response to_caller) {
+    const auto take_and_reply = [](call_desk& self, ref<call_desk> other,
+                                   response to) -> coroutine<> {
+      co_await self.call<Take>(other);
+      self.reply_from_job(to);
+    };
+    host.spawn(take_and_reply, host, desk, to_caller);
   };
   const auto from_timer = [](call_desk& self, response to) {
     self.after(1ms, [&self, to] { self.reply_from_job(to); });

@@ -29,7 +29,7 @@ struct site {
 struct importer : actor {
   using requests = list<Crash>;
   explicit importer(site* shared) : outside(shared) {}
-  void start() override {
+  void start() {
     outside->starts += node().name;
     if (outside->broken.contains(node().name)) throw std::runtime_error{"the database is down"};
   }

@@ -29,7 +29,7 @@ class recording_desk : public actor {
     if (has_started_) log_->instances[index_].ended = true;
   }
 
-  void start() override {
+  void start() {
     if (log_->failing_starts > 0) {
       --log_->failing_starts;
       throw std::runtime_error{"the desk is locked"};

@@ -54,8 +54,8 @@ const us::ref<tally> visits{"visits"};
 struct adder : us::actor {
   using requests = us::list<Item>;
 
-  void on(Item::Reader, us::responder<Notes> client) { add(client); }
-  us::coroutine add(us::responder<Notes> client) {
+  void on(Item::Reader, us::responder<Notes> client) { spawn(&adder::add, client); }
+  us::coroutine<> add(us::responder<Notes> client) {
     const auto first = co_await call<Item>(visits);
     const auto second =
         co_await call<Item>(us::ref<tally>{"a key that is too long for a small string"});
@@ -432,7 +432,7 @@ TEST_F(EmbeddedNode, ReportsEachRefusedWatch) {
   EXPECT_EQ(reason, "the node has stopped");
 }
 
-us::coroutine add_and_read(us::caller& cluster, std::promise<std::string>& result) {
+us::coroutine<> add_and_read(us::caller& cluster, std::promise<std::string>& result) {
   const auto sum = co_await cluster.call<Item>(us::ref<adder>{"a"});
   const auto state = co_await cluster.read(us::ref<tally>{"visits"});
   const auto refused = co_await cluster.call<Item, Notes>(us::service_ref{"flows"});
@@ -445,7 +445,7 @@ us::coroutine add_and_read(us::caller& cluster, std::promise<std::string>& resul
 TEST_F(EmbeddedNode, AndItsPlainActorsAwaitCalls) {
   const auto node = start_ready(options_of('a'));
   std::promise<std::string> result;
-  add_and_read(*node, result);
+  node->spawn(add_and_read, *node, std::ref(result));
   EXPECT_EQ(result.get_future().get(), "2 1 rejected");
 }
 

@@ -20,7 +20,8 @@ struct page : understudy::entity<Visits> {
   }
 };
 
-understudy::coroutine visit_page(understudy::caller& cluster, std::promise<std::string>& outcome) {
+understudy::coroutine<> visit_page(understudy::caller& cluster,
+                                   std::promise<std::string>& outcome) {
   const auto visited = co_await cluster.call<Visit>(understudy::ref<page>{"home"});
   outcome.set_value(visited.done() ? "count " + std::to_string(visited.reply().getCount())
                                    : visited.error_message());
@@ -36,7 +37,7 @@ int main(int, char** argv) try {
   auto cluster =
       understudy::client::from_addresses({argv[1]}, {.timeout = std::chrono::seconds{1}});
 #endif
-  visit_page(cluster, outcome);
+  cluster.spawn(visit_page, cluster, std::ref(outcome));
   std::cout << outcome.get_future().get() << '\n';
 } catch (const std::exception& e) {
   std::cout << e.what() << '\n';

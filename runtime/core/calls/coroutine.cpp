@@ -1,0 +1,35 @@
+#include "runtime/core/calls/coroutine.hpp"
+
+namespace understudy::detail {
+
+void coroutine_promise::unhandled_exception() {
+  if (awaiting_frame_)
+    thrown_ = std::current_exception();
+  else
+    stack_->on_root_exception();
+}
+
+void coroutine_promise::keep_result(int line, std::shared_ptr<const void> result) {
+  kept_results_[line] = std::move(result);
+}
+
+bool coroutine_promise::run_for(coroutine_promise& awaiting, std::coroutine_handle<> awaiting_frame,
+                                std::coroutine_handle<> own) {
+  stack_ = awaiting.stack_;
+  awaiting_frame_ = awaiting_frame;
+  own.resume();
+  const bool has_ended = is_half_done_.exchange(true);
+  return !has_ended;
+}
+
+std::coroutine_handle<> coroutine_promise::on_end() noexcept {
+  if (!awaiting_frame_) {
+    stack_->on_root_end();  // Destroys this object.
+    return std::noop_coroutine();
+  }
+  const bool is_awaiting_suspended = is_half_done_.exchange(true);
+  if (is_awaiting_suspended) return awaiting_frame_;
+  return std::noop_coroutine();
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,81 @@
+#include "runtime/core/calls/coroutine_stack.hpp"
+
+#include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/calls/coroutine.hpp"
+
+#include <utility>
+
+namespace understudy::detail {
+
+/// The callback of an awaited call. If it is destroyed without having run, nothing can resume the
+/// stack any more, so it destroys the frames.
+class coroutine_stack::resumption {
+ public:
+  resumption(std::weak_ptr<coroutine_stack> stack, std::coroutine_handle<> innermost)
+      : stack_(std::move(stack)), innermost_(innermost) {}
+  resumption(const resumption&) = delete;
+  ~resumption() {
+    if (const auto stack = stack_.lock()) stack->destroy_frames();
+  }
+
+  void run() {
+    const auto stack = std::exchange(stack_, {}).lock();
+    if (stack && stack->root_) stack->resume(innermost_);
+  }
+  void cancel() { stack_.reset(); }
+
+ private:
+  std::weak_ptr<coroutine_stack> stack_;
+  std::coroutine_handle<> innermost_;
+};
+
+void coroutine_stack::start(coroutine<void> root) {
+  // The actor's destructor is running, so nothing would ever resume or destroy the frames.
+  if (running_actor != nullptr && running_actor->stop_requested()) return;
+  root_ = root.release_as_root_of(*this);
+  self_ = shared_from_this();
+  // The local variables may refer to the actor's members, and so must end before those do.
+  if (running_actor != nullptr)
+    on_actor_end_.emplace(running_actor->get_token(), [this] { destroy_frames(); });
+  resume(root_);
+}
+
+bool coroutine_stack::resume_on_completion(call_state& call, std::coroutine_handle<> innermost) {
+  const auto pending = std::make_shared<resumption>(weak_from_this(), innermost);
+  shared_function<void()> callback = [pending] { pending->run(); };
+  if (call.add_callback_if_pending(callback)) return true;
+  pending->cancel();
+  return false;
+}
+
+// Outside an actor, another thread may continue the stack as soon as it waits. This function
+// therefore touches no member after a step that has not thrown.
+void coroutine_stack::resume(std::coroutine_handle<> innermost) {
+  const auto keep_alive = shared_from_this();
+  run_step([&] {
+    try {
+      innermost.resume();
+    } catch (...) {
+      destroy_frames();
+      throw;
+    }
+  });
+}
+
+void coroutine_stack::on_root_exception() {
+  run_step([] { throw; });
+}
+
+void coroutine_stack::on_root_end() noexcept {
+  has_root_ended_ = true;
+  run_step([] {});
+  destroy_frames();
+}
+
+void coroutine_stack::destroy_frames() {
+  const auto last_owner = std::move(self_);
+  on_actor_end_.reset();
+  if (root_) std::exchange(root_, {}).destroy();
+}
+
+}  // namespace understudy::detail

@@ -25,8 +25,8 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
 TEST_PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
-SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang-format doxygen iputils-ping libcap2-bin nftables \
-  nginx python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
+SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
+  libclang-rt-dev nftables nginx python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 CLANG_PACKAGES = $(TEST_PACKAGES) clang libclang-rt-dev lld
 
 FUZZ_SECONDS ?= 600

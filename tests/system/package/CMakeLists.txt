@@ -14,6 +14,16 @@ if(TARGET us_app AND TARGET counter)
   set_tests_properties(starter_restarts PROPERTIES FIXTURES_REQUIRED starter)
 endif()
 
+# Builds spellings/ with AddressSanitizer and with both compilers, whose coroutines differ.
+if(TARGET us_app AND NOT UNDERSTUDY_SANITIZE)
+  foreach(compiler g++ clang++)
+    understudy_test_run(spellings_${compiler} LABEL tools COST 60 NEEDS lab package_libraries
+                        COMMAND ${CMAKE_COMMAND} -DCOMPILER=${compiler} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
+                                "-DPREFIX_PATH=${CMAKE_PREFIX_PATH}" -P ${CMAKE_CURRENT_SOURCE_DIR}/spellings_test.cmake)
+    set_tests_properties(spellings_${compiler} PROPERTIES RESOURCE_LOCK staged_headers)
+  endforeach()
+endif()
+
 # Builds a project in each of the ways to add the library.
 if(NOT UNDERSTUDY_SANITIZE)
   foreach(way FetchContent add_subdirectory node)  # These ways compile the libraries a second time.

@@ -314,6 +314,7 @@ struct ActorRequest {
   body @4 :AnyPointer;
   order @9 :UInt64;          # These two fields are those of attempt_id.
   previous @10 :UInt64;
+  isForAnyNode @12 :Bool;    # True if the sender has chosen this node among the instances.
 }
 
 struct ActorReply {
@@ -330,6 +331,7 @@ struct ActorReply {
   }
   reason @7 :Reason;         # With `rejection` and `unknown`.
   errorCode @5 :Text;        # With `rejection`: see rejected::code().
+  hasStarted @11 :Bool;      # With `rejection`: false if no handler has seen the request.
 }
 
 struct ActorLocation {
@@ -338,9 +340,15 @@ struct ActorLocation {
   actor @0 :Text;
   start @1 :UInt64;          # Identifies one start of the sending actor proxy.
   live @2 :Bool;             # False if the instance takes no more requests.
+  isStarting @3 :Bool;       # True if requests still wait for the watches and reads of start().
 }
 
 struct ActorQuery {}         # Asks for an ActorLocation of each actor that runs on each node.
+
+# A proxy that stops sends ActorFlush after the last ActorLocation of its instances. The answer
+# follows the last request that the other node has sent to those instances.
+struct ActorFlush {}
+struct ActorFlushed {}
 
 struct RunningEffects {
   # Tells the relays on the other replicas not to start these effects for a while.

@@ -38,6 +38,16 @@ struct NodeStatus {
   # The suspected peers whose silence is too short to tell a lost node from a link that comes and goes.
   failing @23 :List(FailingGroup);  # Absent if no request through this node has failed lately.
   stoppingSinceMillis @24 :Int64 $Json.name("stopping_since_ms");  # A wall-clock time, or 0.
+  instances @25 :List(Instance);
+  # Of the actors that run on each node: this node's own instances, and those that it has lately
+  # chosen for a call or avoids. Absent if the program has no such actor.
+
+  struct Instance {
+    actor @0 :Text;
+    node @1 :Text;
+    health @2 :Text;         # healthy | ejected | draining | starting | down | unreachable
+    requests @3 :UInt64;     # The calls to any instance that it has handled in the last 10 to 20 s.
+  }
 
   struct FailingGroup {
     name @0 :Text;           # The service, with the partition if there are several.
@@ -180,10 +190,10 @@ enum Role {
   proxy @12;       # The node stores no replica of the partition, and forwards requests.
   rejecting @13;   # Leaderless: too few replicas are available for the service's quorums.
 
-  active @14;      # Active-passive and stateless services.
+  active @14;      # Active-passive.
   passive @15;
   ineligible @16;  # Active-passive: the node must not become active.
-  draining @17;    # Stateless services: the worker is shutting down.
+  draining @17;    # Retired.
 
   joining @18;     # Multi-writer: a move copies the partition to this node.
   retiring @19;    # Multi-writer: the replica hands over its entries before it is deleted.

@@ -243,15 +243,12 @@ actor_key gateway_key(const std::string& service) {
 }
 
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
-                         actor_key target, bool final_rejections, partitioning partitions,
-                         std::optional<replication_pattern> replication,
+                         partitioning partitions, std::optional<replication_pattern> replication,
                          std::size_t port_calls_max) {
   return system.spawn<gateway>(
       std::move(node),
       service_client::options{.service = std::move(service),
-                              .target = target,
                               .pending_max = gateway_pending_max + port_calls_max,
-                              .final_rejections = final_rejections,
                               .replication = replication},
       std::move(partitions));
 }

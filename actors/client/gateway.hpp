@@ -37,7 +37,8 @@ struct execute_request {
   std::optional<std::uint64_t> counted_as = {};
   request_flow flow = {};
   bool has_late_reply = false;  ///< True if the reply is a message::LateReply.
-  /// For a plain actor on each node: the node whose actor is called. Empty for this node.
+  /// For a plain actor on each node: the node whose actor is called. Empty for this node, and
+  /// detail::any_node for any instance.
   std::string node = {};
   /// Calls with the same value, other than 0, keep their order: see ordered_calls and call_order.
   std::uint64_t order = 0;
@@ -95,12 +96,10 @@ void refuse_batch(const node_context& node, const execute_batch& batch, message:
 
 actor_key gateway_key(const std::string& service);
 
-/// Spawns the actor that submits the node's requests to `service`. The parameters `target`,
-/// `final_rejections` and `replication` set the fields of the same names in
+/// Spawns the actor that submits the node's requests to `service`. For `replication`, see
 /// service_client::options. `port_calls_max` is the most that all ports of on_each_connection() can
 /// have pending. It is added to the gateway's limit, so that no port can use up the room of others.
 caf::actor spawn_gateway(caf::actor_system& system, node_ptr node, std::string service,
-                         actor_key target = {}, bool final_rejections = false,
                          partitioning partitions = {},
                          std::optional<replication_pattern> replication = {},
                          std::size_t port_calls_max = 0);

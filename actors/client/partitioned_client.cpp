@@ -95,8 +95,7 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
   if (!inserted) return found;
   auto settings = options_;
   settings.partition = {partition, partitions_};
-  if (settings.target.is_none())
-    settings.target = replica_key(settings.service, {partition, partitions_});
+  settings.target = replica_key(settings.service, {partition, partitions_});
   partition_by_replica_.emplace(settings.target, partition);
   found.client = service_client::make(
       node_, host_, key_, settings,

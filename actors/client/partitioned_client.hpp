@@ -86,7 +86,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   /// @param host the actor that owns the client. The host must dispatch frames to handlers() and
   ///   must run `understudy::task` messages.
   /// @param key the host's key in the node's actor registry.
-  /// @param settings the service name and limits. Set `settings.target` only with one partition.
+  /// @param settings the service name and limits.
   /// @param partitions the number of partitions of the service.
   /// @param on_outcome receives the outcome of each request.
   static std::shared_ptr<partitioned_client> make(node_ptr node, caf::actor host, actor_key key,

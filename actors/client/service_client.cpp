@@ -346,8 +346,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
         if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session) {
           expired = batch;
           final_expiries += reply.getIsFinal() ? 1 : 0;
-        } else if (options_.final_rejections || reply.getIsFinal() ||
-                   rejection_is_conclusive(*batch) ||
+        } else if (reply.getIsFinal() || rejection_is_conclusive(*batch) ||
                    batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0)) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         } else if (reply.getReason() == message::Reason::PARKED) {

@@ -58,17 +58,13 @@ class service_client : public std::enable_shared_from_this<service_client> {
   struct options {
     /// The name of the service.
     std::string service;
-    /// The local actor that receives the batches, such as a router (`router_key`). None selects the
-    /// service's replica.
+    /// The partition's actor, which receives the batches. None selects that of an unpartitioned
+    /// service.
     actor_key target{};
     /// The maximum number of requests without an outcome.
     std::size_t pending_max = 100'000;
     /// The request timeout. 0 selects the node's `request_timeout`.
     std::chrono::milliseconds timeout{0};
-    /// Makes the client trust a rejection even if the client has sent the request more than once.
-    /// Set this only if the receiving actor, once it has rejected a request, also rejects all other
-    /// attempts of that request. Rejections for an expired session are exempt.
-    bool final_rejections = false;
     /// The default acknowledgement level of this client. nullopt selects the service's level.
     std::optional<acknowledgement> acknowledge = {};
     /// The partition under whose name the status reports failed requests.

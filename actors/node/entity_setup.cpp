@@ -39,10 +39,6 @@ bool needs_exactly_once(const detail::receiver_info& entity) {
 
 void validate_entity_pattern(const std::string& service, const detail::receiver_info& entity,
                              const service_config& settings) {
-  if (settings.replication == replication_pattern::none)
-    throw std::invalid_argument{
-        "service " + service + " has the entity type " + entity.name +
-        ", which needs stored state: choose another replication than \"none\""};
   const char* feature = single_writer_feature(entity);
   if (has_several_writers(settings.replication) && feature != nullptr)
     throw std::invalid_argument{"service " + service + " has several writers, but " + entity.name +

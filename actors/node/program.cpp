@@ -19,7 +19,6 @@
 #include "actors/cluster/metadata/node_announcer.hpp"
 #include "actors/cluster/metadata/view_agent.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
-#include "actors/failover/active_active/router/router_actor.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 #include "actors/heartbeat/crash_reporter.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
@@ -82,23 +81,15 @@ child_spec address_child(const node_ptr& node, const plan_ptr& plan,
                               plan->make_vip_manager(node, settings.name))};
 }
 
-child_spec router_child(const node_ptr& node, const service& definition) {
-  const router::options options{.service = definition.name(),
-                                .idempotent_types = idempotent_types(definition)};
-  return {.name = "router " + definition.name(), .start = start_with(spawn_router, node, options)};
-}
-
 child_spec gateway_child(const node_ptr& node, const service& definition,
                          const service_config& settings, const app& application) {
   const std::size_t ports = std::ranges::count_if(
       application.actors, [](const app_actor& each) { return each.connection.has_value(); });
   const auto& name = definition.name();
-  const bool is_stateless = settings.replication == replication_pattern::none;
   return {.name = "gateway " + name,
-          .start = start_with(
-              spawn_gateway, node, name, is_stateless ? router_key(name) : actor_key{},
-              /*final_rejections=*/is_stateless, make_partitioning(definition, settings.partitions),
-              settings.replication, ports * detail::port_calls::pending_max)};
+          .start = start_with(spawn_gateway, node, name,
+                              make_partitioning(definition, settings.partitions),
+                              settings.replication, ports * detail::port_calls::pending_max)};
 }
 
 singleton_config singleton_settings(const node_context& node, const node_plan& plan,
@@ -110,7 +101,8 @@ singleton_config singleton_settings(const node_context& node, const node_plan& p
 std::vector<proxied_actor> proxied_actors(const node_context& node, const node_plan& plan) {
   std::vector<proxied_actor> actors;
   for (const auto& each : plan.application.actors) {
-    if (each.receiver) actors.push_back({each.name});
+    if (each.receiver)
+      actors.push_back({.name = each.name, .idempotent_types = each.receiver->idempotent_types});
     if (each.is_singleton()) actors.back().singleton = singleton_settings(node, plan, each.name);
   }
   return actors;
@@ -192,8 +184,6 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (service.addresses) spec.children.push_back(address_child(node, plan, service));
   for (const auto& service : application.services) {
     const auto settings = settings_of(config, service.name());
-    if (settings.replication == replication_pattern::none)
-      spec.children.push_back(router_child(node, service));
     spec.children.push_back(gateway_child(node, service, settings, application));
   }
   for (const auto& service : node->entity_host->services())

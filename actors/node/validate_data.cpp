@@ -22,11 +22,9 @@ status forget_unused_partition_count(disk& data, const std::string& directory) {
 
 }  // namespace
 
-/// Patterns cannot read each other's files, so the service would appear empty, also with
-/// replication "none".
+/// Patterns cannot read each other's files, so the service would appear empty.
 status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
-    if (!other.directory_suffix) continue;
     const auto directory = other.directory(service.name);
     auto partitions = stored_partition_count(data, directory);
     if (partitions && *partitions > 1 &&
@@ -43,7 +41,6 @@ status validate_service_data(const service_config& service, disk& data) {
                        "\": restore that setting. If a wrong configuration file created only this "
                        "directory, empty only this directory"};
   }
-  if (!traits_of(service.replication).directory_suffix) return done{};
   return ensure_partition_count(data, service.name, service.partitions,
                                 traits_of(service.replication).directory(service.name));
 }

@@ -89,14 +89,11 @@ class client_actor final : public node_actor {
 simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
                                    partitioning partitions,
                                    std::optional<replication_pattern> replication)
-    : simulated_client(host, std::move(service), client_index, actor_key{}) {
-  partitions_ = std::move(partitions);
-  replication_ = replication;
-}
-
-simulated_client::simulated_client(sim::node& host, std::string service, unsigned client_index,
-                                   actor_key target)
-    : node_(host), service_(std::move(service)), client_index_(client_index), target_(target) {}
+    : node_(host),
+      service_(std::move(service)),
+      client_index_(client_index),
+      partitions_(std::move(partitions)),
+      replication_(replication) {}
 
 simulated_client::~simulated_client() {
   // A suspended coroutine and the call that it awaits own each other.
@@ -121,10 +118,7 @@ void simulated_client::connect() {
   node_.spawn([&](caf::actor_system& system, const node_ptr& context) {
     return caf::actor_cast<caf::actor>(system.spawn<client_actor<connection>>(
         context, connection_,
-        service_client::options{.service = service_,
-                                .target = target_,
-                                .final_rejections = !target_.is_none(),
-                                .replication = replication_},
+        service_client::options{.service = service_, .replication = replication_},
         partitions_.count, name));
   });
 }

@@ -50,10 +50,6 @@ class simulated_client final : public caller, private detail::call_transport {
   simulated_client(sim::node& host, std::string service, unsigned client_index,
                    partitioning partitions = {},
                    std::optional<replication_pattern> replication = {});
-  /// Creates a client that sends to the local actor `target`, such as a router, instead
-  /// of the service's replica. The client treats rejections from `target` as final (see
-  /// service_client::options::final_rejections).
-  simulated_client(sim::node& host, std::string service, unsigned client_index, actor_key target);
   /// Abandons the pending calls, which never complete and never run their callbacks.
   ~simulated_client() override;
   /// A client cannot be moved or copied.
@@ -112,8 +108,6 @@ class simulated_client final : public caller, private detail::call_transport {
   sim::node& node_;
   std::string service_;
   unsigned client_index_;
-  /// The local actor that receives the requests. None selects the service's replica.
-  actor_key target_;
   partitioning partitions_;
   std::optional<replication_pattern> replication_;
   std::uint64_t connection_count_ = 0;

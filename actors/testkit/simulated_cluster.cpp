@@ -310,8 +310,7 @@ simulated_client& simulated_cluster::client_for(std::string_view name, std::stri
     throw std::invalid_argument{"the program has no service named " + std::string{name}};
   auto& client = clients_[{std::string{node}, client_index, std::string{name}}];
   if (!client)
-    client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index,
-                                                actor_key{});
+    client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index);
   return *client;
 }
 
@@ -538,8 +537,7 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   if (has_metadata_group() && !wait_for_moves(3 * limit))
     sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
   const auto deadline = now() + limit;
-  if (replication_ != replication_pattern::none && !wait_for_leader(limit))
-    sim_.fail("all faults are healed, but there is no leader");
+  if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
   await_actors(deadline);
   await_agreement(deadline);
   if (describe_pending_messages().empty()) return;
@@ -572,7 +570,6 @@ void simulated_cluster::await_actors(duration deadline) {
 }
 
 void simulated_cluster::await_agreement(duration deadline) {
-  if (replication_ == replication_pattern::none) return;
   // Under load, the replicas of a partition agree only briefly, and at different times for each
   // partition. Each partition therefore has to agree only once.
   std::vector<std::uint32_t> pending;

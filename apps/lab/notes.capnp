@@ -20,5 +20,5 @@ struct NoteRecord {               # A stored note, and the reply to GetNote.
 struct Empty {
 }
 
-struct Ping {                # The only request of the stateless example service.
+struct Ping {                # The only request of the stateless example actor.
 }

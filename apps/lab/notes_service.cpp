@@ -26,11 +26,12 @@ understudy::service notes_service() {
   return s;
 }
 
-understudy::service ping_service() {
-  understudy::service s{"pings"};
-  s.on<Ping, Empty>([](Ping::Reader, Empty::Builder) {}).idempotent();
-  return s;
-}
+struct ping_actor : understudy::actor {
+  using requests = understudy::list<Ping>;
+  using idempotent = understudy::list<Ping>;
+
+  void on(Ping::Reader) {}
+};
 
 std::string random_note_name(understudy::random_source& random) {
   return "note-" + std::to_string(random.between(1, 200));
@@ -51,7 +52,7 @@ understudy::compare::experiment notes_experiment() {
   pings.writes<Ping>([](Ping::Builder, understudy::random_source&) {});
   return {.service = notes_service,
           .load = notes,
-          .stateless_service = ping_service,
+          .stateless_actor = understudy::on_each_node<ping_actor>("pings"),
           .stateless_load = pings};
 }
 

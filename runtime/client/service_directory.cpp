@@ -129,7 +129,8 @@ result<routed_call> service_directory::route_to_service(service_entry service,
 
 result<routed_call> service_directory::route_to_actor(service_entry actor,
                                                       const encoded_call& call) {
-  if (call.to.receiver_class == nullptr || actor.getOnEachNode() == call.to.key.empty())
+  const bool names_node = !call.to.key.empty();
+  if (call.to.receiver_class == nullptr || (names_node && !actor.getOnEachNode()))
     return failure{errc::invalid_input,
                    detail::actor_address_error(actor.getName(), actor.getClassId().cStr(),
                                                !actor.getOnEachNode())};
@@ -141,7 +142,8 @@ result<routed_call> service_directory::route_to_actor(service_entry actor,
   auto routed = route_to_service(actor, call);
   if (!routed) return routed;
   routed->is_for_plain_actor = true;
-  if (actor.getOnEachNode()) routed->request.query.emplace("node", call.to.key);
+  if (actor.getOnEachNode())
+    routed->request.query.emplace("node", names_node ? call.to.key : std::string{detail::any_node});
   return routed;
 }
 

@@ -4,6 +4,7 @@
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -58,7 +59,15 @@ acknowledgement read_acknowledge(const toml_reader& from, acknowledgement fallba
   return parse_acknowledgement(chosen).value_or(fallback);
 }
 
+void reject_stateless_service(const toml_reader& from) {
+  if (from.string_or("replication", "") == "none")
+    from.fail("replication",
+              "a service always stores records; make stateless code a plain actor with "
+              "on_each_node(), and remove this table");
+}
+
 const pattern_traits& read_pattern(const toml_reader& from) {
+  reject_stateless_service(from);
   std::vector<std::string> names;
   for (const auto& each : all_patterns()) names.emplace_back(each.name);
   const auto chosen = from.choice_or("replication", names, "leader-follower");
@@ -191,8 +200,10 @@ service_config read_service(const std::string& name, const toml_reader& from, co
 void read_services(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto& known = schema.services;
-    if (std::find(known.begin(), known.end(), name) == known.end())
+    if (std::find(known.begin(), known.end(), name) == known.end()) {
+      reject_stateless_service(from);
       from.fail("", "this program has no such service; it has " + join_with_or(known));
+    }
     out.services.push_back(read_service(name, from, out.timing, schema, out.is_received));
   }
   for (const auto& name : schema.services)
@@ -318,8 +329,7 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
     names.merge(listed);
   }
   for (const auto& [service, from] : file.tables_of("service"))
-    if (out.find_service(service)->replication != replication_pattern::none &&
-        from.strings_or("witnesses", {}).size() < names.size())
+    if (from.strings_or("witnesses", {}).size() < names.size())
       from.fail("",
                 "a witness stores no records of any service, so every replicated service must "
                 "be leader-follower and list the same witnesses");
@@ -555,6 +565,8 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   node_config node;
   node.name = from.string("name");
   check_name(from.location("name"), node.name);
+  if (node.name == detail::any_node)
+    from.fail("name", "\"any\" stands for any node in a call to an actor; choose another name");
   node.address = read_endpoint(from.location("address"), from.string("address"));
   if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
   const auto private_string = [&](const char* key) {

@@ -13,9 +13,23 @@ namespace understudy {
 
 namespace {
 
+/// Parses `text`, without the stateless services that stored settings may still have.
+toml::table parse_without_stateless_services(const std::string& text) {
+  auto table = toml::parse(text);
+  auto* services = table["service"].as_table();
+  if (services == nullptr) return table;
+  for (auto each = services->begin(); each != services->end();) {
+    if (each->second.at_path("replication") == "none")
+      each = services->erase(each);
+    else
+      ++each;
+  }
+  return table;
+}
+
 toml::table parse_or_empty(const std::string& text) {
   try {
-    return toml::parse(text);
+    return parse_without_stateless_services(text);
   } catch (const toml::parse_error&) {
     return {};
   }
@@ -84,7 +98,7 @@ config_schema schema_of_tables(const std::string& text) {
 result<cluster_config> parse_settings_as(const std::string& text, const config_schema& schema) {
   static const auto& file = *new std::string("the settings");
   try {
-    auto table = toml::parse(text);
+    auto table = parse_without_stateless_services(text);
     if (table.contains("node"))
       return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
     table.insert("node", toml::array{toml::table{{"name", "stand-in"},
@@ -99,10 +113,11 @@ result<cluster_config> parse_settings_as(const std::string& text, const config_s
   }
 }
 
-/// Fails if a service in `text` has a value that only stored settings may have.
+/// Fails if a service in `text` has a value that only stored settings may have. `text` must be
+/// valid TOML.
 status check_no_retired_values(const std::string& text, const timing& timing) try {
   const std::string file = "the settings";
-  check_services_as_in_file({parse_or_empty(text), "", file}, timing);
+  check_services_as_in_file({toml::parse(text), "", file}, timing);
   return done{};
 } catch (const config_error& error) {
   return failure{errc::invalid_config, error.what()};
@@ -224,10 +239,7 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
     return checked.error();
   for (const auto& each : before->services) {
     const auto* changed = after->find_service(each.name);
-    // A stateless service has no data yet.
-    if (changed == nullptr || each.replication == replication_pattern::none ||
-        has_same_layout(each, *changed))
-      continue;
+    if (changed == nullptr || has_same_layout(each, *changed)) continue;
     return failure{errc::invalid_config,
                    "\"" + each.name + "\" has replication = \"" +
                        std::string{traits_of(each.replication).name} +

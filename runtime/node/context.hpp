@@ -14,6 +14,7 @@
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/cluster/distrusted_addresses.hpp"
+#include "runtime/node/cluster/instance_table.hpp"
 #include "runtime/node/cluster/link_table.hpp"
 #include "runtime/node/cluster/speed_table.hpp"
 #include "runtime/node/findings/notice_board.hpp"
@@ -60,6 +61,7 @@ struct node_observations {
   address_table address_reports;  ///< The fitness for virtual addresses. Only for the event loop.
   request_failures failures;  ///< The recent failures of the requests that entered at this node.
   wall_clocks clocks;         ///< The estimates of the other nodes' wall clocks.
+  instance_table instances;   ///< The instances of the actors that run on each node.
   /// The addresses in the view that may belong to the cluster from which this node was copied.
   std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
 };

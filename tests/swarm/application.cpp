@@ -106,17 +106,6 @@ void make_parallel(service& target) {
   }
 }
 
-service make_echo(outside_world& outside) {
-  service echo{"echo"};
-  echo.on<Once, Total>([&outside](Once::Reader once, Total::Builder) {
-    perform(once.getJob());
-    ++outside.executions[once.getJob().getId()];
-  });
-  echo.on<Repeatable, Total>([](Repeatable::Reader in, Total::Builder) { perform(in.getJob()); })
-      .idempotent();
-  return echo;
-}
-
 std::int64_t sum_of_shares(Tally::Reader state) {
   std::int64_t sum = 0;
   for (const auto each : state.getShares()) sum += each.getValue();
@@ -340,6 +329,16 @@ void desk::on(Once::Reader once, Total::Builder) {
   ++outside_->executions[once.getJob().getId()];
 }
 
+void echo::on(Once::Reader once, Total::Builder) {
+  perform(once.getJob());
+  ++outside_->executions[once.getJob().getId()];
+}
+
+void echo::on(Repeatable::Reader repeatable, Total::Builder) {
+  perform(repeatable.getJob());
+  ++outside_->executions[repeatable.getJob().getId()];
+}
+
 app make_application(const cluster_config& config, outside_world& outside) {
   app made{.name = "swarm", .version = config.find_service("counter") ? "2" : "1"};
   outside_of_entities = &outside;
@@ -347,10 +346,10 @@ app make_application(const cluster_config& config, outside_world& outside) {
   if (config.find_service("kv")) made.services.push_back(kv::make_service());
   if (config.find_service("shop")) made.services.push_back(make_shop(config, outside));
   if (config.find_service("depot")) made.services.emplace_back("depot").add<inbox>("inbox");
-  if (config.find_service("echo")) made.services.push_back(make_echo(outside));
   if (config.find_service("counter")) made.services.push_back(record_counter_service());
   if (outside.has_parallel_entities) std::ranges::for_each(made.services, make_parallel);
   if (config.find_singleton("desk")) made.actors = {on_one_node<desk>("desk", &outside)};
+  if (outside.has_echo) made.actors.push_back(on_each_node<echo>("echo", &outside));
   if (config.find_singleton("juggler"))
     made.actors.push_back(on_one_node<fragile::juggler>("juggler"));
   if (config.tracing.sample)

@@ -5,7 +5,7 @@
 /// - `shop`, with the entities below. Each piece of background work ends by delivering a *mark* to
 ///   an inbox, where the workload finds work that was lost or repeated.
 /// - `depot`, which takes the inboxes, so that messages cross services and patterns.
-/// - `echo`, a stateless service, and `desk`, a singleton.
+/// - `echo`, an actor on each node, and `desk`, a singleton.
 /// - The actors of plain_actors.hpp, which the deployment adds.
 /// - `counter`, which the second version of the program adds. That version also inserts a step.
 
@@ -32,6 +32,7 @@ struct outside_world {
   std::vector<span> spans;
   bool has_run_second_version = false;
   bool has_parallel_entities = false;  ///< Set by the deployment.
+  bool has_echo = false;               ///< Set by the deployment.
   /// Runs an attempt of the effect `carrier`, whose number is the second argument.
   std::function<void(Trip::Reader, unsigned)> on_trip;
 };
@@ -192,6 +193,17 @@ struct desk : actor {
   using requests = list<Once>;
   explicit desk(outside_world* outside) : outside_(outside) {}
   void on(Once::Reader once, Total::Builder out);
+
+ private:
+  outside_world* outside_;
+};
+
+struct echo : actor {
+  using requests = list<Once, Repeatable>;
+  using idempotent = list<Repeatable>;
+  explicit echo(outside_world* outside) : outside_(outside) {}
+  void on(Once::Reader once, Total::Builder out);
+  void on(Repeatable::Reader repeatable, Total::Builder out);
 
  private:
   outside_world* outside_;

@@ -204,9 +204,9 @@ const char* check_background(std::uint64_t id, const recorded_job& job, deployme
   return nullptr;
 }
 
-const char* check_unreplicated(int executions, outcome_kind outcome) {
-  if (executions > 1) return "a call was executed twice";
-  if (executions == 1 && outcome == outcome_kind::rejected) return "a rejected call was executed";
+const char* check_unreplicated(int executions, outcome_kind outcome, bool is_idempotent) {
+  if (executions > 1 && !is_idempotent) return "a call was executed twice";
+  if (executions > 0 && outcome == outcome_kind::rejected) return "a rejected call was executed";
   return executions == 0 && outcome == outcome_kind::done ? "a call is done without an execution"
                                                           : nullptr;
 }
@@ -341,8 +341,9 @@ std::string audit_jobs(const client_record& record, deployment& origin, deployme
   inbox_reader inboxes{holder};
   for (const auto& [id, job] : record.jobs) {
     const char* violation = nullptr;
-    if (job.kind == "stateless" || job.kind == "singleton") {
-      violation = check_unreplicated(holder.outside.executions[id], job.outcome);
+    if (job.kind == "stateless" || job.kind == "idempotent" || job.kind == "singleton") {
+      violation =
+          check_unreplicated(holder.outside.executions[id], job.outcome, job.kind == "idempotent");
     } else {
       const bool keeps_commits =
           !holder.damage.has_gaps_in_backup && !may_lose_work(id, job, origin);

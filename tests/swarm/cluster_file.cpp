@@ -86,7 +86,6 @@ void draw_services(cluster_file& file, choices& draw) {
   if (draw.on("shop", 0.6)) file.shared["service.shop"];
   if (file.shared.contains("service.shop") && draw.on("depot", 0.3)) file.shared["service.depot"];
   if (!file.shared.contains("service.shop") || draw.on("kv", 0.3)) file.shared["service.kv"];
-  if (draw.on("echo", 0.25)) file.shared["service.echo"]["replication"] = "'none'";
   if (draw.on("desk", 0.3)) file.shared["singleton.desk"];
   if (draw.on("actors", 0.35)) file.shared["singleton.chief"];
   const auto tables = replicated_tables(file);

@@ -112,6 +112,8 @@ deployment::deployment(const scenario& plan)
       console_(world_, config()) {
   damage.expires_keys = plan.expires_keys;
   outside.now = [this] { return world_.now(); };
+  outside.has_echo =
+      std::ranges::count(plan.work, "stateless") + std::ranges::count(plan.work, "idempotent") > 0;
   outside.has_parallel_entities = plan.has_habit("parallel");
   actors.world = &world_;
   actors.has_porters = foreign_actors_.has_porters = plan.actors.has_porters;

@@ -25,7 +25,7 @@ class turn_drill {
   void overload() {
     // An earlier slow handler counts as a pause of its node. With several writers, that node's
     // relay then starts no work until its check of every second finds that the replica has caught
-    // up. Hedged copies of slow requests may still be queued, so wait until the pauses have ended.
+    // up. Slow requests may still be queued, so wait until the pauses have ended.
     const auto pauses = [this] { return cluster_.world().timeline().count("heartbeat_late"); };
     for (int waits = 0; waits < 10; ++waits) {
       const auto before = pauses();

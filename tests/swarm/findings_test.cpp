@@ -80,7 +80,7 @@ TEST(Findings, ASlowHandlerMakesNoPeerLookAbsent) {
 }
 
 TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
-  auto plan = plan_for("ab", {{"service.shop", {}}, {"service.echo", {{"replication", "'none'"}}}});
+  auto plan = plan_for("ab", {{"service.shop", {}}});
   plan.habits = {"rejections", "exceptions", "slow_handlers"};
   plan.requests = 0;
   for (const auto* work : {"tallies", "stateless"}) {
@@ -146,8 +146,8 @@ TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {
   expect_no_finding(plan);
 }
 
-TEST(Findings, ARestartedRouterIgnoresTheRepliesToItsPredecessor) {
-  auto plan = plan_for("ab", {{"service.kv", {}}, {"service.echo", {{"replication", "'none'"}}}});
+TEST(Findings, ARestartedProxyIgnoresTheRepliesToItsPredecessor) {
+  auto plan = plan_for("ab", {{"service.kv", {}}});
   plan.work = {"stateless"};
   plan.habits = {"rejections"};
   plan.load = 3;

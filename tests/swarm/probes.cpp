@@ -67,8 +67,9 @@ std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
           add(group, client.call<Deliver>(
                          ref<inbox>{key},
                          [&](auto out) { out.setMark(cluster.world().random().next()); }, options));
-        if (service.name == "echo") add(group, client.call<Repeatable, Total>(service_ref{"echo"}));
       }
+    if (cluster.outside.has_echo && is_wanted("echo"))
+      add("echo", client.call<Repeatable>(ref<echo>{}));
     if (cluster.config().find_singleton("desk") && is_wanted("desk"))
       add("desk", client.call<Once>(ref<desk>{}));
     if (cluster.config().find_singleton("chief") && is_wanted("chief"))

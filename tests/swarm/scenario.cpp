@@ -220,6 +220,10 @@ scenario draw_scenario(choices& draw) {
                            {fault_trigger::log_record, fault_trigger::acknowledgement}, 0.6);
   for (const auto& each : workload::kinds(config))
     if (draw.on(each, each.ends_with("tallies") ? 0.85 : 0.5)) plan.work.push_back(each);
+  // An actor on each node has no table in the file. Its work brings it into the program.
+  if (draw.on("echo", 0.25))
+    for (const auto* each : {"stateless", "idempotent"})
+      if (draw.on(each)) plan.work.push_back(each);
   for (const auto& each : workload::habits())
     if (draw.on(each)) plan.habits.push_back(each);
   plan.length = length_with_local_profile * config.timing.election_timeout_min.count() /

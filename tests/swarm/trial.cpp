@@ -557,7 +557,7 @@ class trial {
   std::string audit_frozen_jobs(const std::map<std::uint64_t, recorded_job>& at_freeze) {
     client_record seen;
     for (auto [id, job] : at_freeze) {
-      if (job.kind == "stateless" || job.kind == "singleton") continue;
+      if (job.kind == "stateless" || job.kind == "idempotent" || job.kind == "singleton") continue;
       // A job that still waited for its outcome counts as rejected, unless it has ended otherwise.
       if (job.outcome == outcome_kind::rejected &&
           record_.jobs.at(id).outcome != outcome_kind::rejected)

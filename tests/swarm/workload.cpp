@@ -194,8 +194,9 @@ void workload::send_one(duration handler_time) {
   if (chosen.spans_absence && !has_started_load_) return;  // The cluster must still come to rest.
   request next{&chosen, ++last_id_, one_of(random_, nodes), handler_time};
   if (shows("rejections", 0.15)) next.ending = Job::Ending::REJECT;
-  // An exception in a singleton is documented to restart it, and to end as unknown.
-  if (shows("exceptions", 0.1) && chosen.group != "desk") next.ending = Job::Ending::CRASH;
+  // An exception restarts a plain actor, and ends as unknown. actor_trial draws such exceptions.
+  const bool is_for_actor = chosen.group == "desk" || chosen.group == "echo";
+  if (shows("exceptions", 0.1) && !is_for_actor) next.ending = Job::Ending::CRASH;
   (this->*chosen.send)(std::move(next));
 }
 
@@ -681,9 +682,9 @@ void workload::send_unreplicated(request next) {
   if (next.of->name == "singleton")
     track_job(next, client.call<Once>(ref<desk>{}, fill));
   else if (next.of->name == "stateless")
-    track_job(next, client.call<Once, Total>(service_ref{"echo"}, fill));
+    track_job(next, client.call<Once>(ref<echo>{}, fill));
   else
-    track(next, client.call<Repeatable, Total>(service_ref{"echo"}, fill), [](const auto&) {});
+    track_job(next, client.call<Repeatable>(ref<echo>{}, fill));
 }
 
 }  // namespace understudy::swarm

@@ -1,7 +1,7 @@
 # Programs that the tests start, beside those in apps/.
 understudy_schemas(TARGET tally_schemas FILES actors/tally.capnp)
 understudy_test_program(courier SOURCES actors/courier_main.cpp LINK understudy::app test_schemas)
-understudy_test_program(router_echo SOURCES actors/echo_main.cpp LINK understudy::app test_schemas)
+understudy_test_program(echo_actor SOURCES actors/echo_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(singleton_desk SOURCES actors/desk_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app tally_schemas)
 understudy_test_program(flows SOURCES orders/flows_main.cpp LINK understudy::app test_schemas orders_schemas)
@@ -16,7 +16,7 @@ understudy_test_program(releases SOURCES upgrade/releases_main.cpp LINK understu
 
 understudy_test(system_test LABEL cluster FOLDERS actors commands elastic limits namespaces replication security storage upgrade
                 LINK understudy::client counter_schemas tally_schemas
-                PROGRAMS balance counter courier crashing_kv failing_files guard kv router_echo singleton_desk slow_service tally
+                PROGRAMS balance counter courier crashing_kv failing_files guard kv echo_actor singleton_desk slow_service tally
                          versioned_bank wrong_clock)
 target_compile_definitions(system_test PRIVATE PROGRAM_DIRECTORY="$<TARGET_FILE_DIR:kv>")
 set_tests_properties(system/namespaces PROPERTIES LABELS net)

@@ -14,11 +14,10 @@ namespace {
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
 
 /// The folders that hold one pattern each.
-constexpr std::array<std::string_view, 7> patterns{
-    "actors/replication/leader_follower/",     "actors/replication/leader_leader/",
-    "actors/replication/leaderless/",          "actors/failover/active_passive/",
-    "actors/failover/active_active/dns/",      "actors/failover/active_active/router/",
-    "actors/failover/active_active/stateless/"};
+constexpr std::array<std::string_view, 6> patterns{
+    "actors/replication/leader_follower/", "actors/replication/leader_leader/",
+    "actors/replication/leaderless/",      "actors/failover/active_passive/",
+    "actors/failover/active_active/dns/",  "actors/failover/active_active/balancer/"};
 
 /// Returns the row that covers `path`, or null. Of nested folders, the innermost decides.
 const folder_row* row_of(std::string_view path) {
@@ -141,10 +140,12 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
+        auto own = pattern_of(file.path);
         // A singleton is an active-passive group whose active node runs an actor.
-        const auto own = file.in("actors/application/singleton/")
-                             ? "actors/failover/active_passive/"
-                             : pattern_of(file.path);
+        if (file.in("actors/application/singleton/")) own = "actors/failover/active_passive/";
+        // The calls to any instance of an actor are active-active.
+        if (file.path == "actors/application/calls/instance_pool.hpp")
+          own = "actors/failover/active_active/balancer/";
         return assembles_nodes(file.path) || pattern_of(include).empty() ||
                pattern_of(include) == own;
       },

@@ -1,6 +1,7 @@
 #include "actors/admin/dashboard/cluster_json.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"
+#include "actors/admin/status/instance_status.hpp"
 #include "actors/admin/status/verdict.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "runtime/core/json/json.hpp"
@@ -224,6 +225,7 @@ class cluster_renderer {
         write_node(each, health_.nodes[i++]);
       for (unsigned i = 0; auto each : out.initServices(count_of(health_.services)))
         write_service(each, health_.services[i++]);
+      write_instances(out);
       if (is_elastic(*layout_.view)) write_membership(out.initMembership());
       write_availability(out.initAvailability(), snapshot_);
       if (form_ == document_form::with_status) return write_statuses(out);
@@ -282,9 +284,27 @@ class cluster_renderer {
     }
   }
 
+  void write_instances(document::Builder out) const {
+    std::vector<std::string> names;
+    std::vector<message::NodeStatus::Reader> statuses;
+    for (const auto& node : health_.nodes) {
+      names.push_back(node.name);
+      if (node.status) statuses.push_back(*node.status);
+    }
+    const auto instances = summarize_instances(names, statuses);
+    for (unsigned i = 0; auto each : out.initInstances(count_of(instances))) {
+      const auto& instance = instances[i++];
+      each.setActor(reported_text(instance.actor.c_str()));
+      each.setNode(instance.node);
+      each.setHealth(reported_text(instance.health.c_str()));
+      each.setRequests(instance.requests);
+      each.setPercent(instance.percent);
+    }
+  }
+
   void write_service(document::Service::Builder out, const service_health& service) const {
-    constexpr const char* kinds[] = {"leader-follower", "leader-leader", "leaderless",
-                                     "stateless",       "singleton",     "address"};
+    constexpr const char* kinds[] = {"leader-follower", "leader-leader", "leaderless", "singleton",
+                                     "address"};
     out.setName(service.layout->name);
     out.setKind(kinds[static_cast<std::size_t>(service.layout->type)]);
     auto levels = out.initLevels(count_of(service.partitions));

@@ -15,7 +15,6 @@ outage_monitor::outage_monitor(node_actor& self, const cluster_layout& layout,
     : self_(self), node_table_(node_table), log_(layout, self.node().timing) {
   for (std::size_t position = 0; position < layout.services.size(); ++position) {
     const auto& service = layout.services[position];
-    if (service.type == service_layout::kind::stateless) continue;  // The local worker serves.
     for (std::uint32_t i = 0; i < service.partitions; ++i)
       (service.has_holder() ? held_ : replicated_)
           .emplace(replica_key(service.name, {i, service.partitions}),

@@ -404,8 +404,7 @@ const service_config* admin_api::find_config(std::string_view service) const {
 }
 
 bool admin_api::is_replicated(std::string_view service) const {
-  const auto* settings = find_config(service);
-  return settings != nullptr && settings->replication != replication_pattern::none;
+  return find_config(service) != nullptr;
 }
 
 std::uint32_t admin_api::partitions_of(std::string_view service) const {

@@ -214,9 +214,8 @@ void write_service_requests(message::ServiceList::Service::Builder out, const se
 /// Returns true unless a node answers requests from its own replica, which may lack what a client
 /// has just written or read through another node. With `async`, a deposed leader does so.
 bool is_independent_of_node(const service_config& config) {
-  return config.replication == replication_pattern::none ||
-         (config.replication == replication_pattern::leader_follower &&
-          config.acknowledge != acknowledgement::async);
+  return config.replication == replication_pattern::leader_follower &&
+         config.acknowledge != acknowledgement::async;
 }
 
 /// A client stays with the kind of port that it has used, because it may not reach the other.
@@ -489,9 +488,8 @@ std::string describe_services(const node_context& node, const std::vector<servic
         listed.setOnEachNode(!actor->is_singleton);
       }
       const auto config = std::ranges::find(configs, each.name(), &service_config::name);
-      listed.setReplication(std::string{
-          traits_of(config == configs.end() ? replication_pattern::none : config->replication)
-              .name});
+      listed.setReplication(
+          config == configs.end() ? "none" : std::string{traits_of(config->replication).name});
       listed.setAnyNode(config == configs.end() || is_independent_of_node(*config));
       write_service_requests(listed, each);
     }

@@ -38,7 +38,7 @@ constexpr std::string_view openapi_frame = R"json({
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have. Needs leader-follower replication."},
       "traceparent": {"in": "header", "description": "The W3C trace context of the caller. An invalid value is ignored."},
       "Prefer": {"in": "header", "description": "wait=SECONDS, at most 300, sets how long the node waits for the reply. Only a late reply and a plain actor take less than the request timeout."},
-      "node": {"in": "query", "description": "The node whose actor answers, instead of the receiving node."},
+      "node": {"in": "query", "description": "The node whose actor answers, instead of the receiving node. The value any selects a healthy instance."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
       "Understudy-Groups": {"in": "header", "description": "The groups of that end user, separated by commas."}
     },

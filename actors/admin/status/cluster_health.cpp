@@ -57,7 +57,6 @@ service_layout layout_of_service(const service_config& service) {
   service_layout layout{.name = service.name, .partitions = service.partitions};
   switch (service.replication) {
     case replication_pattern::leader_follower: return layout;
-    case replication_pattern::none: layout.type = layout_kind::stateless; return layout;
     case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
     case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
   }
@@ -361,7 +360,6 @@ class partition_assessor {
   }
 
   bool has_quorum(std::size_t executor, replica_condition needs) const {
-    if (service_.type == layout_kind::stateless) return true;
     if (needs.write_quorum == 0) needs.read_quorum = needs.write_quorum = health_.needed;
     // A node with an older view may count the replicas before a move.
     needs.read_quorum = std::min(needs.read_quorum, health_.voters);
@@ -412,8 +410,7 @@ class partition_assessor {
       return {finding_code::only_copy_lost, lost, detail};
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
-    if (!missing.empty() && health_.counting < health_.needed &&
-        service_.type != layout_kind::stateless) {
+    if (!missing.empty() && health_.counting < health_.needed) {
       const bool needs_all = health_.counting == 0 && lost.size() >= health_.needed;
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
               missing, lost.empty() ? "" : detail,

@@ -31,7 +31,7 @@ inline constexpr std::size_t assessed_nodes_max = 256;
 
 /// The configured properties of a service that determine when the service is available.
 struct service_layout {
-  enum class kind { leader_follower, leader_leader, leaderless, stateless, singleton, address };
+  enum class kind { leader_follower, leader_leader, leaderless, singleton, address };
   enum class quorum { one, majority, all };
 
   std::string name;

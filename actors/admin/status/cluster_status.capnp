@@ -19,6 +19,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
   services @7 :List(Service);
   membership @8 :NodeList;
   availability @9 :Availability;
+  instances @14 :List(Instance);  # Of the actors that run on each node, ordered by actor.
 
   # The history. Absent with ?status=true.
   requests @10 :Requests;
@@ -76,7 +77,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
 
   struct Service {
     name @0 :Text;
-    kind @1 :Text;             # A replication pattern, or stateless | singleton | address
+    kind @1 :Text;             # A replication pattern, or singleton | address
     levels @2 :List(Text);     # The health of each partition.
     leaders @3 :List(Text);    # The leader of each partition, or an empty string.
     replicas @4 :List(Replicas);
@@ -92,6 +93,14 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     lagEntries @2 :List(UInt64) $Json.name("lag_entries");  # By partition.
     behind @3 :List(UInt32);   # The partitions whose replica is starting, recovering or lagging.
     moving @4 :List(UInt32);   # The partitions whose replica a move adds or removes.
+  }
+
+  struct Instance {
+    actor @0 :Text;
+    node @1 :Text;
+    health @2 :Text;           # See NodeStatus.Instance.
+    requests @3 :UInt64;       # Of all callers.
+    percent @4 :Float64;       # The share of the actor's requests.
   }
 
   struct Availability {

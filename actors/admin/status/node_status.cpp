@@ -3,6 +3,7 @@
 #include <understudy/version.hpp>
 
 #include "actors/admin/status/entities/entity_status.hpp"
+#include "actors/admin/status/instance_status.hpp"
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/admin/status/resource_status.hpp"
 #include "runtime/core/json/json.hpp"
@@ -182,6 +183,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   if (per_partition && view.metadata) add_metadata(status, *view.metadata);
   add_notices_of(status, node);
   add_failing_groups(status, node);
+  add_instance_status(node, status);
   add_entity_status(node, status, per_partition);
   add_resource_status(node, status);
 }

@@ -504,7 +504,6 @@ void add_idle_processes(const cluster_health& health, findings& found) {
   std::size_t partitions = 0;
   std::size_t executors = 0;
   for (const auto& [service, all] : health.services) {
-    if (service->type == kind::stateless) return;  // Every process runs its handlers.
     if (service->has_holder()) continue;
     partitions += all.size();
     for (const auto& each : all)

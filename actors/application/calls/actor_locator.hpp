@@ -17,6 +17,7 @@ struct actor_location {
   std::uint64_t start = 0;  ///< See execution_table::start().
   understudy::epoch epoch = {};
   time_point valid_until = time_point::max();
+  bool is_starting = false;  ///< See instance_state::starting.
 };
 
 class actor_locator {
@@ -24,11 +25,13 @@ class actor_locator {
   /// Records a live instance. Returns false if that only extends the known location.
   bool add(const actor_location& instance, time_point now) {
     const auto* known = find(instance.node, now);
-    const bool is_new = known == nullptr || known->start != instance.start;
+    const bool is_new = known == nullptr || known->start != instance.start ||
+                        known->is_starting != instance.is_starting;
     instances_.insert_or_assign(instance.node, instance);
     return is_new;
   }
-  void forget(node_id node) { instances_.erase(node); }
+  /// Drops the location on `node`. Returns false if there was none.
+  bool forget(node_id node) { return instances_.erase(node) > 0; }
 
   /// Returns the instance on `node`, or null. If `node` is none, as for a singleton, returns the
   /// instance with the highest epoch.

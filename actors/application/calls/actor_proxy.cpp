@@ -43,6 +43,7 @@ class actor_proxy final : public node_actor {
     for (const auto& each : actors_) node().registry->add(gateway_key(each.name), handle());
     set_stop_handler([this] {
       after(gateway_drain_timeout, [this] { quit(); });
+      for (const auto each : spreading_nodes_) send_empty<message::ActorFlush>(each);
       calls_->stop();
       quit_if_drained();
     });
@@ -54,7 +55,7 @@ class actor_proxy final : public node_actor {
     inspect_backlog("calls to plain actors", [this] { return calls_->size(); });
     post(node().registry->find(monitor_key()),
          watch_nodes{.watcher = handle(),
-                     .on_change = [this](const auto& change) { calls_->on_node_status(change); }});
+                     .on_change = [this](const auto& change) { on_node_status(change); }});
     const local_handlers handlers{[this](const execute_batch& batch) { execute(batch); },
                                   [this](const instance_changed& change) { broadcast(change); },
                                   [this](const cancel_call& call) { calls_->cancel(call.caller); }};
@@ -64,7 +65,12 @@ class actor_proxy final : public node_actor {
              on<message::ActorReply>(std::bind_front(&actor_proxy::on_reply, this)),
              on<message::ActorLocation>(std::bind_front(&actor_proxy::on_location, this)),
              on<message::ActorQuery>(
-                 [this](auto, const understudy::sender& from) { answer_query(from.node); })}},
+                 [this](auto, const understudy::sender& from) { answer_query(from.node); }),
+             on<message::ActorFlush>([this](auto, const understudy::sender& from) {
+               send_empty<message::ActorFlushed>(from.node);
+             }),
+             on<message::ActorFlushed>(
+                 [this](auto, const understudy::sender& from) { stop_awaiting(from.node); })}},
         handlers);
   }
 
@@ -89,15 +95,27 @@ class actor_proxy final : public node_actor {
         {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
   }
 
-  void end_request(const attempt_id& attempt, attempt_outcome&& outcome) {
+  void end_request(const attempt_id& attempt, attempt_outcome&& outcome, bool has_started) {
     if (!calls_) return;
-    if (attempt.node == node().id) return calls_->on_answer(attempt, std::move(outcome));
-    executions_.complete(attempt, send_reply(attempt, outcome), now());
+    if (attempt.node == node().id)
+      return calls_->on_answer(attempt, std::move(outcome), has_started);
+    executions_.complete(attempt, send_reply(attempt, outcome, has_started), now());
     schedule_expiry();
   }
 
  private:
   bool is_member(node_id other) const { return other == node().id || node().has_node(other); }
+
+  template <class Message>
+  void send_empty(node_id to) {
+    (void)node().send(to, make_frame<Message>(proxy_envelope(node()), [](auto) {}));
+  }
+
+  void on_node_status(const node_status_changed& change) {
+    calls_->on_node_status(change);
+    if (change.state == node_state::suspected || change.cause == status_cause::removal)
+      stop_awaiting(change.node);
+  }
 
   // -- The caller's side
 
@@ -107,18 +125,27 @@ class actor_proxy final : public node_actor {
 
   void on_reply(message::ActorReply::Reader reply, const understudy::sender&) {
     calls_->on_answer({node().id, reply.getStart(), reply.getSlot(), reply.getId()},
-                      read_actor_outcome(reply));
+                      read_actor_outcome(reply), reply.getHasStarted());
   }
 
   void on_location(message::ActorLocation::Reader location, const understudy::sender& from) {
-    if (is_member(from.node))
-      calls_->on_location(location.getActor().cStr(), {from.node, location.getStart(), from.epoch},
-                          location.getLive());
+    if (!is_member(from.node)) return;
+    const actor_location instance{.node = from.node,
+                                  .start = location.getStart(),
+                                  .epoch = from.epoch,
+                                  .is_starting = location.getIsStarting()};
+    calls_->on_location(location.getActor().cStr(), instance, location.getLive());
   }
 
   /// The tasks that the callbacks have posted run first.
   void quit_if_drained() {
-    if (is_stopping() && calls_->size() == 0) defer([this] { quit(); });
+    const bool is_drained = calls_->size() == 0 && spreading_nodes_.empty();
+    if (is_stopping() && is_drained) defer([this] { quit(); });
+  }
+
+  /// Notes that no further request of `other` is on its way.
+  void stop_awaiting(node_id other) {
+    if (spreading_nodes_.erase(other) > 0) quit_if_drained();
   }
 
   // -- The receiver's side
@@ -127,6 +154,7 @@ class actor_proxy final : public node_actor {
     if (from.node == node().id || !node().has_node(from.node)) return;
     opened_frame opened{f};
     const auto request = opened.body<message::ActorRequest>();
+    if (request.getIsForAnyNode() && !is_stopping()) spreading_nodes_.insert(from.node);
     const auto receiver = node().registry->find(plain_actor_key(request.getActor()));
     const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
                              request.getId(), request.getOrder(), request.getPrevious()};
@@ -138,7 +166,7 @@ class actor_proxy final : public node_actor {
     switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
       case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
-        if (!request.hasBody()) return end_request(attempt, std::nullopt);
+        if (!request.hasBody()) return end_request(attempt, std::nullopt, /*has_started=*/false);
         auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
         return post(receiver, actor_delivery{std::move(delivered)});
@@ -152,16 +180,17 @@ class actor_proxy final : public node_actor {
         return;
       case execution_table::attempt_state::forgotten: break;
     }
-    const bool has_restarted = request.getReceiverStart() != executions_.start();
-    if (has_restarted) answer_query(from.node);
-    send_reply(attempt,
-               call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
-                            "node " + node().name +
-                                (has_restarted ? " has restarted since the request was sent"
-                                               : " no longer has the outcome of the request")});
+    call_outcome lost{outcome_kind::unknown, message::Reason::UNREACHABLE,
+                      "node " + node().name + " no longer has the outcome of the request"};
+    if (request.getReceiverStart() != executions_.start()) {
+      answer_query(from.node);
+      lost.reason = message::Reason::SESSION_EXPIRED;
+      lost.text = "node " + node().name + " has restarted since the request was sent";
+    }
+    send_reply(attempt, lost, /*has_started=*/true);
   }
 
-  frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome) {
+  frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome, bool has_started) {
     // The true reply may have been too large to store, and may still be on its way.
     auto head = proxy_envelope(node());
     head.may_overtake = !outcome || outcome->kind != outcome_kind::unknown;
@@ -171,6 +200,7 @@ class actor_proxy final : public node_actor {
           out.setStart(attempt.start);
           out.setSlot(attempt.slot);
           out.setId(attempt.number);
+          out.setHasStarted(has_started);
           write_actor_outcome(out, outcome);
         },
         24 + (outcome ? outcome->reply.size() + outcome->text.size() : 0) / sizeof(capnp::word));
@@ -192,14 +222,19 @@ class actor_proxy final : public node_actor {
       out.setActor(instance.actor);
       out.setStart(executions_.start());
       out.setLive(instance.is_live);
+      out.setIsStarting(instance.is_starting);
     };
     (void)node().send(
         to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
   }
 
   void broadcast(const instance_changed& change) {
-    calls_->on_location(change.actor, {node().id, executions_.start(), change.epoch},
-                        change.is_live);
+    is_starting_[change.actor] = change.is_starting;
+    const actor_location instance{.node = node().id,
+                                  .start = executions_.start(),
+                                  .epoch = change.epoch,
+                                  .is_starting = change.is_starting};
+    calls_->on_location(change.actor, instance, change.is_live);
     for (const auto view = node().view(); const auto& each : view->nodes)
       if (each.id != node().id) send_location(each.id, change);
   }
@@ -208,7 +243,7 @@ class actor_proxy final : public node_actor {
   void answer_query(node_id from) {
     for (const auto& each : actors_)
       if (!each.singleton && node().registry->find(plain_actor_key(each.name)))
-        send_location(from, {each.name, {}, /*is_live=*/true});
+        send_location(from, {each.name, {}, /*is_live=*/true, is_starting_[each.name]});
   }
 
   std::vector<proxied_actor> actors_;
@@ -216,6 +251,9 @@ class actor_proxy final : public node_actor {
                                        [this] { quit_if_drained(); }};
   execution_table executions_{node().ports.random->next(), memory_account_of(&node())};
   bool is_expiry_scheduled_ = false;
+  std::map<std::string, bool> is_starting_;  ///< By actor: what its instance has last announced.
+  /// The nodes that have chosen this node's instances for a call, and may be sending further ones.
+  std::set<node_id> spreading_nodes_;
 };
 
 }  // namespace
@@ -235,8 +273,8 @@ void start_actor_call(const caf::actor& proxy, const std::string& actor,
 }
 
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
-                       attempt_outcome&& outcome) {
-  actor_proxy::of(proxy).end_request(attempt, std::move(outcome));
+                       attempt_outcome&& outcome, bool has_started) {
+  actor_proxy::of(proxy).end_request(attempt, std::move(outcome), has_started);
 }
 
 caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,

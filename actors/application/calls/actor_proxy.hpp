@@ -10,17 +10,21 @@
 /// passes two mailboxes, the instance's and the caller's.
 ///
 /// The caller's side is outgoing_calls, and the receiver's side is execution_table.
-/// The placement only decides which instance actor_locator selects.
+/// The placement only decides which instance actor_locator selects. For a call to any instance of
+/// an actor on each node, instance_pool selects it, and may repeat an idempotent call.
 ///
 /// The proxy is also the gateway of each plain actor, and so receives execute_batch from the HTTP
 /// threads. It announces the node's instances with ActorLocation, and answers ActorQuery. On a
-/// graceful shutdown, it rejects the unsent calls, and waits for the others like a gateway.
+/// graceful shutdown, it rejects the unsent calls, and waits for the others like a gateway. It
+/// also exchanges ActorFlush and ActorFlushed with the nodes that have chosen its instances. Their
+/// last requests are thus returned, and go to another instance instead of ending as unknown.
 
 #include "actors/client/gateway.hpp"
 #include "runtime/core/config/singleton_config.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -30,6 +34,7 @@ namespace understudy {
 struct proxied_actor {
   std::string name;
   std::optional<singleton_config> singleton = {};  ///< nullopt for an actor on each node.
+  std::set<std::uint64_t> idempotent_types = {};   ///< See actor::idempotent.
 };
 
 /// Tells the proxy that the node's instance of `actor` takes requests, or has stopped taking them.
@@ -37,6 +42,7 @@ struct instance_changed {
   std::string actor;
   understudy::epoch epoch;
   bool is_live = false;
+  bool is_starting = false;  ///< See instance_state::starting.
 };
 
 actor_key actor_proxy_key();

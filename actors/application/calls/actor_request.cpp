@@ -49,6 +49,7 @@ actor_request::~actor_request() {
 
 request_body actor_request::start(std::function<void()> on_end) {
   on_end_ = std::move(on_end);
+  has_started_ = true;
   phase_.store(phase::started, std::memory_order_relaxed);
   return std::move(body_);
 }
@@ -62,15 +63,16 @@ bool actor_request::mark_ended(const attempt_outcome& outcome) {
 void actor_request::finish(attempt_outcome&& outcome) {
   if (!mark_ended(outcome)) return;
   const auto proxy = std::move(proxy_);
-  post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome)]() mutable {
-         end_actor_request(proxy, attempt, std::move(ended));
+  post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome),
+                    has_started = has_started_]() mutable {
+         end_actor_request(proxy, attempt, std::move(ended), has_started);
        }});
   if (on_end_) on_end_();
 }
 
 void actor_request::finish_on_loop(attempt_outcome&& outcome) {
   if (!mark_ended(outcome)) return;
-  end_actor_request(proxy_, attempt_, std::move(outcome));
+  end_actor_request(proxy_, attempt_, std::move(outcome), has_started_);
   if (on_end_) on_end_();
 }
 

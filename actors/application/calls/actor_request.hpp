@@ -36,8 +36,9 @@ struct attempt_id {
 using attempt_outcome = std::optional<call_outcome>;
 
 /// Tells the actor proxy `proxy` the outcome of `attempt`. Call on the event loop.
+/// `has_started` is false if the instance has refused the attempt before actor_request::start().
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
-                       attempt_outcome&& outcome);
+                       attempt_outcome&& outcome, bool has_started);
 
 /// The body of a request, and the message that contains it.
 using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>;
@@ -95,6 +96,7 @@ class actor_request {
   request_body body_;
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};
+  bool has_started_ = false;  ///< Unlike `phase_`, outlasts the end of the request.
   time_point arrived_at_;
 };
 

@@ -3,6 +3,7 @@
 #include "actors/client/call_observer.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/core/calls/actor_options.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -27,7 +28,10 @@ constexpr std::size_t repeated_request_bytes_max = 4u << 10;
 outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
                                std::function<void()> on_idle)
     : proxy_(proxy), on_idle_(std::move(on_idle)) {
-  for (const auto& each : actors) receivers_.emplace(each.name, receiver{each});
+  for (const auto& each : actors) {
+    auto& added = receivers_.emplace(each.name, receiver{each}).first->second;
+    if (!each.singleton) added.pool.emplace(node(), each.name, added.instances, suspected_);
+  }
 }
 
 // -- Sending
@@ -42,7 +46,8 @@ void outgoing_calls::start(const std::string& actor, execute_request&& request) 
   const auto now = added.started_at;
   wake_by(now + node().timing.heartbeat, now);
   if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
-  if (!to.singleton && added.node != node().id && !node().has_node(added.node))
+  const bool names_other_node = !added.node.is_none() && added.node != node().id;
+  if (names_other_node && !node().has_node(added.node))
     return fail(added, Reason::MALFORMED,
                 "the cluster has no node named \"" + added.request.node + "\"");
   if (added.previous != nullptr && added.previous->is_refused)
@@ -64,10 +69,15 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.slot = free_slots_.back();
   free_slots_.pop_back();
   added.position = ++last_number_;
-  if (const auto& name = added.request.node; !to.singleton)
-    added.node = name.empty() ? node().id : node_id_of(name);
   added.started_at = proxy_.now();
   added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
+  if (const auto& name = added.request.node; to.pool && name == detail::any_node) {
+    added.spread = spread_call{to.idempotent_types.contains(added.request.type), added.timeout};
+    added.request.order = 0;
+    to.pool->add_call(added.started_at);
+  } else if (to.pool) {
+    added.node = name.empty() ? node().id : node_id_of(name);
+  }
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
   if (added.request.flow.caller != 0)
     added.withdrawal_count = node().access.users->withdrawal_count();
@@ -97,9 +107,10 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   if (now >= waiting.cancelled_at)
     return fail(waiting, message::Reason::OVERLOADED,
                 "the client closed its connection while the request was waiting");
-  const auto* instance = waiting.to.instances.find(waiting.node, now);
-  if (instance == nullptr || suspected_.contains(instance->node) || now >= deadline_of(waiting))
-    return;
+  if (now >= deadline_of(waiting)) return;
+  const auto* instance = waiting.spread ? waiting.to.pool->choose(*waiting.spread, now)
+                                        : waiting.to.instances.find(waiting.node, now);
+  if (instance == nullptr || suspected_.contains(instance->node)) return;
   const auto* previous = waiting.previous;
   if (waiting.is_refused ||
       (previous && (!previous->sent || previous->sent->instance.node != instance->node)))
@@ -111,6 +122,8 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   waiting.sent = {++last_number_, *instance,
                   previous && (previous->bytes > repeated_request_bytes_max ||
                                previous->sent->is_behind_large)};
+  if (waiting.spread)
+    waiting.sent->load = waiting.to.pool->start_attempt(*waiting.spread, instance->node, now);
   if (instance->node != node().id) return transmit(waiting, now);
   // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
   auto request = std::make_shared<actor_request>(
@@ -139,6 +152,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
     out.setUser(pending.request.flow.user);
     out.setSender(static_cast<std::uint32_t>(pending.request.flow.sender));
+    out.setIsForAnyNode(pending.spread.has_value());
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
@@ -153,9 +167,15 @@ void outgoing_calls::transmit(call& pending, time_point now) {
                    std::min<duration>(2 * node().timing.heartbeat * ++sent.send_count,
                                       node().timing.request_timeout / 4);
   if (error == errc::none || sent.send_count > 1) return;
+
+  // The attempt has not left this node, so a spread call can try another instance at once.
+  constexpr auto no_room = "the request is too large, or the link to its node is full";
+  if (pending.spread && error == errc::overloaded)
+    return on_spread_answer(pending, {outcome_kind::rejected, message::Reason::OVERLOADED, no_room},
+                            /*has_started=*/false);
+  if (pending.spread) return on_undelivered(pending);
   pending.sent.reset();
-  if (error == errc::overloaded)
-    refuse(pending, "the request is too large, or the link to its node is full");
+  if (error == errc::overloaded) refuse(pending, no_room);
 }
 
 /// Returns the slots of all calls, oldest first. The failure of one call may empty later slots.
@@ -199,18 +219,28 @@ void outgoing_calls::cancel(std::uint64_t caller) {
   }
 }
 
-void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome) {
+void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome,
+                               bool has_started) {
   if (attempt.start != start_ || attempt.slot >= slots_.size()) return;
   auto& pending = slots_[attempt.slot];
   if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
-  if (outcome) return finish(*pending, std::move(*outcome));
-  pending->to.instances.forget(pending->sent->instance.node);
+  if (!outcome) return on_undelivered(*pending);
+  if (pending->spread) return on_spread_answer(*pending, std::move(*outcome), has_started);
+  finish(*pending, std::move(*outcome));
+}
+
+void outgoing_calls::on_undelivered(call& pending) {
+  forget_instance(pending.to, pending.sent->instance.node);
   // No instance starts the attempts that are ordered behind this one.
-  for (auto* each = &*pending; each != nullptr && each->sent; each = each->next) each->sent.reset();
-  if (pending->follows_failure)
-    return fail(*pending, message::Reason::OUT_OF_ORDER, earlier_call_failed_text);
-  if (is_stopping_) return fail(*pending, message::Reason::STOPPING, "the node is shutting down");
-  try_send(*pending, proxy_.now());
+  for (auto* each = &pending; each != nullptr && each->sent; each = each->next) each->sent.reset();
+  if (pending.follows_failure)
+    return fail(pending, message::Reason::OUT_OF_ORDER, earlier_call_failed_text);
+  if (is_stopping_) return fail(pending, message::Reason::STOPPING, "the node is shutting down");
+  try_send(pending, proxy_.now());
+}
+
+void outgoing_calls::forget_instance(receiver& of, node_id at) {
+  if (of.instances.forget(at) && of.pool) of.pool->refresh(proxy_.now());
 }
 
 void outgoing_calls::on_location(std::string_view actor, actor_location instance, bool is_live) {
@@ -223,13 +253,14 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
   } else if (const auto* known = to.instances.find(instance.node, now);
              known != nullptr && known->start != instance.start && instance.node != node().id) {
     // Either location may be a late one from a previous process, and no announcement will follow.
-    to.instances.forget(instance.node);
+    forget_instance(to, instance.node);
     return query(instance.node);
   }
   if (!is_live)
     to.instances.forget(instance.node);
   else if (!to.instances.add(instance, now))
     return;
+  if (to.pool) to.pool->refresh(now);
   resend_to(instance.node, &to);
   send_waiting();
 }
@@ -239,19 +270,21 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
   if (change.state != node_state::alive || change.process_ended())
     for (auto& [name, each] : receivers_) each.instances.forget(change.node);
   suspected_.erase(change.node);
+  if (change.state != node_state::alive && change.cause != status_cause::removal)
+    suspected_.insert(change.node);
+  for (auto& [name, each] : receivers_)
+    if (each.pool) each.pool->refresh(proxy_.now());
   if (change.state == node_state::alive) {
     query(change.node);
     resend_to(change.node, nullptr);
     return send_waiting();
   }
-  if (change.cause != status_cause::removal) suspected_.insert(change.node);
   // A silent node may only be paused or cut off, and can still reply.
   if (change.cause == status_cause::none || change.cause == status_cause::silence) return;
   for (auto& each : slots_)
     if (each && each->sent && each->sent->instance.node == change.node)
-      fail(*each, message::Reason::UNREACHABLE,
-           each->to.name + " has not replied, and its node " + node().name_of(change.node) + " " +
-               change.reason);
+      on_instance_lost(*each, each->to.name + " has not replied, and its node " +
+                                  node().name_of(change.node) + " " + change.reason);
 }
 
 void outgoing_calls::stop() {
@@ -266,6 +299,55 @@ void outgoing_calls::abandon() {
     if (each)
       fail(*each, message::Reason::STOPPING,
            "the node stopped serving before the request had an outcome");
+}
+
+// -- Further attempts of spread calls
+
+void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, bool has_started) {
+  const auto now = proxy_.now();
+  const auto at = pending.sent->instance.node;
+  auto& pool = *pending.to.pool;
+  pool.record_outcome(at, outcome, now);
+  switch (effect_of_answer(*pending.spread, outcome, has_started)) {
+    case answer_effect::ends_call: break;
+    case answer_effect::goes_on:
+      pending.spread->refused_by.push_back(at);
+      // If all instances are overloaded, the caller must learn of it now, and slow down.
+      if (!has_time_for_attempt(pending, now) || !pool.has_candidate(*pending.spread, now)) break;
+      pending.sent.reset();
+      return try_send(pending, now);
+    case answer_effect::repeats:
+      forget_instance(pending.to, at);
+      if (may_repeat(pending, now)) return repeat(pending, now);
+  }
+  finish(pending, std::move(outcome));
+}
+
+/// Returns false if try_send() would not start a further attempt of the sent call any more.
+bool outgoing_calls::has_time_for_attempt(const call& pending, time_point now) const {
+  return !is_stopping_ && now < std::min(pending.cancelled_at, last_send_time(pending));
+}
+
+/// Returns true if a sent call may leave its instance, although that may have executed the call.
+bool outgoing_calls::may_repeat(const call& pending, time_point now) const {
+  return pending.spread && has_time_for_attempt(pending, now) &&
+         pending.to.pool->may_repeat(*pending.spread, pending.sent->instance.node);
+}
+
+/// Abandons the attempt, whose answer no longer counts, and starts another one when that is
+/// allowed.
+void outgoing_calls::repeat(call& pending, time_point now) {
+  pending.sent.reset();
+  pending.spread->is_in_doubt = true;
+  pending.spread->needs_retry_token = true;
+  try_send(pending, now);
+}
+
+/// Repeats or ends a call whose instance will never answer.
+void outgoing_calls::on_instance_lost(call& pending, const std::string& text) {
+  const auto now = proxy_.now();
+  if (may_repeat(pending, now)) return repeat(pending, now);
+  fail(pending, message::Reason::UNREACHABLE, text);
 }
 
 // -- Outcomes
@@ -286,6 +368,11 @@ void outgoing_calls::refuse(call& waiting, const std::string& text) {
 }
 
 void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
+  // A rejection promises that the call was not executed, but speaks only for the last attempt.
+  if (outcome.kind == outcome_kind::rejected && ended.spread && ended.spread->is_in_doubt) {
+    outcome.kind = outcome_kind::unknown;
+    outcome.text += "; an earlier attempt may have been executed";
+  }
   call* unsent = nullptr;
   if (ended.next != nullptr && stops_later_calls(outcome)) {
     ended.next->follows_failure = true;
@@ -348,10 +435,13 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
 
 /// A call that is sent just before its timeout ends as unknown. A waiting call therefore gives up a
 /// little earlier, so that it is rejected, and its caller can retry it safely.
-time_point outgoing_calls::deadline_of(const call& pending) const {
+time_point outgoing_calls::last_send_time(const call& pending) const {
   const auto end = pending.started_at + pending.timeout;
-  if (pending.sent) return end;
   return end - std::min<duration>(pending.timeout, node().timing.request_timeout) / 10;
+}
+
+time_point outgoing_calls::deadline_of(const call& pending) const {
+  return pending.sent ? pending.started_at + pending.timeout : last_send_time(pending);
 }
 
 /// Returns true once another instance of a singleton has replaced the one that holds the call. As
@@ -366,30 +456,48 @@ bool outgoing_calls::has_moved_away(call& pending, time_point now) {
          now - *sent.replaced_at >= pending.to.singleton->heartbeat * failover_grace_heartbeats;
 }
 
+void outgoing_calls::time_out(call& pending) {
+  using message::Reason;
+  const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
+  if (!pending.sent)
+    return fail(pending, pending.to.singleton ? Reason::NO_LEADER : Reason::UNREACHABLE,
+                "request timed out: " + describe_receiver(pending) +
+                    " has no running instance within reach, and too little is left of " + timeout);
+  call_outcome silence{
+      outcome_kind::unknown, Reason::TIMED_OUT,
+      "request timed out after " + timeout + ": " + describe_receiver(pending) + " did not reply"};
+  // The timeouts of an impatient client say nothing about the instance.
+  if (pending.spread && pending.timeout >= node().timing.request_timeout)
+    pending.to.pool->record_outcome(pending.sent->instance.node, silence, proxy_.now());
+  finish(pending, std::move(silence));
+}
+
+/// Returns the actor's name and, if the call has one, its node.
+std::string outgoing_calls::describe_receiver(const call& pending) const {
+  const auto at = pending.sent ? pending.sent->instance.node : pending.node;
+  return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
+}
+
 /// Ends or repeats a call if that is due. Adds the node of a missing instance to `wanted`.
 void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wanted) {
   using message::Reason;
+  if (now >= deadline_of(pending)) return time_out(pending);
   const auto at = pending.sent ? pending.sent->instance.node : pending.node;
-  const auto name = [&] {
-    return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
-  };
-  if (now >= deadline_of(pending)) {
-    const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
-    if (pending.sent)
-      return fail(pending, Reason::TIMED_OUT,
-                  "request timed out after " + timeout + ": " + name() + " did not reply");
-    return fail(pending, at.is_none() ? Reason::NO_LEADER : Reason::UNREACHABLE,
-                "request timed out: " + name() +
-                    " has no running instance within reach, and too little is left of " + timeout);
-  }
   const bool is_remote = !at.is_none() && at != node().id;
   if (is_remote && !node().has_node(at))
-    return fail(pending, Reason::UNREACHABLE, name() + " is gone, because its node was removed");
+    return on_instance_lost(pending,
+                            describe_receiver(pending) + " is gone, because its node was removed");
   if (!pending.sent && !at.is_none() && pending.to.instances.find(at, now) == nullptr)
     wanted.insert(at);
   if (!pending.sent || !is_remote) return;
-  if (has_moved_away(pending, now))
-    return fail(pending, Reason::UNREACHABLE, name() + " was replaced before it replied");
+  if (pending.to.singleton && has_moved_away(pending, now))
+    return fail(pending, Reason::UNREACHABLE,
+                describe_receiver(pending) + " was replaced before it replied");
+  // A silent node may still reply, so the call stays there while it has nowhere else to go.
+  const bool is_stranded = pending.spread && pending.to.pool->is_unreachable(at);
+  if (is_stranded && may_repeat(pending, now) &&
+      pending.to.pool->has_candidate(*pending.spread, now))
+    return repeat(pending, now);
   if (now >= pending.sent->resend_at) transmit(pending, now);
 }
 
@@ -397,6 +505,8 @@ void outgoing_calls::tick() {
   const auto now = proxy_.now();
   wake_at_ = time_point::max();
   std::set<node_id> wanted;
+  for (auto& [name, each] : receivers_)
+    if (each.pool) each.pool->tick(now, wanted);
   for (auto* slot : in_order())
     if (*slot) check(**slot, now, wanted);
   for (const auto each : wanted) query(each);

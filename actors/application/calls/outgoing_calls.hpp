@@ -14,11 +14,15 @@
 /// | the node is silent | keeps waiting | keeps waiting, until a singleton has moved |
 /// | an earlier call of its actor fails (call_order.hpp) | rejected | rejected if undelivered |
 ///
+/// A call to any instance is *spread*: the receiver's instance_pool chooses the node of each
+/// attempt. Such a call has no order, and retry_rules.hpp gives it further attempts.
+///
 /// All calls share one timer, because a timer of CAF costs more than a whole call.
 
 #include "actors/application/calls/actor_locator.hpp"
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/calls/actor_request.hpp"
+#include "actors/application/calls/instance_pool.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
@@ -44,7 +48,7 @@ class outgoing_calls {
   /// Lets no work start for the call of the outside client `caller`, which has disconnected.
   void cancel(std::uint64_t caller);
   /// Handles the answer to an attempt. Ignores an attempt that is not pending.
-  void on_answer(const attempt_id& attempt, attempt_outcome&& outcome);
+  void on_answer(const attempt_id& attempt, attempt_outcome&& outcome, bool has_started);
   /// Handles an ActorLocation.
   void on_location(std::string_view actor, actor_location instance, bool is_live);
   void on_node_status(const node_status_changed& change);
@@ -57,7 +61,7 @@ class outgoing_calls {
 
  private:
   struct call;
-  /// The pending calls to one actor on one node, or to one singleton.
+  /// The pending calls to one actor on one node or on any node, or to one singleton.
   struct backlog {
     std::size_t count = 0;
     std::size_t bytes = 0;
@@ -66,6 +70,7 @@ class outgoing_calls {
   struct receiver : proxied_actor {
     actor_key key = plain_actor_key(name);
     actor_locator instances = {};
+    std::optional<instance_pool> pool = {};  ///< nullopt for a singleton.
     /// By node and execute_request::port. tick() drops the empty ones.
     std::map<std::pair<node_id, std::uint64_t>, backlog> backlogs = {};
     std::map<std::uint64_t, request_series> series = {};  ///< By request type.
@@ -78,6 +83,7 @@ class outgoing_calls {
     unsigned send_count = 0;
     std::optional<time_point> replaced_at = {};  ///< When the singleton was first seen elsewhere.
     std::weak_ptr<actor_request> local = {};  ///< Only for an outside client's call on this node.
+    load_ticket load = {};                    ///< Only for a spread call.
   };
   struct call {
     call(receiver& actor, execute_request&& taken) : to(actor), request(std::move(taken)) {}
@@ -86,7 +92,8 @@ class outgoing_calls {
     execute_request request;
     std::uint32_t slot = 0;
     std::uint64_t position = 0;  ///< Orders the calls by arrival.
-    node_id node;                ///< None for a singleton.
+    node_id node;                ///< None for a singleton, and for a spread call.
+    std::optional<spread_call> spread;
     backlog* queue = nullptr;
     time_point started_at;
     duration timeout{};
@@ -111,13 +118,23 @@ class outgoing_calls {
   void send_waiting();
   void resend_to(node_id other, const receiver* only);
   void query(node_id other);
+  void forget_instance(receiver& of, node_id at);
+  void on_undelivered(call& pending);
+  void on_spread_answer(call& pending, call_outcome&& outcome, bool has_started);
+  bool has_time_for_attempt(const call& pending, time_point now) const;
+  bool may_repeat(const call& pending, time_point now) const;
+  void repeat(call& pending, time_point now);
+  void on_instance_lost(call& pending, const std::string& text);
   void finish(call& ended, call_outcome&& outcome);
   void release(call& ended, call_outcome&& outcome);
   void refuse(call& waiting, const std::string& text);
   void fail(call& ended, message::Reason reason, const std::string& text);
   void record(const call& ended, const call_outcome& outcome);
   void check(call& pending, time_point now, std::set<node_id>& wanted);
+  void time_out(call& pending);
+  std::string describe_receiver(const call& pending) const;
   bool has_moved_away(call& pending, time_point now);
+  time_point last_send_time(const call& pending) const;
   time_point deadline_of(const call& pending) const;
   void tick();
   void wake_by(time_point due, time_point now);

@@ -134,6 +134,8 @@ void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   else
     queue_.clear();  // The message may be the scheduler's turn.
   after_message();
+  // A busy CAF actor closes the gate too, but has started once it has answered.
+  if (is_starting_ && (is_ready() || has_answered)) announce(true);
 }
 
 // CAF handles a kill without this function.
@@ -195,10 +197,14 @@ void actor_host::on_exit() {
   node_actor::on_exit();
   announce(false);
   queue_.clear();
+  // A call must not be repeated after an exception, because it may make the next instance throw.
+  const bool has_thrown =
+      fail_state() != caf::exit_reason::user_shutdown && fail_state() != caf::exit_reason::kill;
+  const auto reason = has_thrown ? message::Reason::UNREACHABLE : message::Reason::STOPPING;
   // A responder may outlive the object, in a timer or a job.
   for (const auto& [number, each] : std::exchange(open_requests_, {}))
     if (const auto open = each.lock(); open)
-      open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
+      open->finish(call_outcome{outcome_kind::unknown, reason,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
   if (!lifecycle_stack_.expired()) report_cut_off(is_stop_suspended() ? "stop" : "start");
@@ -234,7 +240,10 @@ caf::behavior actor_host::make_behavior() {
 }
 
 void actor_host::announce(bool is_live) {
-  post(node().registry->find(actor_proxy_key()), instance_changed{receiver_.name, epoch_, is_live});
+  // A singleton has no other instance to which its calls could go meanwhile.
+  is_starting_ = is_live && !receiver_.is_singleton && !is_ready() && !has_answered;
+  post(node().registry->find(actor_proxy_key()),
+       instance_changed{receiver_.name, epoch_, is_live, is_starting_});
 }
 
 void actor_host::admit(const std::shared_ptr<actor_request>& request) {

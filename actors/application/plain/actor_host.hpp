@@ -102,6 +102,7 @@ class actor_host : public node_actor, public answering_actor {
   std::shared_ptr<understudy::actor> object_;
   lifecycle lifecycle_ = lifecycle::constructed;
   std::weak_ptr<lifecycle_stack> lifecycle_stack_;  ///< The suspended start() or stop().
+  bool is_starting_ = false;  ///< What announce() has last said. See instance_state::starting.
   understudy::epoch epoch_;
   call_order order_;
   request_queue queue_;

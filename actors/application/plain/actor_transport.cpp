@@ -71,9 +71,16 @@ entities::located_receiver locate_receiver(const node_context& node,
   const auto& info = *found.info;
   if (found.service != nullptr)
     detail::check_entity_key(to.key);
-  else if (info.is_singleton != to.key.empty())
+  else if (info.is_singleton && !to.key.empty())
     throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
   return found;
+}
+
+/// Returns true if `to`, which names a class, stands for any instance of an actor on each node.
+bool is_any_instance(const node_context& node, const detail::call_address& to) try {
+  return to.key.empty() && !locate_receiver(node, to).info->is_singleton;
+} catch (const rejected&) {
+  return false;
 }
 
 /// Throws `rejected` if the name in a service_ref belongs to a plain actor.
@@ -233,6 +240,7 @@ std::size_t actor_transport::send_or_drop_queued() {
 std::uint64_t actor_transport::lane_of(const detail::call_request& request) const {
   const auto& [to, key] = request.to;
   if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
+  if (is_any_instance(host_.node(), request.to)) return 0;
   const auto user = request.options.on_behalf_of.value_or(principal{}).name;
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
@@ -257,6 +265,7 @@ void actor_transport::route(detail::call_request& request,
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
     keep_until_outcome(room, callback);
+    if (request.to.key.empty() && !to.info->is_singleton) request.to.key = detail::any_node;
     execute_request call{
         .type = type,
         .body = std::move(request.body),

@@ -159,13 +159,11 @@ class backup_agent final : public node_actor {
   }
 
   std::string describe() const {
-    std::vector<const entities::hosted_service*> replicated;
-    for (const auto& each : node().entity_host->services())
-      if (is_replicated(each)) replicated.push_back(&each);
+    const auto& services = node().entity_host->services();
     return serialize<BackupReply>([&](auto reply) {
       reply.setWriteBytesMax(node().entity_host->batch_bytes());
-      auto listed = reply.initServices(static_cast<unsigned>(replicated.size()));
-      for (unsigned i = 0; i < listed.size(); ++i) describe(*replicated[i], listed[i]);
+      auto listed = reply.initServices(static_cast<unsigned>(services.size()));
+      for (unsigned i = 0; i < listed.size(); ++i) describe(services[i], listed[i]);
     });
   }
 
@@ -196,10 +194,6 @@ class backup_agent final : public node_actor {
     // Even with `all`, a request may choose `quorum`, and must then be as safe as with that
     // default.
     out.setWriteQuorum(level == acknowledgement::async ? 1 : replicas / 2 + 1);
-  }
-
-  bool is_replicated(const entities::hosted_service& owner) const {
-    return settings_of(*config_, owner.name()).replication != replication_pattern::none;
   }
 
   // -- Schemas
@@ -279,7 +273,7 @@ class backup_agent final : public node_actor {
         collector->set(i, std::move(outcome));
       };
       const auto* owner = node().entity_host->find_service(listed[i].getService().cStr());
-      if (owner == nullptr || !is_replicated(*owner) || listed[i].getIndex() >= owner->partitions)
+      if (owner == nullptr || listed[i].getIndex() >= owner->partitions)
         on_result(failure{errc::not_found, "this node has no such replicated partition"});
       else
         run_step(request, {owner, listed[i].getIndex()},

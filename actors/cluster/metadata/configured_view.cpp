@@ -19,8 +19,7 @@ void add_placement(cluster_view& view, std::string_view name, cluster_view::plac
 
 bool runs_group(const cluster_config& config, const std::string& name) {
   const auto has_name = [&name](const service_config& each) {
-    return each.replication != replication_pattern::none &&
-           (each.name == name || (each.addresses && leader_address_name(each.name) == name));
+    return each.name == name || (each.addresses && leader_address_name(each.name) == name);
   };
   return name == metadata_group_name || config.find_singleton(name) != nullptr ||
          std::ranges::any_of(config.services, has_name);
@@ -44,7 +43,6 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
       base.priorities[node_id_of(each.name)] = each.priority;
   add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
-    if (each.replication == replication_pattern::none) continue;
     const bool is_raft = each.replication == replication_pattern::leader_follower;
     add_placement(base, each.name,
                   {is_raft ? group_kind::raft : group_kind::multi_writer, each.replicas},

@@ -48,8 +48,8 @@ struct partition_actor {
 struct managed_partition {
   const service* definition = nullptr;
   partition_id id;
-  replication_pattern pattern = replication_pattern::none;
-  std::string directory = {};  ///< Empty for a stateless service.
+  replication_pattern pattern = replication_pattern::leader_follower;
+  std::string directory = {};
   /// Unset while a job works on the directory, and after a disk error.
   std::optional<directory_state> stored = {};
   bool is_job_pending = false;
@@ -76,7 +76,6 @@ std::vector<managed_partition> list_partitions(const replica_environment& enviro
     for (std::uint32_t i = 0; i < settings.partitions; ++i) {
       auto& added = partitions.emplace_back(
           managed_partition{&definition, {i, settings.partitions}, settings.replication});
-      if (!traits.directory_suffix) continue;
       added.directory = parent_of(log_directory_of(traits.directory(definition.name()), added.id));
       if (const auto state = inspect_replica_directory(storage, added.directory))
         added.stored = *state;
@@ -190,7 +189,6 @@ class partition_manager final : public supervisor {
   partition_actor wanted_actor(const managed_partition& partition) const {
     const auto view = node().view();
     if (view->is_provisional) return {kind::awaits_view};
-    if (partition.directory.empty()) return {kind::replica, 1};
     // A service that an upgrade has added gets its placement at the request of the node announcer.
     if (assignment_in(*view, partition) == nullptr) return {kind::awaits_view};
     const auto target = target_of(partition);
@@ -294,7 +292,7 @@ class partition_manager final : public supervisor {
   /// Starts a job that brings the directory up to date, unless a replica still uses the directory.
   void update_directory(std::size_t index) {
     auto& partition = partitions_[index];
-    if (partition.directory.empty() || partition.runs_replica() || partition.is_job_pending) return;
+    if (partition.runs_replica() || partition.is_job_pending) return;
     const auto target = target_of(partition);
     if (partition.stored && is_up_to_date(*partition.stored, target)) return;
     if (partition.stored) partition.is_deleting = needs_deletion(*partition.stored, target);

@@ -1,6 +1,5 @@
 #include "actors/cluster/partitions/replica_factory.hpp"
 
-#include "actors/failover/active_active/stateless/worker.hpp"
 #include "actors/replication/leader_follower/recovery/deletion_journal.hpp"
 #include "actors/replication/leader_follower/role_supervisor.hpp"
 #include "actors/replication/leader_leader/leader.hpp"
@@ -183,8 +182,6 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     return made;
   };
   switch (settings.replication) {
-    case replication_pattern::none:
-      return spawn_stateless_worker(system, node, definition, environment.config->link.max_frame);
     case replication_pattern::leader_follower: {
       auto made = make_raft_group(*node, environment, definition, settings, partition);
       if (definition.name() == metadata_group_name)

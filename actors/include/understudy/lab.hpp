@@ -21,6 +21,7 @@
 /// the changes of each write (see write_tracking.hpp).
 
 #include <understudy/error.hpp>
+#include <understudy/plain_actor.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/testkit/lab/named_plans.hpp"  // IWYU pragma: export
@@ -31,6 +32,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -115,10 +117,10 @@ struct experiment {
   std::function<understudy::service()> service;
   /// The requests that the clients send to `service`.
   workload load;
-  /// Creates a service that stores no records. The lab runs this service to evaluate the failover
-  /// patterns without replication. If null, the lab skips those runs.
-  std::function<understudy::service()> stateless_service = {};
-  /// The requests that the clients send to `stateless_service`.
+  /// A plain actor from on_each_node(). The lab calls any instance of it, to evaluate active-active
+  /// failover without replication. If nullopt, the lab skips those runs.
+  std::optional<app_actor> stateless_actor = {};
+  /// The requests that the clients send to `stateless_actor`.
   workload stateless_load = {};
 
   std::size_t nodes = 3;  ///< The number of nodes. The nodes are named "a", "b", and so on.
@@ -157,7 +159,7 @@ struct comparison_row {
   labeled_choice replication_label;
   labeled_choice failover_label;  ///< The name and explanation of this row's failover pattern.
   /// True if this row measures a service that stores records. False if the row measures
-  /// experiment::stateless_service.
+  /// experiment::stateless_actor.
   bool is_stateful = true;
   results total;  ///< The results over all fault plans and seeds.
   /// One result per fault plan, merged over all seeds, in the order of comparison::fault_plans.

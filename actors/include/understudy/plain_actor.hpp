@@ -1,8 +1,9 @@
 #pragma once
 /// Plain actors: objects with ordinary data members and no replicated state. The program chooses
 /// where a class runs. on_each_node() runs one object on every node, which `ref<T>{NODE}`
-/// addresses. on_one_node() runs one object in the whole cluster, a singleton, which `ref<T>{}`
-/// addresses. `<understudy/connection.hpp>` runs one object for each TCP connection.
+/// addresses, while `ref<T>{}` means any of them. on_one_node() runs one object in the whole
+/// cluster, a singleton, which `ref<T>{}` addresses.
+/// `<understudy/connection.hpp>` runs one object for each TCP connection.
 ///
 /// @code
 ///   struct greeter : understudy::actor {
@@ -196,6 +197,10 @@ class actor : public caller {
   using requests = list<>;
   /// Further request types, which only callers inside the cluster can send.
   using messages = list<>;
+  /// The types of `requests` and `messages` that may run twice without harm. A call of such a type
+  /// to any instance is repeated at another instance if the first one is gone or unreachable,
+  /// unless that one has thrown or crashed. Only for on_each_node().
+  using idempotent = list<>;
   /// Redeclare to change the maximum number of this actor's jobs that run on one node at the same
   /// time. The jobs of an earlier object count until they have returned.
   static constexpr unsigned concurrency = 4;
@@ -309,6 +314,14 @@ lifecycle_step describe_step(Call) {
     return {.run = call};
 }
 
+/// @internal Returns the type ids of the idempotent requests of the plain actor class `T`.
+template <class T, class... Requests>
+std::set<std::uint64_t> idempotent_types_of(list<Requests...>) {
+  static_assert((receives<T, Requests> && ...),
+                "`idempotent` lists a type that is in neither `requests` nor `messages`");
+  return {capnp::typeId<Requests>()...};
+}
+
 /// @internal Returns the description of the plain actor class `T`.
 template <class T>
 receiver_info describe_actor(std::string name) {
@@ -323,6 +336,7 @@ receiver_info describe_actor(std::string name) {
   info.is_caf_actor = std::is_base_of_v<caf_host, T>;
   info.concurrency = T::concurrency;
   info.queued_jobs_max = T::queued_jobs_max;
+  info.idempotent_types = idempotent_types_of<T>(typename T::idempotent{});
   return info;
 }
 
@@ -347,6 +361,9 @@ app_actor on_each_node(std::string name, Args... args) {
 template <class T, class... Args>
 app_actor on_one_node(std::string name, Args... args) {
   detail::check_constructor_arguments<Args...>();
+  static_assert(
+      std::is_same_v<typename T::idempotent, list<>>,
+      "a call to a singleton is never repeated: remove `idempotent`, or use on_each_node()");
   auto receiver = detail::describe_actor<T>(std::move(name));
   receiver.is_singleton = true;
   return detail::place_actor(std::move(receiver),

@@ -186,7 +186,7 @@ class app_assembly final : public node_assembly {
     std::size_t count = 0;
     for (const auto& each : application_.services) {
       const auto* settings = config_.find_service(each.name());
-      if (settings == nullptr || settings->replication == replication_pattern::none) continue;
+      if (settings == nullptr) continue;
       if (settings->replicas != 0 && !is_founding) continue;
       const auto copies =
           settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);

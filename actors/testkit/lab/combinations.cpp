@@ -11,13 +11,13 @@ namespace {
 struct replication_option {
   const char* name;
   const char* description;
-  replication_pattern replication;
+  std::optional<replication_pattern> replication;
   acknowledgement acknowledge;
   bool clients_coordinate = false;
 };
 
 constexpr std::array<replication_option, 8> replication_options{{
-    {"stateless", "the service stores no records", replication_pattern::none,
+    {"stateless", "an actor on each node, which stores no records", std::nullopt,
      acknowledgement::quorum},
     {"leader-follower async", "a write is acknowledged once the leader has stored it",
      replication_pattern::leader_follower, acknowledgement::async},
@@ -53,7 +53,9 @@ constexpr failover_option active_passive_option{
 /// active-passive failover is also excluded: all requests arrive at the replica that holds the
 /// virtual IP address, and the client library already runs on that node.
 bool is_supported(const replication_option& replication, const failover_option& failover) {
-  const auto& unsupported = traits_of(replication.replication).rejected_keys;
+  // A virtual IP address follows a replica, and an actor has none.
+  if (!replication.replication) return failover.failover == failover_pattern::active_active;
+  const auto& unsupported = traits_of(*replication.replication).rejected_keys;
   return !(replication.clients_coordinate &&
            failover.failover == failover_pattern::active_passive) &&
          std::ranges::none_of(unsupported, [&](const auto& each) {

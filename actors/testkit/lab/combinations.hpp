@@ -5,6 +5,7 @@
 #include <understudy/config.hpp>
 #include <understudy/lab.hpp>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,8 +18,8 @@ struct combination {
   labeled_choice failover_label;  ///< The label of the failover pattern, such as "active-passive".
   /// The value of the configuration key `failover`.
   failover_pattern failover;
-  /// The value of the configuration key `replication`.
-  replication_pattern replication;
+  /// The value of the configuration key `replication`, or nullopt for a stateless actor.
+  std::optional<replication_pattern> replication;
   /// The value of the configuration key `acknowledge`.
   acknowledgement acknowledge;
   /// True if the clients, not the nodes, coordinate each request across the replicas (`coordinator
@@ -28,7 +29,7 @@ struct combination {
   /// Returns the name of the table row, such as "leader-follower quorum, active-passive".
   std::string name() const { return replication_label.name + ", " + failover_label.name; }
   /// Returns true if the service stores records.
-  bool is_stateful() const { return replication != replication_pattern::none; }
+  bool is_stateful() const { return replication.has_value(); }
   /// Returns true if clients reach the service only through a virtual IP address (VIP).
   bool uses_vip() const { return failover == failover_pattern::active_passive; }
 };

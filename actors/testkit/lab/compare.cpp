@@ -26,7 +26,9 @@ bool supports(const understudy::service& target, const combination& combo) {
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
   for (const auto& each : combinations()) {
-    if (!(each.is_stateful() ? spec.service : spec.stateless_service)) continue;
+    const bool has_code =
+        each.is_stateful() ? spec.service != nullptr : spec.stateless_actor.has_value();
+    if (!has_code) continue;
     if (each.is_stateful() && !supports(spec.service(), each)) continue;
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
@@ -141,12 +143,12 @@ void validate_experiment(const experiment& spec) {
   for (const auto& each : spec.fault_plans)
     if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
       throw std::invalid_argument{each.name + ": " + reason};
-  const auto has_requests = [](const std::function<understudy::service()>& factory,
-                               const workload& load) {
-    return !factory || !load.requests().empty();
-  };
-  if (!has_requests(spec.service, spec.load) ||
-      !has_requests(spec.stateless_service, spec.stateless_load))
+  const bool is_each_node_actor = spec.stateless_actor && spec.stateless_actor->receiver &&
+                                  !spec.stateless_actor->is_singleton();
+  if (spec.stateless_actor && !is_each_node_actor)
+    throw std::invalid_argument{"stateless_actor must come from on_each_node()"};
+  if ((spec.service && spec.load.requests().empty()) ||
+      (spec.stateless_actor && spec.stateless_load.requests().empty()))
     throw std::invalid_argument{
         "the workload has no requests: call reads() or writes() on the workload, or add an [[ask]] "
         "table to the file"};

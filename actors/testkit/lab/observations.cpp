@@ -49,7 +49,6 @@ status collect_journaled_writes(disk& node_disk, const std::string& service,
           },
       .on_update = [](const loss_update&) {}};
   for (const auto& pattern : all_patterns()) {
-    if (!pattern.directory_suffix) continue;
     const auto directories = loss_directories(node_disk, pattern.directory(service));
     if (!directories) return directories.error();
     for (const auto& directory : *directories)

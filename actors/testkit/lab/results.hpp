@@ -45,7 +45,7 @@ enum class request_outcome : std::uint8_t {
 struct request_record {
   /// The effect of a request on the service's records.
   enum class kind : std::uint8_t {
-    other,  ///< A request to a stateless service, or a write that changed no record.
+    other,  ///< A request to a stateless actor, or a write that changed no record.
     write,  ///< A request that changes a record.
     read,   ///< A request that only reads.
   };

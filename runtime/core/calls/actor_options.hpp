@@ -6,6 +6,9 @@
 
 namespace understudy::detail {
 
+/// Takes the place of a node's name in a call to any instance of an actor. No node has this name.
+inline constexpr std::string_view any_node = "any";
+
 /// Returns the name of a setting in `options` that needs a replicated state, or null. If such a
 /// setting were ignored, a retry with an idempotency key would run the handler twice.
 inline const char* find_replication_option(const submit_options& options) {

@@ -57,7 +57,8 @@ std::string actor_address_error(const std::string& name, std::string_view class_
                                 bool is_singleton) {
   const auto reference = "ref<" + class_name(class_id) + ">";
   return is_singleton ? name + " is a singleton: call it through " + reference + "{}, without a key"
-                      : name + " runs on each node: name the node, as in " + reference + "{\"a\"}";
+                      : name + " runs on each node: call it through " + reference +
+                            "{}, or name the node, as in " + reference + "{\"a\"}";
 }
 
 std::string validate_parts(const receiver_info& receiver) {

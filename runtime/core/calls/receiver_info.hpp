@@ -95,8 +95,9 @@ struct receiver_info {
   const state_usage* usage = nullptr;  ///< Set for an entity type.
   /// The maximum number of running attempts of an effect, or jobs of a plain actor, on one node.
   unsigned concurrency = 0;
-  unsigned queued_jobs_max = 0;         ///< See actor::queued_jobs_max.
-  std::uint32_t open_requests_max = 0;  ///< The limit for one entity.
+  unsigned queued_jobs_max = 0;                   ///< See actor::queued_jobs_max.
+  std::uint32_t open_requests_max = 0;            ///< The limit for one entity.
+  std::set<std::uint64_t> idempotent_types = {};  ///< See actor::idempotent.
   std::vector<table_info> tables = {};
   std::vector<step_info> steps = {};
   /// Calls the entity's `finished()`.
@@ -116,8 +117,8 @@ struct receiver_info {
 /// Returns the readable name of the class with the mangled name `class_id`.
 std::string class_name(std::string_view class_id);
 
-/// Returns the error for a call that addresses the plain actor `name` as a service, or in the way
-/// of the other placement.
+/// Returns the error for a call that addresses the plain actor `name` as a service, or that names
+/// a node for a singleton.
 std::string actor_address_error(const std::string& name, std::string_view class_id,
                                 bool is_singleton);
 

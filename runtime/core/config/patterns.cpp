@@ -1,6 +1,6 @@
 #include "runtime/core/config/patterns.hpp"
 
-#include "runtime/core/calls/actor_options.hpp"
+#include <understudy/options.hpp>
 
 #include <algorithm>
 #include <array>
@@ -11,10 +11,6 @@ namespace {
 
 using rejected_key = pattern_traits::rejected_key;
 
-constexpr std::string_view needs_replication_to_acknowledge =
-    "does not apply to replication = \"none\", which acknowledges no writes; remove this key";
-constexpr std::string_view needs_replication =
-    "does not apply to replication = \"none\", which stores no records; remove this key";
 constexpr std::string_view needs_leader_follower =
     "needs replication = \"leader-follower\"; remove this key";
 
@@ -27,25 +23,6 @@ constexpr std::string_view leaders_store_everything =
 
 constexpr std::string_view coordinator_needs_leaderless =
     "needs replication = \"leaderless\"; remove this key";
-
-constexpr rejected_key none_rejects[]{
-    {"replicas", "", needs_replication},
-    {"coordinator", "", coordinator_needs_leaderless},
-    {"conflicts", "", needs_multi_writer},
-    {"failover", "active-passive",
-     "\"active-passive\" needs replication, because the active node is the replica that executes "
-     "requests; use the guard program for a server without replication"},
-    {"acknowledge", "", needs_replication_to_acknowledge},
-    {"in_sync_lag_ms", "", needs_replication_to_acknowledge},
-    {"durability", "", needs_replication},
-    {"sync_interval_ms", "", needs_replication},
-    {"state", "", needs_replication},
-    {"idempotency_seconds", "", needs_replication},
-    {"read_lease", "", needs_replication},
-    {"clock_drift_ppm", "", needs_replication},
-    {"partitions", "", needs_replication},
-    {"witnesses", "", needs_replication},
-    {"reads", "", needs_replication}};
 
 constexpr rejected_key leader_follower_rejects[]{
     {"coordinator", "", coordinator_needs_leaderless},
@@ -78,9 +55,6 @@ constexpr rejected_key leaderless_rejects[]{
     {"state", "rocksdb",
      "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
 
-constexpr pattern_labels stateless_labels{
-    "active", "serves", "is not replicated: every node serves requests, and there is no leader"};
-
 constexpr pattern_labels leader_follower_labels{"follower", "leads", ""};
 
 constexpr pattern_labels leader_leader_labels{
@@ -90,9 +64,7 @@ constexpr pattern_labels leaderless_labels{
     "replica", "serves",
     "is leaderless: every replica accepts requests, and there is no leader to select"};
 
-constexpr std::array<pattern_traits, 4> patterns{{
-    {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,
-     stateless_labels},
+constexpr std::array<pattern_traits, 3> patterns{{
     {replication_pattern::leader_follower, "leader-follower", acknowledgement::quorum,
      leader_follower_rejects, "", leader_follower_labels},
     {replication_pattern::leader_leader, "leader-leader", acknowledgement::async,
@@ -113,11 +85,6 @@ const pattern_traits& traits_of(replication_pattern pattern) {
 
 std::string unsupported_option_error(replication_pattern pattern, const submit_options& options) {
   using level = read_policy::kind;
-  if (pattern == replication_pattern::none) {
-    const char* option = detail::find_replication_option(options);
-    return option == nullptr ? ""
-                             : option + std::string{": the service is not replicated; omit it"};
-  }
   const auto needs = [pattern](std::string option, std::string_view patterns) {
     return option.append(" needs replication = ").append(patterns) + ", but the service is " +
            std::string{traits_of(pattern).name};

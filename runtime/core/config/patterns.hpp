@@ -6,7 +6,6 @@
 #include "runtime/core/calls/acknowledgement.hpp"
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -17,7 +16,6 @@ struct submit_options;
 
 /// How a service's records are replicated (the key `replication`).
 enum class replication_pattern : unsigned char {
-  none,             ///< The service stores no records, and every node executes requests.
   leader_follower,  ///< Raft: one leader per partition executes writes and replicates its log.
   leader_leader,    ///< Multi-leader: every node executes writes, and concurrent writes are merged.
   leaderless        ///< Dynamo-style: reads and writes use quorums of a partition's replicas.
@@ -58,9 +56,8 @@ struct pattern_traits {
   /// The configuration keys and values that are errors for a service with this replication pattern.
   std::span<const rejected_key> rejected_keys;
   /// The suffix that is appended to the service name to form the service's directory. Each pattern
-  /// has a different suffix, so no pattern opens the files of another pattern. nullopt if the
-  /// pattern stores no files.
-  std::optional<std::string_view> directory_suffix;
+  /// has a different suffix, so no pattern opens the files of another pattern.
+  std::string_view directory_suffix;
   /// The words that status output, events and error messages use for the replicas of this
   /// replication pattern.
   pattern_labels labels;
@@ -71,7 +68,7 @@ struct pattern_traits {
 
   /// Returns the directory of `service` under this pattern, relative to the node's data directory.
   std::string directory(const std::string& service) const {
-    return service + std::string{directory_suffix.value_or("")};
+    return service + std::string{directory_suffix};
   }
 };
 

@@ -42,7 +42,7 @@ struct text_view : std::string_view {
 template <class T>
 class ref {
  public:
-  /// Refers to an effect or a singleton.
+  /// Refers to an effect, a singleton, or any instance of an actor that runs on each node.
   ref() = default;
   /// Refers to the entity `key`, or to the plain actor on the node with the name `key`.
   explicit ref(std::string key) : key_(std::move(key)) {}

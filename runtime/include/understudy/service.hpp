@@ -323,15 +323,6 @@ class service {
     };
     return *this;
   }
-  /// Marks the most recently registered request type as idempotent: executing a request twice, even
-  /// on two nodes, has the same effect as executing the request once. The framework may then retry
-  /// the request on another node while the outcome is unknown.
-  /// @throws std::logic_error if no handler has been registered.
-  service& idempotent() {
-    if (requests_.empty()) throw std::logic_error{"idempotent() must follow on()"};
-    requests_.back().idempotent = true;
-    return *this;
-  }
   /// Marks the most recently registered request type as internal: only the program's own actors can
   /// send the request. The HTTP API and the `call` command neither list nor accept the request.
   /// @throws std::logic_error if no handler has been registered.
@@ -386,8 +377,6 @@ class service {
     capnp::StructSchema reply;
     /// Executes one request and writes the reply. Propagates the handler's exceptions.
     std::function<void(record_view&, capnp::AnyPointer::Reader, capnp::MessageBuilder& reply)> run;
-    /// True if service::idempotent() was called for this request type.
-    bool idempotent = false;
     /// True if service::internal() was called for this request type.
     bool is_internal = false;
     /// Returns the keys that a request will access. Null if the request type does not declare its

@@ -23,9 +23,8 @@ constexpr std::uint64_t partition_segment_bytes_min = 64u << 10;
 std::int64_t disk_limit::log_reserve_of(const cluster_config& config) {
   std::uint64_t segments = 0;
   for (const auto& each : config.services)
-    if (each.replication != replication_pattern::none)
-      segments += std::max<std::uint64_t>(config.log.segment_bytes,
-                                          each.partitions * partition_segment_bytes_min);
+    segments += std::max<std::uint64_t>(config.log.segment_bytes,
+                                        each.partitions * partition_segment_bytes_min);
   return static_cast<std::int64_t>(4 * segments);
 }
 

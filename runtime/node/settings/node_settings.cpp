@@ -21,8 +21,7 @@ bool is_used_by(const cluster_config& node, const std::string& key) {
 
 bool needs_new_files(const service_config& started, const cluster_config& next) {
   const auto* changed = next.find_service(started.name);
-  return changed != nullptr && started.replication != replication_pattern::none &&
-         !has_same_layout(started, *changed);
+  return changed != nullptr && !has_same_layout(started, *changed);
 }
 
 node_settings::node_settings(cluster_config started, understudy::repair repair,

@@ -18,8 +18,7 @@ using namespace std::chrono_literals;
 
 simulated_cluster stateless_elastic_cluster(std::size_t nodes = 3,
                                             std::uint64_t seed = test_seed()) {
-  return {{.nodes = nodes, .seed = seed, .replication = replication_pattern::none},
-          record_counter_service};
+  return {{.nodes = nodes, .seed = seed}, app{.name = "counter"}};
 }
 
 std::uint64_t view_version_at(simulated_cluster& cluster, const std::string& node) {
@@ -118,8 +117,10 @@ TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   cluster.advance(3s);
   EXPECT_TRUE(cluster.node("c").replicas().empty());
   for (const auto* name : {"a", "b"}) cluster.node(name).start();
-  ASSERT_TRUE(cluster.wait_for_leader());
-  EXPECT_EQ(cluster.voter_count(), 3u);
+  ASSERT_TRUE(
+      cluster.advance_until([&] { return cluster.view()->placements.contains("counter"); }, 10s));
+  ASSERT_TRUE(cluster.wait_for_moves());
+  EXPECT_EQ(cluster.view()->find_assignment("counter", 0)->replicas.size(), 3u);
 }
 
 // Each node replaces the users that it has read, while nodes crash.

@@ -91,15 +91,12 @@ class recoverable_cluster {
 
   std::string status() { return simulated_console{world, config_}.status(); }
 
-  /// Restarts `node` with a program that has the counter service, or only another service.
+  /// Restarts `node` with a program that has the counter service, or no service.
   void upgrade(const std::string& node, bool has_counter) {
     auto config = config_;
-    if (!has_counter)
-      config.services = {{.name = "other", .replication = replication_pattern::none}};
-    auto other = service{"other"};
-    detail::service_access::requests(other) = program_.services[0].requests();
+    if (!has_counter) config.services.clear();
     world.node(node).set_next_program(
-        make_program(has_counter ? program_ : app{.name = "counter", .services = {other}}, config));
+        make_program(has_counter ? program_ : app{.name = "counter"}, config));
     world.node(node).upgrade();
     world.node(node).restart();
     world.run_for(1s);

@@ -163,14 +163,6 @@ TEST(Application, MayRejectAskForARetryAndMeetAnUnreachableServer) {
   for (const auto amount : {0, 3, 4}) EXPECT_EQ(failure_after_adding(amount), "");
 }
 
-TEST(Application, PassesTheLivenessPhaseWithAStatelessService) {
-  service echo{"echo"};
-  echo.on<Add, Total>([](Add::Reader, Total::Builder) {});
-  simulated_cluster cluster{{.replication = replication_pattern::none}, echo};
-  cluster.advance(1s);
-  cluster.run_liveness_phase();
-}
-
 TEST(Application, FailsTheRunIfANodeAborts) {
   EXPECT_THAT(failure_after_adding(5), HasSubstr("aborts, because the handler"));
 }

@@ -24,8 +24,7 @@ struct SlowRequests : testing::TestWithParam<replication_pattern> {
         [this](record<counter::Total>& total, counter::Add::Reader add, counter::Total::Builder) {
           simulate_work(40ms);
           runs.push_back(add.getAmount());
-          if (GetParam() != replication_pattern::none)
-            total.edit().setValue(total.read().getValue() + 1);
+          total.edit().setValue(total.read().getValue() + 1);
         });
     result.on<counter::Get, counter::Total>(
         [](counter::Get::Reader get) { return get.getName(); },
@@ -80,8 +79,6 @@ TEST_P(SlowRequests, DelayNoOtherClientAndRunAtMostOnceInOrder) {
         << i << ": " << calls[i].error_message();
   }
   cluster.advance(2s);
-  // The workers of a stateless service run in parallel.
-  if (GetParam() == replication_pattern::none) std::ranges::sort(runs);
   EXPECT_EQ(runs, done);
   EXPECT_GT(done.size(), 70u);
   if (has_leader) {
@@ -93,7 +90,7 @@ TEST_P(SlowRequests, HaveTruthfulOutcomesIfTheirNodeStopsBetweenSlices) {
   const bool has_leader = GetParam() == replication_pattern::leader_follower;
   const std::string stopped = has_leader ? cluster.leader() : "b";
   const std::string other = stopped == "a" ? "c" : "a";
-  const auto origin = has_leader || GetParam() == replication_pattern::none ? other : stopped;
+  const auto origin = has_leader ? other : stopped;
   auto calls = send_pipeline(origin, 30);
   cluster.advance(200ms);
   ASSERT_TRUE(cluster.node(stopped).stop());
@@ -105,13 +102,12 @@ TEST_P(SlowRequests, HaveTruthfulOutcomesIfTheirNodeStopsBetweenSlices) {
   }
 }
 
-constexpr std::array pattern_names{"leader_follower", "leader_leader", "leaderless", "none"};
+constexpr std::array pattern_names{"leader_follower", "leader_leader", "leaderless"};
 
 INSTANTIATE_TEST_SUITE_P(AllPatterns, SlowRequests,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,
-                                         replication_pattern::leaderless,
-                                         replication_pattern::none),
+                                         replication_pattern::leaderless),
                          [](const auto& pattern) { return pattern_names[pattern.index]; });
 
 }  // namespace

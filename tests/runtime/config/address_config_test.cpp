@@ -80,10 +80,6 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(error_of(config_with(addresses)),
             "kv.toml:4: service.kv.addresses: addresses follow the leader only with failover = "
             "\"active-passive\"");
-  EXPECT_EQ(error_of(config_with(passive + "replication = \"none\"\n" + addresses)),
-            "kv.toml:4: service.kv.failover: \"active-passive\" needs replication, because the "
-            "active node is the replica that executes requests; use the guard program for a server "
-            "without replication");
   EXPECT_EQ(
       error_of(config_with(passive + addresses + interface + "lease_ms = 100\n")),
       "kv.toml:7: service.kv.lease_ms: must be at least three times heartbeat_ms, so that two "

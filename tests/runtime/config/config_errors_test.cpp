@@ -62,9 +62,6 @@ TEST(ConfigError, RejectsInvalidWitnesses) {
   EXPECT_EQ(error_with("[\"b\", \"c\"]"),
             "demo.toml:4: service.kv.witnesses: fewer than half of the nodes may be witnesses, so "
             "that every majority includes a full replica: 2 of 3");
-  EXPECT_EQ(after_cluster("replication = \"none\"\nwitnesses = []\n"),
-            "demo.toml:5: service.kv.witnesses: does not apply to replication = \"none\", which "
-            "stores no records; remove this key");
 }
 
 TEST(ConfigError, RejectsInvalidPriorities) {
@@ -111,9 +108,6 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
             "demo.toml:4: service.kv.partitions: must be from 1 to 4096, is 4097");
   EXPECT_EQ(after_cluster("partitions = \"8\"\n"),
             "demo.toml:4: service.kv.partitions: must be an integer, is a string");
-  EXPECT_EQ(after_cluster("replication = \"none\"\npartitions = 8\n"),
-            "demo.toml:5: service.kv.partitions: does not apply to replication = \"none\", which "
-            "stores no records; remove this key");
   EXPECT_EQ(
       after_cluster("failover = \"active-passive\"\npartitions = 8\n"),
       "demo.toml:5: service.kv.partitions: virtual addresses follow a single leader, but each "
@@ -208,9 +202,23 @@ TEST(ConfigError, RejectsUnknownService) {
             "demo.toml:3: service.counter: this program has no such service; it has kv");
 }
 
+TEST(ConfigError, NamesTheSuccessorOfAStatelessService) {
+  const std::string advice =
+      "replication: a service always stores records; make stateless code a plain actor with "
+      "on_each_node(), and remove this table";
+  EXPECT_EQ(after_cluster("replication = \"none\"\n"), "demo.toml:4: service.kv." + advice);
+  EXPECT_EQ(after_cluster("[service.echo]\nreplication = \"none\"\n"),
+            "demo.toml:5: service.echo." + advice);
+}
+
+TEST(ConfigError, ReservesTheNodeNameAny) {
+  const auto error = after_cluster("[[node]]\nname = \"any\"\n");
+  EXPECT_NE(error.find("\"any\" stands for any node"), std::string::npos) << error;
+}
+
 TEST(ConfigError, RejectsUnknownReplicationPattern) {
   EXPECT_EQ(after_cluster("replication = \"leader-folower\"\n"),
-            "demo.toml:4: service.kv.replication: \"leader-folower\" is not none, leader-follower, "
+            "demo.toml:4: service.kv.replication: \"leader-folower\" is not leader-follower, "
             "leader-leader or leaderless (did you mean leader-follower?)");
 }
 
@@ -278,9 +286,6 @@ TEST(ConfigError, RejectsInvalidModesAndCombinations) {
       after_cluster("in_sync_lag_ms = 30\n"),
       "demo.toml:4: service.kv.in_sync_lag_ms: must be at least twice leader_heartbeat_ms (20), "
       "is 30");
-  EXPECT_EQ(after_cluster("replication = \"none\"\nin_sync_lag_ms = 500\n"),
-            "demo.toml:5: service.kv.in_sync_lag_ms: does not apply to replication = \"none\", "
-            "which acknowledges no writes; remove this key");
   EXPECT_EQ(after_cluster("durability = \"sync\"\n"),
             "demo.toml:4: service.kv.durability: \"sync\" is not fsync or interval (did you mean "
             "fsync?)");
@@ -293,15 +298,9 @@ TEST(ConfigError, RejectsInvalidModesAndCombinations) {
     EXPECT_EQ(after_cluster("replication = \"" + pattern + "\"\ndurability = \"interval\"\n"),
               "demo.toml:5: service.kv.durability: \"interval\" needs replication = "
               "\"leader-follower\"; write durability = \"fsync\", without sync_interval_ms");
-  EXPECT_EQ(after_cluster("replication = \"none\"\ndurability = \"interval\"\n"),
-            "demo.toml:5: service.kv.durability: does not apply to replication = \"none\", which "
-            "stores no records; remove this key");
   EXPECT_EQ(after_cluster("state = \"rocksdv\"\n"),
             "demo.toml:4: service.kv.state: \"rocksdv\" is not memory or rocksdb (did you mean "
             "rocksdb?)");
-  EXPECT_EQ(after_cluster("replication = \"none\"\nstate = \"rocksdb\"\n"),
-            "demo.toml:5: service.kv.state: does not apply to replication = \"none\", which stores "
-            "no records; remove this key");
   EXPECT_EQ(after_cluster("[log]\nloss_journal_bytes = 1\n"),
             "demo.toml:5: log.loss_journal_bytes: must be from 65536 to 1099511627776, is 1");
 }

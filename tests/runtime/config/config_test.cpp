@@ -220,4 +220,17 @@ TEST(Config, DerivesLeaderlessReadLevelFromAcknowledge) {
   EXPECT_EQ(level_with("acknowledge = \"async\"\nreads = \"quorum\"\n"), level::quorum);
 }
 
+TEST(StoredSettings, LoadWithoutTheirStatelessServices) {
+  using namespace understudy;
+  const std::string current = "[cluster]\nname = 'demo'\n[service.kv]\n";
+  const auto stored = current + "[service.echo]\nreplication = 'none'\n";
+  auto parsed = parse_shared_settings(stored);
+  ASSERT_TRUE(parsed) << parsed.error().text;
+  EXPECT_EQ(parsed->services.size(), 1u);
+  EXPECT_TRUE(compare_settings(stored, current).empty());
+  EXPECT_EQ(with_removed_services(current, stored), current);
+  EXPECT_TRUE(check_settings_change(stored, current + "[service.echo]\n"));
+  EXPECT_FALSE(check_settings_change(current, stored));
+}
+
 }  // namespace

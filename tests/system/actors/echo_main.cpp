@@ -1,11 +1,9 @@
-// Runs the echo service as a separate program, so that router tests can pause, stop and kill nodes.
+// Runs the echo actor as a separate program, so that tests can pause, stop and kill its nodes.
 #include <understudy/app.hpp>
 
-#include "tests/actors/failover/active_active/router/echo_service.hpp"
-
-#include <unistd.h>
+#include "tests/actors/failover/active_active/balancer/echo_actor.hpp"
 
 int main(int argc, char** argv) {
-  return understudy::main(argc, argv,
-                          understudy::test::echo_service(std::to_string(getpid()), nullptr));
+  const auto echo = understudy::on_each_node<understudy::test::echo_actor>("echo");
+  return understudy::main(argc, argv, understudy::app{.name = "echo", .actors = {echo}});
 }

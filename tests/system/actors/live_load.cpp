@@ -1,9 +1,8 @@
 #include "tests/system/actors/live_load.hpp"
 
-#include "actors/failover/active_active/router/router.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "tests/actors/failover/active_active/router/echo_service.hpp"
+#include "tests/actors/failover/active_active/balancer/echo_actor.hpp"
 #include "tests/support/free_ports.hpp"
 
 #include <caf/scoped_actor.hpp>
@@ -30,28 +29,20 @@ class load_actor final : public node_actor {
         plan_(std::move(plan)),
         result_promise_(std::move(result_promise)) {}
 
-  void on_exit() override {
-    node_actor::on_exit();
-    router_.reset();
-  }
-
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("load"));
-    const router::options settings{"echo", idempotent_types(echo_service("", nullptr))};
-    router_ = router::make(shared_node(), handle(), key(), settings,
-                           [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
-    router_->watch_nodes();
     start_when_healthy();
-    return serve(dispatch_table{router_->handlers()}, {[this](const node_status_changed& change) {
-                   router_->on_node_status_changed(change);
-                 }});
+    return serve({});
   }
 
  private:
+  /// The proxy asks for a lost announcement only while it has calls, hence the warm-up calls.
   void start_when_healthy() {
-    if (router_->healthy_count() < names.size())
+    if (healthy_echo_count(node()) < names.size()) {
+      call_any_echo(*this, /*is_charge=*/false, 0, plan_.timeout, [](const call_outcome&) {});
       return after(5ms, [this] { start_when_healthy(); });
+    }
     started_ = now();
     if (plan_.inject_fault) after(plan_.fault_at, [this] { plan_.inject_fault(); });
     next();
@@ -61,43 +52,34 @@ class load_actor final : public node_actor {
     if (now() - started_ >= plan_.length) return finish_if_ended();
     const auto number = result_.sent++;
     const bool charge = plan_.charge_every > 0 && number % plan_.charge_every == 0;
-    const auto id = router_->submit(
-        [&](message::Request::Builder request) {
-          request.setType(charge ? capnp::typeId<Charge>() : capnp::typeId<Echo>());
-          if (charge)
-            request.getBody().initAs<Charge>().setNumber(number);
-          else
-            request.getBody().initAs<Echo>().setNumber(number);
-        },
-        plan_.timeout);
-    open_.emplace(id, charge);
+    ++open_count_;
+    call_any_echo(*this, charge, number, plan_.timeout,
+                  std::bind_front(&load_actor::on_outcome, this, charge));
     after(plan_.interval, [this] { next(); });
   }
 
-  void on_outcome(request_sequence id, const outcome& o) {
-    const auto at = open_.find(id);
+  void on_outcome(bool is_charge, const call_outcome& o) {
     if (o.kind == outcome_kind::done) {
       ++result_.done;
       capnp::FlatArrayMessageReader reader{as_words(o.reply)};
       ++result_.answered_by[reader.getRoot<Echoed>().getNode().cStr()];
     } else {
       ++(o.kind == outcome_kind::rejected ? result_.rejected : result_.unknown);
-      if (!at->second) ++result_.echoes_failed;
+      if (!is_charge) ++result_.echoes_failed;
     }
-    open_.erase(at);
+    --open_count_;
     if (now() - started_ >= plan_.length) finish_if_ended();
   }
 
   void finish_if_ended() {
-    if (!open_.empty() || !result_promise_) return;
+    if (open_count_ > 0 || !result_promise_) return;
     std::exchange(result_promise_, nullptr)->set_value(result_);
     quit();
   }
 
   load_plan plan_;
   std::shared_ptr<std::promise<load_result>> result_promise_;
-  std::shared_ptr<router> router_;
-  std::unordered_map<request_sequence, bool> open_;  ///< True for a Charge.
+  std::size_t open_count_ = 0;
   time_point started_;
   load_result result_;
 };
@@ -105,7 +87,7 @@ class load_actor final : public node_actor {
 std::string config_text(const std::string& directory, std::vector<std::uint16_t>& admin) {
   auto ports = understudy::free_ports(2 * names.size() + 1);
   admin.assign(ports.end() - static_cast<std::ptrdiff_t>(names.size()), ports.end());
-  std::string text = "[cluster]\nname = \"routed\"\n[service.echo]\nreplication = \"none\"\n";
+  std::string text = "[cluster]\nname = \"routed\"\n";
   std::size_t i = 0;
   for (const auto* name : {"a", "b", "c", "client"}) {
     text += "[[node]]\nname = \"" + std::string{name} +
@@ -128,7 +110,7 @@ T value_of(result<T> outcome_or_error) {
 live_backends::live_backends(const std::string& echo_program) {
   const auto file = directory_.path() + "/echo.toml";
   std::ofstream{file} << config_text(directory_.path(), admin_ports_);
-  config_ = value_of(load_config(file, {.services = {"echo"}, .frontend_keys = {}}));
+  config_ = value_of(load_config(file, {.services = {}, .frontend_keys = {}}));
   for (const auto& node : config_.nodes)
     processes_[node.name] = std::make_unique<::test::program>(
         echo_program, std::vector<std::string>{"run", "--config", file, "--node", node.name});
@@ -143,13 +125,16 @@ live_backends::live_backends(const std::string& echo_program) {
   quiet.style.min_severity = severity::error;
   live_ = value_of(make_live_node(system_, config_, *config_.find_node("client"), quiet));
   monitor_ = spawn_heartbeat_monitor(system_.actors(), live_->node(), nullptr);
+  proxy_ = spawn_echo_proxy(system_.actors(), live_->node());
 }
 
 live_backends::~live_backends() {
-  caf::anon_send_exit(monitor_, caf::exit_reason::kill);
   caf::scoped_actor self{system_.actors()};
-  self->wait_for(monitor_);
-  monitor_ = nullptr;
+  for (auto* each : {&proxy_, &monitor_}) {
+    caf::anon_send_exit(*each, caf::exit_reason::kill);
+    self->wait_for(*each);
+    *each = nullptr;
+  }
   live_->stop();
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-/// Test fixture that runs the echo service in real processes. A router in the test process sends a
+/// Test fixture that runs the echo actor in real processes. A node in the test process sends a
 /// request every few milliseconds while the test kills, pauses or stops one of the processes.
 
 #include "runtime/live/live_node.hpp"
@@ -31,7 +31,7 @@ struct load_result {
   unsigned rejected = 0;
   unsigned unknown = 0;
   unsigned echoes_failed = 0;  ///< The number of idempotent requests that did not succeed.
-  std::map<std::string, unsigned> answered_by;  ///< Reply counts by process id.
+  std::map<std::string, unsigned> answered_by;  ///< Reply counts by node.
 };
 
 class live_backends {
@@ -56,6 +56,7 @@ class live_backends {
   live_system system_;
   std::unique_ptr<live_node> live_;
   caf::actor monitor_;
+  caf::actor proxy_;
 };
 
 }  // namespace understudy::test

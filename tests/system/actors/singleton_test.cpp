@@ -133,10 +133,14 @@ TEST_P(PlacementOverProcesses, OffersItsPublicRequestsToOutsideClientsForAsLongA
   EXPECT_THAT(outside.call<Decline>(tickets).wait().error_message(),
               HasSubstr("has no request Decline"));
   EXPECT_EQ(post("tickets/Decline").status, 404);
-  for (const auto& wrong : {outside.call<Take>(ref<ticket_desk>{GetParam() ? "a" : ""}),
-                            outside.call<Take, Ticket>(service_ref{"tickets"})})
-    EXPECT_THAT(wrong.wait().error_message(),
-                HasSubstr(GetParam() ? "tickets is a singleton" : "tickets runs on each node"));
+  EXPECT_THAT((outside.call<Take, Ticket>(service_ref{"tickets"}).wait().error_message()),
+              HasSubstr(GetParam() ? "tickets is a singleton" : "tickets runs on each node"));
+  if (GetParam()) {
+    EXPECT_THAT(outside.call<Take>(ref<ticket_desk>{"a"}).wait().error_message(),
+                HasSubstr("tickets is a singleton"));
+  } else {
+    EXPECT_TRUE(outside.call<Take>(ref<ticket_desk>{}).wait().done());
+  }
 
   EXPECT_THAT(post("tickets/Take", "{}", "wait=301").body, HasSubstr("wait must be at most 300"));
   EXPECT_EQ(post("tickets/TakeLater", R"({"afterMillis":200000})", "wait=1").status, 504);

@@ -242,9 +242,8 @@ TEST_F(Cluster, RejectsTheDataDirectoryOfAnotherCluster) {
   EXPECT_THAT(refused.output, HasSubstr("belongs to node a of cluster demo"));
 }
 
-// Without this check, the unreplicated service would start empty and silently ignore the data on
-// disk. The test runs kv, because entities never run without replication.
-TEST_F(Cluster, RejectsReplicationNoneOnExistingReplicatedData) {
+// Without this check, the service would start empty and silently ignore the data on disk.
+TEST_F(Cluster, RejectsAnotherReplicationOnExistingData) {
   service_name = "kv";
   write_config("demo");
   {
@@ -255,7 +254,7 @@ TEST_F(Cluster, RejectsReplicationNoneOnExistingReplicatedData) {
   }
   // The stored view would overrule the file.
   std::filesystem::remove(directory.path() + "/a/cluster-view");
-  write_config("demo", "", "replication = \"none\"\n");
+  write_config("demo", "", "replication = \"leaderless\"\n");
   const auto refused = test::run(KV_PROGRAM, command_line("run", {"--node", "a"}));
   EXPECT_EQ(refused.code, 1);
   EXPECT_THAT(refused.output, HasSubstr("holds kv of replication = \"leader-follower\""));

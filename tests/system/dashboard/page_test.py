@@ -20,12 +20,12 @@ PATTERNS = {
     "leader-follower": ('[service.kv]\nreplication = "leader-follower"', redis_client, ["follower", "follower", "leader"], False),
     "leader-leader": ('[service.kv]\nreplication = "leader-leader"', redis_client, ["leader"] * 3, True),
     "leaderless": ('[service.kv]\nreplication = "leaderless"', redis_client, ["replica"] * 3, False),
-    "none": ('[service.echo]\nreplication = "none"', http_client("/api/v1/services/echo/Echo"), ["active"] * 3, True),
+    "actor": ("", http_client("/api/v1/services/echo/Echo?node=any"), ["healthy"] * 3, True),
     "singleton": ("[singleton.tickets]\nheartbeat_ms = 100\nlease_ms = 1500", http_client("/api/v1/services/tickets/Take"), ["passive", "passive", "active"], False),
 }
 
 TREE_ROWS = {"leader-follower": "|replica kv: role supervisor|{role}|", "leader-leader": "|replica kv: leader-leader replica|",
-             "leaderless": "|replica kv: leaderless coordinator|replica|", "none": ": stateless worker|",
+             "leaderless": "|replica kv: leaderless coordinator|replica|", "actor": "|echo|",
              "singleton": "|role supervisor|{role}|"}
 
 
@@ -118,7 +118,7 @@ class Scenario:
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("pattern", choices=PATTERNS)
-parser.add_argument("program", help="kv; router_echo for the pattern none; singleton_desk for singleton")
+parser.add_argument("program", help="kv; echo_actor for actor; singleton_desk for singleton")
 parser.add_argument("--within", type=float, metavar="SECONDS", help="fail if the page needs longer after a step")
 parser.add_argument("--screenshots", type=pathlib.Path, metavar="DIRECTORY", help="save a picture after each step")
 arguments = parser.parse_args()

@@ -1,7 +1,7 @@
 # Tests of the documentation: links, example configurations, example programs and shell commands.
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 understudy_test_run(docs_links_test LABEL unit COMMAND sh ${here}/links_test.sh ${PROJECT_SOURCE_DIR})
-understudy_test_run(docs_settings_test LABEL cluster NEEDS balance counter guard kv router_echo throttle
+understudy_test_run(docs_settings_test LABEL cluster NEEDS balance counter guard kv throttle
                     COMMAND sh ${here}/settings_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 understudy_test_run(docs_reference_test LABEL tools
                     COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/reference
@@ -26,7 +26,7 @@ endfunction()
 set(page_programs counter)
 page_tests(smoke README.md docs/start/first-service.md)
 
-set(page_programs auction balance counter guard kv lab orders router_echo serials singleton_desk tags throttle workers)
+set(page_programs auction balance counter guard kv lab orders serials singleton_desk tags throttle workers)
 set(pages start/lab write/actors write/caf-users write/calling write/flows reference/testing patterns/active-active patterns/conflicts reference/balance
           patterns/leader-follower patterns/leaderless operate/backup reference/deployment operate/monitoring
           operate/scaling operate/security reference/redis)

@@ -12,7 +12,6 @@
 #include <cstdio>
 #include <iostream>
 
-#include "tests/actors/failover/active_active/router/echo.capnp.h"
 #include "tests/apps/docs/bank.capnp.h"
 
 // docs/write/flows.md and docs/write/tables.md
@@ -203,26 +202,6 @@ void read_from_one_replica() {
 }
 
 }  // namespace client_examples
-
-// docs/patterns/active-active.md
-namespace stateless_examples {
-
-using understudy::test::Charge;
-using understudy::test::Echo;
-using understudy::test::Echoed;
-
-void charge(std::uint64_t amount);
-
-understudy::service echo() {
-  understudy::service s{"echo"};
-  s.on<Echo, Echoed>([](Echo::Reader in, Echoed::Builder out) {
-     out.setNumber(in.getNumber());
-   }).idempotent();  // safe to execute more than once
-  s.on<Charge, Echoed>([](Charge::Reader in, Echoed::Builder) { charge(in.getNumber()); });
-  return s;
-}
-
-}  // namespace stateless_examples
 
 // docs/write/embedding.md
 void embed_a_node(const understudy::ref<counter>& visitors) {

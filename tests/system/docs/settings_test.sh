@@ -21,7 +21,6 @@ program_of() {
   case $(grep -oE '^\[+[a-z.-]+' "$1" | tr -d '[' | tr '\n' ' ') in
     *vip*) echo "guard check" ;;
     *zone*) echo "balance status" ;;
-    *service.echo*) echo router_echo status ;;
     *service.counter*) echo "counter status" ;;
     *singleton.throttle*) echo throttle status ;;
     *fault* | *generate* | *compare*) ;;

@@ -17,6 +17,9 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
+# The messages of the former router of stateless services. No file stores them, and no other type may take their ids.
+DELETED_TYPES = {"HealthCheck": "0xe17ade16c625a537", "HealthReply": "0xce496ef6fe1b6ebf",
+                 "Draining": "0x9c221671a839a403", "DrainAck": "0xbb91ae8cde973763"}
 
 
 def describe(files, root=ROOT):
@@ -41,13 +44,21 @@ def describe_product():
     return describe(files) + describe(sorted(path.relative_to(ROOT) for path in (ROOT / "runtime").rglob("*.capnp")))
 
 
+def is_deleted(line):
+    return re.match(r"(struct )?(\w+)", line)[2] in DELETED_TYPES
+
+
 class Schemas(unittest.TestCase):
     def test_keep_everything_that_a_release_has_frozen(self):
         current, copies = set(describe_product()), list(ROOT.glob("tests/data/formats/*/schemas.txt"))
         self.assertTrue(copies)
         for copy in copies:
-            if lost := [line for line in copy.read_text().splitlines() if line not in current]:
+            if lost := [line for line in copy.read_text().splitlines() if line not in current and not is_deleted(line)]:
                 self.fail(f"changed or removed since {copy.parent.name}; add a field with a new number instead:\n" + "\n".join(lost))
+
+    def test_reuse_no_name_or_id_of_a_deleted_type(self):
+        for line in describe_product():
+            self.assertFalse(is_deleted(line) or any(each in line for each in DELETED_TYPES.values()), line)
 
     def test_comparison_tells_compatible_from_incompatible_changes(self):
         sample = "@0xd1a6f1c0b7394e85; enum E { x @0; y @1; } struct S { a @0 :Int32; b @1 :Int32; union { c @2 :E; d @3 :Text; } e @4 :Text; }"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Usage: live_test.py KV AUCTION GUARD ROUTER_ECHO SINGLETON_DESK BALANCE
+"""Usage: live_test.py KV AUCTION GUARD ECHO_ACTOR SINGLETON_DESK BALANCE
 
 Sends known requests to real nodes, and checks their /metrics: promtool accepts the text, each request counts exactly
 once, and every metric and label that the Grafana dashboard or an alert rule uses exists.
@@ -169,10 +169,9 @@ def check_entities():
                            ("account.read", "done"): 1, ("auction.read", "done"): len(reads)})
 
 
-def check_router_and_singleton():
-    for program, tables, service, request in [(ECHO, '[service.echo]\nreplication = "none"', "echo", "Echo"),
-                                              (DESK, "", "tickets", "Take")]:
-        with cluster(program, tables, "ab") as nodes:
+def check_actor_and_singleton():
+    for program, service, request in [(ECHO, "echo", "Echo"), (DESK, "tickets", "Take")]:
+        with cluster(program, "", "ab") as nodes:
             if program == DESK:  # The first lease can take longer than a request may wait.
                 wait_for("an instance", lambda: any(sum(each.values("understudy_singleton_starts_total")) for each in nodes))
             for each in nodes:
@@ -226,7 +225,7 @@ def check_queries():
 
 with concurrent.futures.ThreadPoolExecutor(3) as pool:  # The checks mostly wait for timeouts.
     checks = [pool.submit(check_pattern, each) for each in ("leader-follower", "leaderless", "leader-leader")]
-    checks += map(pool.submit, (check_entities, check_router_and_singleton, check_guard, check_balance))
+    checks += map(pool.submit, (check_entities, check_actor_and_singleton, check_guard, check_balance))
 for finished in checks:
     finished.result()
 check_queries()

@@ -1,4 +1,4 @@
-// Draws the grid of partitions by nodes, with singletons and virtual addresses.
+// Draws the grid of partitions by nodes, with singletons, virtual addresses and the actors that run on each node.
 
 import {byId, count, h, number, show} from "./dom.js";
 import {transferLeadership} from "./tools.js";
@@ -11,7 +11,6 @@ const KINDS = {
   "leader-follower": "a leader and its followers",
   "leader-leader": "every node is a leader",
   "leaderless": "quorums of replicas, without a leader",
-  "stateless": "stateless, on every node",
   "singleton": "singleton, on one node at a time",
   "address": "virtual addresses, on one node at a time",
 };
@@ -19,6 +18,7 @@ const COLORS = {
   leader: "leads", active: "leads", replica: "leads", follower: "follows", witness: "follows", passive: "follows",
   unreachable: "down", none: "absent", ineligible: "absent", unknown: "absent",
 };
+const HEALTH_COLORS = {healthy: "leads", draining: "moves", down: "down", unreachable: "down"};
 const WORDS = {none: "no replica", unknown: "no report", rejecting: "no quorum", passive: "standby"};
 
 const chosen = new Map();  // The chosen partition of each large service.
@@ -104,10 +104,30 @@ function serviceSection(service) {
     total > TABLE_PARTITIONS_MAX ? largeService(service) : partitionTable(service, [...service.levels.keys()]));
 }
 
+function instanceCell({node, health, percent}, tag) {
+  return h(tag, {"data-node": node, "data-role": health},
+    tag !== "td" && h("small", `node ${node}`),
+    h(`span.chip.${HEALTH_COLORS[health] ?? "waits"}`, health),
+    h("small", `${Math.round(percent)} % of the calls`));
+}
+
+function actorSection(name, instances) {
+  const own = instances.filter(each => each.actor === name);
+  return h("div.service", {"data-name": name},
+    h("h3", name, " ", h("small", "· actor, on every node")),
+    own.length > COLUMNS_MAX
+      ? h("div.replicas", own.map(each => instanceCell(each, "div")))
+      : h("div.wide", h("table", {style: `--nodes: ${own.length}`},
+        h("thead", h("tr", own.map(each => h("th", {scope: "col"}, `node ${each.node}`)))),
+        h("tbody", h("tr", own.map(each => instanceCell(each, "td")))))));
+}
+
 export function showGrid(cluster) {
   shown = cluster;
   const canMove = cluster.services.some(each => each.kind === "leader-follower" && each.leaders.some(Boolean));
-  show(byId("grid"), cluster.services.map(serviceSection),
+  const {instances = []} = cluster;
+  const actors = [...new Set(instances.map(each => each.actor))];
+  show(byId("grid"), cluster.services.map(serviceSection), actors.map(name => actorSection(name, instances)),
     canMove && h("small", cluster.can_operate ? "Select a follower to make it the leader." : "Moving a leader needs the role operate."));
 }
 

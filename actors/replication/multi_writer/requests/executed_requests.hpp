@@ -15,12 +15,14 @@
 
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 #include "actors/replication/replica/requests/idempotency_table.hpp"
-#include "actors/replication/replica/requests/reply_cache.hpp"
 #include "actors/replication/replica/requests/session_table.hpp"
 
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <string>
+
+#include "messages/request.capnp.h"
 
 namespace understudy::multi_writer {
 
@@ -31,8 +33,14 @@ class executed_requests {
     std::size_t bytes_max = 64u << 20;  ///< The total size of the replies of all sessions.
     std::uint32_t idempotency_seconds = UINT32_MAX;
   };
+  struct cached_reply {
+    message::Outcome outcome = message::Outcome::DONE;
+    message::Reason reason = message::Reason::NONE;
+    std::string text;
+    std::string body;
+  };
   struct outcome {
-    reply_cache::cached_reply reply;
+    cached_reply reply;
     crdt::dot entry = {};           ///< The entry that the request created, if any.
     std::uint64_t fingerprint = 0;  ///< See request_metadata::fingerprint.
   };

@@ -32,12 +32,6 @@ frame make_session_opened(const address& replica, const sender& client, understu
       8);
 }
 
-void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
-                  const sender& client) {
-  (void)self.node().send(client.node, make_session_opened({self.node().id, self.key()}, client, {},
-                                                          request.getNonce(), cache.open()));
-}
-
 acknowledgement acknowledgement_of(message::SubmitBatch::Reader batch,
                                    acknowledgement default_mode) {
   switch (batch.getAcknowledge()) {

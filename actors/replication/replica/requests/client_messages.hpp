@@ -2,7 +2,6 @@
 /// Helpers for the messages that replicas send to clients, shared by all replication patterns.
 
 #include "actors/replication/replica/replica_id.hpp"
-#include "actors/replication/replica/requests/reply_cache.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/ports/clock.hpp"
@@ -22,9 +21,6 @@ class node_actor;
 /// Returns a SessionOpened frame from `replica` to `client`.
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
                           std::uint64_t nonce, session_id session);
-/// Opens a session in `cache` and sends SessionOpened to the client.
-void open_session(node_actor& self, reply_cache& cache, message::OpenSession::Reader request,
-                  const sender& client);
 
 /// Returns the acknowledgement mode that `batch` requests, or `default_mode` if the batch requests
 /// none.

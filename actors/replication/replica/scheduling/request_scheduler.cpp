@@ -384,7 +384,7 @@ void request_scheduler::sweep(const node_context& node, time_point now) {
   if (is_due || waiting_.empty())
     for (auto& run : std::exchange(delayed_, {})) refuse(std::move(run), wait_too_long);
   if (!is_due) return;
-  // A router is the first to retry, after half of the heartbeat timeout.
+  // A client must hear that its request waits well before it would resend the request.
   const duration notice_interval = node.timing.heartbeat_timeout / 8;
   next_sweep_at_ = now + std::min(scheduler_sweep_interval, notice_interval);
   refuse_overdue([](request_run&) {}, now);

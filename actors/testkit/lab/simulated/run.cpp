@@ -20,14 +20,20 @@ using namespace std::chrono_literals;
 /// conflict in the log.
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
-/// Returns the node program that runs the service with the settings of `combo`.
-node_program program_of(const std::function<understudy::service()>& factory,
-                        const combination& combo, vip_tracker& addresses, bool track_writes) {
+app stateless_app(const experiment& spec) {
+  return {.name = "compare", .actors = {*spec.stateless_actor}};
+}
+
+/// Returns the node program that runs the service with the settings of `combo`, or the actor.
+node_program program_of(const experiment& spec, const combination& combo, vip_tracker& addresses,
+                        bool track_writes) {
   auto config = simulated_config();
+  if (!combo.is_stateful()) return make_program(stateless_app(spec), config);
+  const auto& factory = spec.service;
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
                          .failover = combo.failover,
-                         .replication = combo.replication,
+                         .replication = *combo.replication,
                          .acknowledge = combo.acknowledge,
                          .client_coordinated = combo.clients_coordinate};
   if (combo.uses_vip())
@@ -49,11 +55,11 @@ class simulated_testbed {
  public:
   simulated_testbed(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed, const workload& load, bool track_writes)
-      : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
+      : service_(combo.is_stateful() ? spec.service()
+                                     : each_node_services(stateless_app(spec)).front()),
         cluster_({.nodes = spec.nodes, .seed = seed, .plan = plan},
-                 program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
-                            addresses_, track_writes),
-                 service_.name()),
+                 program_of(spec, combo, addresses_, track_writes),
+                 combo.is_stateful() ? service_.name() : ""),
         transport_(cluster_, combo, addresses_, service_.name(), track_writes),
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());

@@ -1,6 +1,7 @@
 #include "actors/testkit/lab/simulated/simulated_transport.hpp"
 
-#include "actors/failover/active_active/router/router_actor.hpp"
+#include "actors/application/calls/actor_proxy.hpp"
+#include "runtime/core/calls/actor_options.hpp"
 
 #include <algorithm>
 
@@ -38,11 +39,30 @@ std::optional<std::size_t> simulated_transport::vip_holder(std::uint32_t client)
 simulated_client& simulated_transport::connection(std::size_t node, std::uint32_t client) {
   auto& found = connections_[{node, client}];
   auto& host = cluster_.node(cluster_.nodes()[node]);
-  if (!found)
-    found = combo_.is_stateful()
-                ? std::make_unique<simulated_client>(host, service_, client)
-                : std::make_unique<simulated_client>(host, service_, client, router_key(service_));
+  if (!found) found = std::make_unique<simulated_client>(host, service_, client);
   return *found;
+}
+
+/// Calls any instance of the stateless actor through `node`, as an HTTP request with `?node=any`.
+simulated_transport::call simulated_transport::call_actor(std::size_t node,
+                                                          const tracked_request& request) {
+  const auto state = std::make_shared<detail::call_state>();
+  const auto body = std::make_shared<capnp::MallocMessageBuilder>(16);
+  capnp::FlatArrayMessageReader reader{request.body};
+  body->setRoot(reader.getRoot<capnp::AnyPointer>());
+  execute_request any_instance{
+      .type = request.type,
+      .body = body,
+      .callback = [state](call_outcome ended) { state->complete(std::move(ended)); },
+      .node = std::string{detail::any_node}};
+  auto& host = cluster_.node(cluster_.nodes()[node]);
+  host.call([&] {
+    if (const auto proxy = host.context()->registry->find(actor_proxy_key()))
+      start_actor_call(proxy, service_, std::move(any_instance));
+    else
+      state->complete({outcome_kind::rejected});
+  });
+  return call{state};
 }
 
 node_reply simulated_transport::to_reply(const call& completed) const {
@@ -84,6 +104,10 @@ void simulated_transport::submit(std::uint32_t client, std::size_t node,
     after(client_latency, [callback, reply] { callback(reply); });
   };
   if (!is_listening(node)) return send_reply({node_reply::kind::rejected});
+  const auto on_outcome = [this, send_reply](const call& completed) {
+    send_reply(to_reply(completed));
+  };
+  if (!combo_.is_stateful()) return call_actor(node, *request).then(on_outcome);
   auto pending = connection(node, client).call_any([&](understudy::message::Request::Builder to) {
     if (track_writes_) {
       to.setType(capnp::typeId<message::TrackedRequest>());
@@ -93,7 +117,7 @@ void simulated_transport::submit(std::uint32_t client, std::size_t node,
     to.setType(request->type);
     to.getBody().set(body.getRoot<capnp::AnyPointer>());
   });
-  pending.then([this, send_reply](const call& completed) { send_reply(to_reply(completed)); });
+  pending.then(on_outcome);
 }
 
 void simulated_transport::queue_while_paused(std::size_t node, std::function<void()> request) {

@@ -65,6 +65,7 @@ class simulated_transport final : public client_transport {
   bool is_reachable(std::size_t from, std::size_t to) const;
   std::size_t home_node(std::uint32_t client) const { return client % initial_nodes_; }
   simulated_client& connection(std::size_t node, std::uint32_t client);
+  call call_actor(std::size_t node, const tracked_request& request);
   node_reply to_reply(const call& completed) const;
 
   simulated_cluster& cluster_;

@@ -1,4 +1,5 @@
 #include "actors/admin/status/cluster_health.hpp"
+#include "actors/admin/status/instance_status.hpp"
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "apps/cli/cluster_status.hpp"
@@ -62,7 +63,7 @@ const char* state_of(cluster_status::Node::Reader reachable) {
   return reachable.getStatus().getStoppingSinceMillis() == 0 ? "up" : "stopping";
 }
 
-/// A singleton, a virtual address and a stateless service have no log, and report no `acknowledge`.
+/// A singleton and a virtual address have no log, and report no `acknowledge`.
 void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader status) {
   const bool has_log = status.hasAcknowledge();
@@ -170,6 +171,21 @@ void print_backends(cluster_status::Reader cluster) {
   print(rows);
 }
 
+void print_instances(cluster_status::Reader cluster) {
+  std::vector<std::string> names;
+  std::vector<message::NodeStatus::Reader> statuses;
+  for (auto node : cluster.getNodes()) {
+    names.push_back(node.getNode());
+    if (node.getReachable()) statuses.push_back(node.getStatus());
+  }
+  table rows{{"ACTOR", "NODE", "HEALTH", "SHARE"}};
+  for (const auto& each : summarize_instances(names, statuses))
+    rows.push_back({each.actor, each.node, each.health, fmt::format("{:.0f} %", each.percent)});
+  if (rows.size() == 1) return;
+  print_line("");
+  print(rows);
+}
+
 void print_losses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices())
@@ -260,6 +276,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_addresses(cluster);
   print_losses(cluster);
   print_outboxes(cluster);
+  print_instances(cluster);
   print_backends(cluster);
 }
 

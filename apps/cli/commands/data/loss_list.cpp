@@ -87,7 +87,6 @@ status load_losses(loss_list& list, const app& application, const std::string& d
   bool has_journal = false;
   for (const auto& service : application.services) {
     for (const auto& pattern : all_patterns()) {
-      if (!pattern.directory_suffix) continue;
       const auto directories = loss_directories(**disk, pattern.directory(service.name()));
       if (!directories) return directories.error();
       has_journal = has_journal || !(*directories).empty();

@@ -468,22 +468,6 @@ TEST_F(Verdict, CountsOnlyThePartitionsOnTheUnreachableNode) {
                                     "node a is unreachable"));
 }
 
-TEST_F(Verdict, NeedsOneNodeForAStatelessService) {
-  kv().replication = replication_pattern::none;
-  report("c", "c", replica("active", ""));
-  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable"));
-  report("c", "c", replica("draining", ""));
-  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
-}
-
-TEST_F(Verdict, CountsADrainedNodeAsTheLastResortOfAStatelessService) {
-  kv().replication = replication_pattern::none;
-  use_view_of("abc");
-  view.nodes[2].membership = node_membership::draining;
-  report("c", "c", replica("active", ""));
-  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable"));
-}
-
 TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
   config.services.clear();
   config.singletons.emplace_back().name = "tickets";

@@ -106,16 +106,6 @@ TEST(RejectionCode, ReachesTheCallerInEveryPattern) {
   }
 }
 
-TEST(RejectionCode, ReachesTheCallerOfAStatelessService) {
-  us::service echo{"echo"};
-  echo.on<Item, Item>([](Item::Reader, Item::Builder) { throw us::rejected{"no", "stateless"}; });
-  us::simulated_cluster cluster{
-      {.seed = us::test_seed(), .replication = us::replication_pattern::none}, echo};
-  cluster.advance(3s);
-  EXPECT_EQ((cluster.client_at("a").call<Item, Item>(us::service_ref{"echo"}).wait().error_code()),
-            "stateless");
-}
-
 TEST(RejectionCode, ReachesTheCallerOfAPlainActorAlsoInALateReply) {
   us::simulated_cluster cluster{{.seed = us::test_seed()}, shop()};
   cluster.advance(3s);

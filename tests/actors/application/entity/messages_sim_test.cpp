@@ -376,7 +376,6 @@ TEST(Startup, RefusesUnsafeOrAmbiguousEntities) {
   EXPECT_EQ(start_error(replication_pattern::leader_leader,
                         [](auto& s) { s.template add<vault>("vault"); }),
             "");
-  EXPECT_THAT(start_error(replication_pattern::none, strict), HasSubstr("needs stored state"));
   const auto error = [](const auto& add) {
     return start_error(replication_pattern::leader_follower, add);
   };

@@ -108,12 +108,13 @@ TEST_P(EitherPlacement, RejectsOpenRequestsInStopWithALimitedText) {
   EXPECT_EQ(held.error_message(), std::string(4096, 'x') + "...");
 }
 
-TEST_P(EitherPlacement, ExplainsAnAddressOfTheOtherPlacement) {
-  const auto wrong = client().call<Take>(ref<versatile_desk>{GetParam() ? "a" : ""}).wait();
+TEST_P(EitherPlacement, TakesAnAddressWithoutANode) {
+  EXPECT_TRUE(client().call<Take>(ref<versatile_desk>{}).wait().done());
+  if (!GetParam()) return;
+  const auto wrong = client().call<Take>(ref<versatile_desk>{"a"}).wait();
   EXPECT_TRUE(wrong.rejected());
   EXPECT_THAT(wrong.error_message(),
-              HasSubstr(GetParam() ? "is a singleton: call it through ref<versatile_desk>{}"
-                                   : "runs on each node: name the node"));
+              HasSubstr("is a singleton: call it through ref<versatile_desk>{}"));
 }
 
 INSTANTIATE_TEST_SUITE_P(All, EitherPlacement, testing::Bool(),

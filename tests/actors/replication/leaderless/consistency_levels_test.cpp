@@ -28,8 +28,7 @@ TEST(LeaderlessLevels, EachPatternRefusesTheOptionsThatItCannotKeep) {
       {leaderless, {linearizable, {.if_match = 7}, {.reads = {.min_index = {1}}}}},
       {leader_leader,
        {linearizable, {.if_match = 7}, {.reads = quorum_reads}, {.reads = all_reads}}},
-      {leader_follower, {{.reads = all_reads}, {.reads = {.min_vector = {0, 0, 1}}}}},
-      {none, {linearizable, {.idempotency_key = 7}}}};
+      {leader_follower, {{.reads = all_reads}, {.reads = {.min_vector = {0, 0, 1}}}}}};
   for (const auto& [pattern, choices] : refused) {
     simulated_cluster cluster{{.seed = test_seed(), .replication = pattern},
                               record_counter_service};

@@ -112,7 +112,7 @@ class runner {
   runner(const cluster_options& options, std::size_t filler_bytes)
       : cluster_(options, list_service), random_(options.seed), filler_bytes_(filler_bytes) {
     journal_directory_ =
-        "lists" + std::string{*traits_of(options.replication).directory_suffix} + "/losses";
+        "lists" + std::string{traits_of(options.replication).directory_suffix} + "/losses";
     history_.logs_are_compacted = filler_bytes > 0;
   }
 

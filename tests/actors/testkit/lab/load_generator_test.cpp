@@ -59,7 +59,7 @@ std::vector<request_record> run_clients(const client_options& options, reply_scr
   const combination stateless{.replication_label = {},
                               .failover_label = {},
                               .failover = failover_pattern::active_active,
-                              .replication = replication_pattern::none,
+                              .replication = std::nullopt,
                               .acknowledge = {}};
   sim::random_stream random{1};
   load_generator one{both, stateless, none, load, options, random};

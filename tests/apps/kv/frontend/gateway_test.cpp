@@ -73,7 +73,7 @@ class Gateway : public testing::Test {
   caf::actor_system system_{config_};
   understudy::node_ptr node_ = make_node();
   caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);
-  caf::actor gateway_ = understudy::spawn_gateway(system_, node_, "kv", {}, false,
+  caf::actor gateway_ = understudy::spawn_gateway(system_, node_, "kv",
                                                   understudy::make_partitioning(make_service(), 1));
 };
 

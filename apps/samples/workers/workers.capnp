@@ -9,4 +9,4 @@ struct Total {
 }
 
 struct Search { from @0 :UInt32; below @1 :UInt32; }  # One job for a worker.
-struct Found { count @0 :UInt32; }
+struct Found { count @0 :UInt32; node @1 :Text; }

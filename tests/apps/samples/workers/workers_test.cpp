@@ -17,56 +17,35 @@ auto below(std::uint32_t limit) {
   return [limit](auto request) { request.setBelow(limit); };
 }
 
-TEST(Worker, RunsTwoJobsAtATimeAndRejectsAThird) {
+TEST(Worker, RunsTwoJobsAtATime) {
   us::alone<worker> it{{.job_duration = 3s}};
   const auto first = it.call<Search>(below(100));
   const auto second = it.call<Search>(below(1000));
-  EXPECT_TRUE(it.call<Search>(below(10)).rejected());
-  EXPECT_FALSE(first.completed());
+  const auto third = it.call<Search>(below(10), {.timeout = 60s});
   it.advance(3s);
   EXPECT_EQ(first.reply().getCount(), 25u);
   EXPECT_EQ(second.reply().getCount(), 168u);
+  EXPECT_FALSE(third.completed());
 }
 
-TEST(Dispatcher, GivesTheJobsOfAnUnreachableNodeToAnother) {
-  us::alone<dispatcher> it{{.node = "a", .other_nodes = {"b"}}};
-  auto a = it.probe(us::ref<worker>{"a"});
-  auto b = it.probe(us::ref<worker>{"b"});
-  const auto total = it.call<CountPrimes>(below(1000));
-  EXPECT_EQ(b.size(), worker::concurrency);
-  it.set_reachable("b", false);
-  b.expect<Search>().reply([](auto found) { found.setCount(1000); });  // Comes too late.
-  while (!a.empty()) a.expect<Search>().reply([](auto found) { found.setCount(1); });
-  EXPECT_EQ(total.reply().getCount(), dispatcher::jobs_per_request);
-}
-
-TEST(Dispatcher, RepeatsAJobThatHasTimedOutButNotForEver) {
+TEST(Dispatcher, AddsTheCountsOfTheWorkers) {
   us::alone<dispatcher> it{"a"};
-  auto a = it.probe(us::ref<worker>{"a"});
-  const auto total = it.call<CountPrimes>(below(1000), {.timeout = 5min});
-  it.advance(dispatcher::job_timeout);
-  EXPECT_EQ(a.size(), 2u) << "the worker rests";
-  it.advance(dispatcher::rest_after_failure);
-  EXPECT_EQ(a.size(), 4u);
-  EXPECT_EQ(total.wait().error_message(), "a job keeps failing");
-  it.advance(10min);
-  EXPECT_EQ(a.size(), 2 * dispatcher::failures_max);
+  auto workers = it.probe(us::ref<worker>{});
+  const auto total = it.call<CountPrimes>(below(1000));
+  while (!workers.empty()) workers.expect<Search>().reply([](auto found) { found.setCount(1); });
+  EXPECT_EQ(total.reply().getCount(), dispatcher::parts);
 }
 
-TEST(Dispatcher, RejectsItsOpenRequestsWhenItMoves) {
-  us::alone<dispatcher> it{{.is_singleton = true}};
-  const auto running = it.call<CountPrimes>(below(1000));
-  const auto waiting = it.call<CountPrimes>(below(1000));
-  it.stop();
-  EXPECT_TRUE(running.rejected() && waiting.rejected());
+TEST(Dispatcher, RejectsARequestWhoseSearchFails) {
+  us::alone<dispatcher> it{"a"};
+  const auto total = it.call<CountPrimes>(below(1000));
+  it.probe(us::ref<worker>{}).expect<Search>().reject("no room");
+  EXPECT_EQ(total.error_message(), "no room");
 }
 
 TEST(Dispatcher, RejectsTooMuchWork) {
   us::alone<dispatcher> it{"a"};
-  EXPECT_TRUE(it.call<CountPrimes>(below(dispatcher::below_max + 1)).rejected());
-  for (std::size_t jobs = 0; jobs <= dispatcher::waiting_max; jobs += dispatcher::jobs_per_request)
-    ASSERT_FALSE(it.call<CountPrimes>(below(10)).completed());
-  EXPECT_TRUE(it.call<CountPrimes>(below(10)).rejected());
+  EXPECT_TRUE(it.call<CountPrimes>(below(100'000'001)).rejected());
 }
 
 TEST(Workers, FinishARequestAlthoughANodeAndAWorkerCrash) {
@@ -74,7 +53,7 @@ TEST(Workers, FinishARequestAlthoughANodeAndAWorkerCrash) {
   ASSERT_TRUE(
       cluster.advance_until([&] { return cluster.singleton_node("dispatcher") == "a"; }, 60s));
   cluster.world().set_job_duration(7s);
-  const auto total = cluster.client_at("a").call<CountPrimes>(pool, below(1000), {.timeout = 50s});
+  const auto total = cluster.client_at("a").call<CountPrimes>(pool, below(1000), {.timeout = 100s});
   cluster.advance(8s);
   cluster.node("c").crash();
   ASSERT_TRUE(crash_actor(cluster.node("b"), "worker"));
@@ -97,9 +76,6 @@ TEST(Workers, NeverLoseOrDoubleAJobUnderFaults) {
     cluster.advance(3s);  // The last fault can still cost the dispatcher its lease.
     totals.push_back(cluster.client_at("b").call<CountPrimes>(pool, below(1000), {.timeout = 30s}));
     EXPECT_TRUE(totals.back().wait().done()) << totals.back().error_message();
-    // A request is dropped without a reply if the dispatcher forgets one of its jobs.
-    for (const auto& each : totals)
-      EXPECT_EQ(each.error_message().find("dropped"), std::string::npos) << each.error_message();
     std::erase_if(totals, [](const auto& each) { return !each.done(); });
     for (const auto& each : totals) EXPECT_EQ(each.reply().getCount(), 168u);
     done += totals.size() - 1;

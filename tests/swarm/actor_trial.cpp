@@ -34,6 +34,7 @@ actor_trial::actor_trial(deployment& cluster, const scenario& plan)
       ledger_(cluster.actors),
       random_(choices{plan.seed}.stream("chores")),
       burst_random_(choices{plan.seed}.stream("bursts")),
+      spread_random_(choices{plan.seed}.stream("spread chores")),
       connections_(cluster, plan, ledger_) {
   if (!cluster_.config().find_singleton("chief")) return;
   ledger_.on_start = std::bind_front(&actor_trial::check_start, this);
@@ -78,6 +79,16 @@ void actor_trial::schedule_work(duration length, int calls) {
   };
   const auto any_actor = [this] { return random_.bernoulli(0.5) ? "worker" : "chief"; };
   schedule(plan_.acts.empty() ? 0 : calls, [this] { send_random_chore(); });
+  for (int i = 0; !plan_.acts.empty() && i < calls / 2; ++i)
+    world().after(spread_random_.between(0s, length), [this] { send_chore_to_any_instance(); });
+  for (int i = 0; i < plan_.crashes; ++i)
+    world().after(spread_random_.between(0s, length), [this] {
+      world().play({{{.at = {},
+                      .lasts = {},
+                      .kind = fault_kind::crash_actor,
+                      .nodes = {},
+                      .actor = "deputy"}}});
+    });
   schedule(plan_.bursts, [this] { start_call_bursts(cluster_, burst_random_); });
   schedule(plan_.connections, [this] { connections_.start_client(); });
   schedule(plan_.crashes, [this, any_actor] {
@@ -122,6 +133,19 @@ void actor_trial::send_random_chore() {
   relayed_until_ = std::max(relayed_until_, sent.deadline + 2 * usual + slack());
 }
 
+void actor_trial::send_chore_to_any_instance() {
+  const auto callers = cluster_.reachable();
+  if (callers.empty()) return;
+  const auto from = one_of(spread_random_, callers);
+  const auto host = one_of(spread_random_, names{"any", "any deputy"});
+  const auto act = one_of(spread_random_, plan_.acts);
+  const auto length = spread_random_.between(0s, 2 * slack());
+  std::optional<outsider> outside;
+  if (plan_.has_outside_calls && spread_random_.bernoulli(0.5))
+    outside = {"ann", spread_random_.bernoulli(0.3)};
+  send(from, host, act, length, {}, outside);
+}
+
 std::uint64_t actor_trial::send(const std::string& from, const std::string& host, Chore::Act act,
                                 duration length, duration timeout,
                                 const std::optional<outsider>& outside, const std::string& via) {
@@ -137,12 +161,17 @@ std::uint64_t actor_trial::send(const std::string& from, const std::string& host
   const auto deadline =
       start + (timeout > 0s ? timeout : world().node(from).context()->timing.request_timeout);
   auto& client = cluster_.client(from);
-  const test::outside_call connection{world().node(from), host.empty() ? "chief" : "worker", host,
-                                      outside ? outside->user : "", id + 1};
-  const auto result = outside        ? connection.send<Chore, Total>(fill, options)
-                      : !via.empty() ? client.call<Chore>(ref<porter>{via}, fill, options)
-                      : host.empty() ? client.call<Chore>(ref<chief>{}, fill, options)
-                                     : client.call<Chore>(ref<worker>{host}, fill, options);
+  const bool is_for_deputy = host == "any deputy";
+  const char* worker_name = is_for_deputy ? "deputy" : "worker";
+  const test::outside_call connection{world().node(from), host.empty() ? "chief" : worker_name,
+                                      is_for_deputy ? "any" : host, outside ? outside->user : "",
+                                      id + 1};
+  const auto result =
+      outside         ? connection.send<Chore, Total>(fill, options)
+      : !via.empty()  ? client.call<Chore>(ref<porter>{via}, fill, options)
+      : is_for_deputy ? client.call<Chore>(ref<deputy>{}, fill, options)
+      : host.empty()  ? client.call<Chore>(ref<chief>{}, fill, options)
+                      : client.call<Chore>(ref<worker>{host == "any" ? "" : host}, fill, options);
   sent_->push_back({connection.actor, act, start, deadline, is_calm_, result});
   if (outside && outside->disconnects) {
     connection.disconnect();
@@ -291,7 +320,9 @@ void actor_trial::check_chores() {
   require_of_actors(connections_.finish(limit));
   for (std::uint64_t id = 0; const auto& sent : *sent_) {
     auto violation = find_wrong_outcome(id, sent);
-    if (violation.empty() && sent.is_calm) violation = find_untimely_outcome(id, sent);
+    if (violation.empty() && sent.is_calm)
+      violation = sent.actor == "deputy" ? find_wrong_repetition(id, sent)
+                                         : find_untimely_outcome(id, sent);
     if (!violation.empty())
       require_of_actors(
           fmt::format("{}\n  chore {} to {}, act {}, from {:.6f} to {:.6f}, deadline {:.6f}: {}",
@@ -303,16 +334,29 @@ void actor_trial::check_chores() {
 
 std::string actor_trial::find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const {
   const auto& trace = ledger_.chores[id];
-  if (trace.executors.size() > 1) return "a call is executed twice";
+  if (trace.executors.size() > 1 && sent.actor != "deputy") return "a call is executed twice";
   if (sent.result.outcome() == outcome_kind::rejected && !trace.executors.empty() &&
       sent.result.error_code() != "asked_for")
     return "a rejected call is executed";
   if (!sent.result.done()) return {};
   if (!trace.answered_at || sent.act == Chore::Act::DROP_RESPONDER)
     return "a call is done without a reply";
-  return sent.result.reply().getValue() == static_cast<std::int64_t>(trace.executors.front())
+  const auto replier = static_cast<std::size_t>(sent.result.reply().getValue());
+  return std::ranges::count(trace.executors, replier) > 0
              ? ""
              : "a call has the reply of another instance";
+}
+
+/// Checks an idempotent call in a calm cluster, where only the end of an instance repeats a call.
+std::string actor_trial::find_wrong_repetition(std::uint64_t id, const sent_chore& sent) const {
+  if (*sent.ended_at > sent.deadline + slack()) return "a call outlasts its timeout";
+  const auto& executors = ledger_.chores[id].executors;
+  if (executors.size() > 1 && sent.act == Chore::Act::THROW_IN_HANDLER)
+    return "a call is repeated although its handler has thrown";
+  for (std::size_t i = 0; i + 1 < executors.size(); ++i)
+    if (ledger_.lives[executors[i]].ended_at.value_or(duration::max()) > *sent.ended_at)
+      return "a call is repeated although its instance still runs";
+  return {};
 }
 
 std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chore& sent) const {
@@ -393,7 +437,8 @@ std::string actor_trial::find_unsettled_actor() {
   const auto members = cluster_.members();
   for (const auto& host : members) {
     const auto* watcher = running("clerk", host);
-    if (watcher == nullptr || running("worker", host) == nullptr)
+    if (watcher == nullptr || running("worker", host) == nullptr ||
+        running("deputy", host) == nullptr)
       return "an actor does not run on " + host;
     if (plan_.has_porters &&
         !world().node(host).context()->registry->find(plain_actor_key("porter")))

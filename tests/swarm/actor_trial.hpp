@@ -1,7 +1,7 @@
 #pragma once
 /// Calls and crashes the plain actors of one run, and checks what they and their callers see.
 ///
-/// Some promises hold under every fault: a call is executed at most once, nothing of an ended
+/// Some promises hold under every fault: only an idempotent call runs twice, nothing of an ended
 /// object runs, a bystander keeps running, and a singleton moves only for a reason. The others are
 /// about time, such as "as soon as the instance is gone". They are checked while the cluster is
 /// *calm*: in a storm without faults, commands and load, and in the drills after each storm.
@@ -52,7 +52,9 @@ class actor_trial {
   // Work and faults
   void schedule_work(duration length, int calls);
   void send_random_chore();
+  void send_chore_to_any_instance();
   /// Calls the worker on `host`, or the chief if `host` is empty. Returns the id of the chore.
+  /// The hosts "any" and "any deputy" select any instance of the worker and of the deputy.
   /// The chore passes the porter on the node `via`, if that is set.
   std::uint64_t send(const std::string& from, const std::string& host, Chore::Act act,
                      duration length, duration timeout, const std::optional<outsider>& outside = {},
@@ -67,6 +69,7 @@ class actor_trial {
   bool has_given_way(const std::string& node, std::size_t end, duration lifetime_max) const;
   void check_chores();
   std::string find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const;
+  std::string find_wrong_repetition(std::uint64_t id, const sent_chore& sent) const;
   std::string find_untimely_outcome(std::uint64_t id, const sent_chore& sent) const;
   // Drills
   void settle(duration limit);
@@ -90,6 +93,7 @@ class actor_trial {
   actor_ledger& ledger_;
   sim::random_stream random_;
   sim::random_stream burst_random_;
+  sim::random_stream spread_random_;
   connection_trial connections_;
   /// Shared with the callbacks of calls, which the end of the cluster may still complete.
   std::shared_ptr<std::deque<sent_chore>> sent_ = std::make_shared<std::deque<sent_chore>>();

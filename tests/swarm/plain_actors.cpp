@@ -244,13 +244,15 @@ void clerk::record_change(const std::set<std::string>& reachable) {
 
 bool is_framework_restart(const sim::timeline_entry& entry) {
   return entry.name == "child_restarts" && entry.field("child") != "worker" &&
-         entry.field("child") != "chief" && entry.field("child") != "porter";
+         entry.field("child") != "deputy" && entry.field("child") != "chief" &&
+         entry.field("child") != "porter";
 }
 
 void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger) {
   if (!config.find_singleton("chief")) return;
   application.actors.push_back(on_each_node<clerk>("clerk", "clerk", &ledger));
   application.actors.push_back(on_each_node<worker>("worker", "worker", &ledger));
+  application.actors.push_back(on_each_node<deputy>("deputy", "deputy", &ledger));
   application.actors.push_back(on_one_node<chief>("chief", "chief", &ledger));
   if (ledger.has_connections) add_line_actors(application, ledger);
   if (ledger.has_porters)

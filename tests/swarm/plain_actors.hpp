@@ -2,8 +2,8 @@
 /// The swarm's plain actors, and the ledger in which they record what they really do.
 ///
 /// `worker` runs on each node, and `chief` on one. Both have the same code, and do what each Chore
-/// asks for. `clerk` runs on each node, follows the cluster, and never fails, so it must notice
-/// nothing of the failures of the other two.
+/// asks for. `deputy` is a worker whose chores are idempotent. `clerk` runs on each node, follows
+/// the cluster, and never fails, so it must notice nothing of the failures of the others.
 
 #include <understudy/app.hpp>
 
@@ -162,6 +162,10 @@ class chore_actor : public recorded_actor {
 struct worker : chore_actor {
   using chore_actor::chore_actor;
 };
+struct deputy : chore_actor {
+  using idempotent = list<Chore>;
+  using chore_actor::chore_actor;
+};
 struct chief : chore_actor {
   using chore_actor::chore_actor;
 };
@@ -183,7 +187,7 @@ class clerk : public recorded_actor {
 /// Returns true if the timeline's `message` reports the restart of an actor other than these.
 bool is_framework_restart(const sim::timeline_entry& entry);
 
-/// Adds the three actors to `application` if `config` has the singleton `chief`.
+/// Adds the actors to `application` if `config` has the singleton `chief`.
 void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger);
 
 }  // namespace understudy::swarm

@@ -68,7 +68,8 @@ bool gateway_client::try_send(const std::string& name) {
 }
 
 void gateway_client::flush(const std::string& name) {
-  if (try_send(name)) return;
+  // send_or_drop_queued() may have emptied the queue since this task was scheduled.
+  if (!queues_.contains(name) || try_send(name)) return;
   auto& waiting = queues_.at(name);
   const auto end = waiting.requests.end();
   std::set<std::uint64_t> failed;  // The calls that are ordered behind a late call end with it.

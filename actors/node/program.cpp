@@ -142,6 +142,21 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           .must_start = true};
 }
 
+bool stops_in_steps(const app_actor& definition) {
+  const auto& described = definition.connection ? definition.connection : definition.receiver;
+  return !definition.is_singleton() && described && described->stop.make_coroutine != nullptr;
+}
+
+/// Returns the time in which an actor on each node, or the listener of a port, must end. They stop
+/// one after another, so those whose stop() can wait share the time for it.
+duration drain_timeout_of(const app_actor& definition, const app& application) {
+  if (!stops_in_steps(definition)) return child_spec{}.drain_timeout;
+  const auto sharing = std::ranges::count_if(application.actors, stops_in_steps);
+  const auto share = duration{detail::actor_stop_timeout} / sharing;
+  // A connection first waits for its pending calls.
+  return definition.connection ? gateway_drain_timeout + share : share;
+}
+
 std::vector<child_spec> listener_children(const node_ptr& node, const node_plan& plan) {
   std::vector<child_spec> children;
   const auto* local = plan.config->find_node(node->name);
@@ -153,6 +168,7 @@ std::vector<child_spec> listener_children(const node_ptr& node, const node_plan&
           {.name = each.name,
            .start = start_with(detail::spawn_connection_listener, node, each, addresses[each.name]),
            .restart = restart::isolated,
+           .drain_timeout = drain_timeout_of(each, plan.application),
            .must_start = true});
   return children;
 }
@@ -163,15 +179,6 @@ child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   settings.node_table = plan->node_table;
   settings.root_supervisor = plan->root_children;
   return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
-}
-
-/// Returns the time for the stop() of an actor on each node. These actors stop one after another,
-/// so those that can wait share the time.
-duration stop_timeout_of_each_actor(const app& application) {
-  const auto waiting = std::ranges::count_if(application.actors, [](const app_actor& each) {
-    return each.start && each.receiver && each.receiver->stop.make_coroutine != nullptr;
-  });
-  return duration{detail::actor_stop_timeout} / std::max<std::ptrdiff_t>(waiting, 1);
 }
 
 /// Returns the supervisor of the actors that use the node's replicas.
@@ -205,7 +212,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated,
-                               .drain_timeout = stop_timeout_of_each_actor(application)});
+                               .drain_timeout = drain_timeout_of(actor, application)});
   // The connections stop before the actors that they call.
   for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
   spec.children.push_back(

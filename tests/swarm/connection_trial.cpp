@@ -1,6 +1,7 @@
 #include "tests/swarm/connection_trial.hpp"
 
 #include "runtime/node/telemetry/metrics.hpp"
+#include "tests/swarm/application.hpp"
 
 #include <sstream>
 
@@ -48,7 +49,11 @@ struct line_echo : connection {
       case 'w': return last_wills.push_back(text);
       case 'c': return call<Idle>(ref<clerk>{node().name}).then(reply);
       case 'j': return run_job([] {}).then(reply);
-      case 'q': return close();
+      case 'q':
+        // The tasks that send or reject these calls are still in the mailbox when stop() runs.
+        call<Get>(ref<tally>{"quitters"});
+        call<Get>(ref<tally>{""});
+        return close();
       case 'x': throw std::runtime_error{planned_exception};
       case 'b': return write(std::string(5000, '\n') + text);
       case 'p': pause_reading(), after(50ms, [this] { resume_reading(); }); [[fallthrough]];

@@ -50,8 +50,10 @@ class actor_host : public node_actor, public answering_actor {
   bool is_object_stopped() const { return lifecycle_ >= lifecycle::stopping; }
   /// Returns true while the object's stop() is a suspended coroutine.
   bool is_stop_suspended() const { return lifecycle_ == lifecycle::stopping; }
-  /// Returns true if the object's stop() is a coroutine.
-  bool has_coroutine_stop() const { return receiver_.stop.make_coroutine != nullptr; }
+  /// Returns true if stop_object() would start a coroutine.
+  bool stops_in_steps() const {
+    return lifecycle_ == lifecycle::running && receiver_.stop.make_coroutine != nullptr;
+  }
   /// Runs the object's start().
   void start_object();
   /// Runs the object's stop(), unless it has run or start() has not ended. Then ends this actor.

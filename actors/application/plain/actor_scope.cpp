@@ -115,6 +115,7 @@ shared_function<void(shared_function<void()>)> actor_scope::poster() {
 // The jobs stay in `jobs_`, because they keep their slots.
 void actor_scope::drop_callbacks() {
   ++drop_count_;
+  wake_ups_.clear();  // The host may have dropped their messages.
   for (auto& [id, on_end] : jobs_) on_end = [](const call_outcome&) {};
   // The destructor of a capture may cancel a timer, so no container destroys its own elements.
   const auto timers = std::exchange(timers_, {});

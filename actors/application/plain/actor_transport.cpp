@@ -219,9 +219,11 @@ void actor_transport::submit(detail::call_request&& request,
 /// calls of `lane` fail too.
 void actor_transport::reject_later(std::uint64_t lane, std::function<void(call_outcome)> callback,
                                    call_outcome rejection) {
-  const auto failed = failed_lanes_.insert(lane);
-  host_.defer([this, callback = std::move(callback), failed, rejection = std::move(rejection)] {
-    failed_lanes_.erase(failed);
+  failed_lanes_.insert(lane);
+  host_.defer([this, callback = std::move(callback), lane, rejection = std::move(rejection)] {
+    // send_or_drop_queued() may have forgotten the lane meanwhile.
+    if (const auto failed = failed_lanes_.find(lane); failed != failed_lanes_.end())
+      failed_lanes_.erase(failed);
     callback(rejection);
   });
 }

@@ -39,8 +39,8 @@ class actor_transport final : public detail::call_transport {
   /// Counts each further call against `address` at `port`, until it ends or its entity keeps it
   /// open. The call also counts after the host has ended.
   void count_calls_in(std::shared_ptr<detail::port_calls> port, std::string address);
-  /// Sends the queued calls now. The host must run no further task. Returns the number of calls
-  /// that were not sent, and whose callbacks have not learned that.
+  /// Sends the queued calls now, for a host that may run no further task. Returns the number of
+  /// calls that were not sent, and whose callbacks have not learned that.
   std::size_t send_or_drop_queued();
 
  private:

@@ -179,7 +179,7 @@ class connection_host final : public actor_host, private call_transport {
 
   void try_stop() {
     if (!take_room()) return;
-    if (has_coroutine_stop()) {
+    if (stops_in_steps()) {
       drop_callbacks();
       has_expired_ = false;
       expire_after(actor_stop_timeout);

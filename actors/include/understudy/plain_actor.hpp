@@ -132,7 +132,8 @@ class job_result : call_result<no_reply> {
       call_result::error_message, call_result::rejected;
 
   /// Returns what the job has returned. The reference is valid while any copy of this handle
-  /// exists. A coroutine keeps the value until it ends, or until the same `co_await` runs again.
+  /// exists. A coroutine keeps the value at least until it ends, or until that `co_await` runs
+  /// again.
   /// @throws rejected if the job is rejected. In a handler, that rejects the request as overloaded.
   Value& value() const {
     detail::require_job_result(*state());

@@ -1,5 +1,7 @@
 #include "runtime/core/calls/coroutine.hpp"
 
+#include <algorithm>
+
 namespace understudy::detail {
 
 void coroutine_promise::unhandled_exception() {
@@ -10,7 +12,9 @@ void coroutine_promise::unhandled_exception() {
 }
 
 void coroutine_promise::keep_result(int line, std::shared_ptr<const void> result) {
-  kept_results_[line] = std::move(result);
+  auto& latest = kept_results_[line];
+  std::shift_right(latest.begin(), latest.end(), 1);
+  latest.front() = std::move(result);
 }
 
 bool coroutine_promise::run_for(coroutine_promise& awaiting, std::coroutine_handle<> awaiting_frame,

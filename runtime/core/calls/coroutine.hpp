@@ -5,6 +5,7 @@
 #include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/owned_reader.hpp"
 
+#include <array>
 #include <atomic>
 #include <coroutine>
 #include <exception>
@@ -42,9 +43,8 @@ class coroutine_promise {
 
   /// @internal Returns the stack to which the running coroutine belongs.
   coroutine_stack& stack() const { return *stack_; }
-  /// @internal Keeps `result` until the `co_await` in the source line `line` runs again. A Reader
-  /// or
-  ///   a reference can thus outlive the temporary from which it was taken, as in
+  /// @internal Keeps `result` among the latest results of the source line `line`. A Reader or a
+  ///   reference can thus outlive the temporary from which it was taken, as in
   ///   `auto name = (co_await read(user)).reply().getName();`.
   void keep_result(int line, std::shared_ptr<const void> result);
 
@@ -63,7 +63,9 @@ class coroutine_promise {
   /// the awaiting coroutine. A loop over coroutines that never wait thus needs no tail calls.
   std::atomic<bool> is_half_done_{false};
   std::exception_ptr thrown_;
-  std::map<int, std::shared_ptr<const void>> kept_results_;  ///< By source line.
+  /// By source line, newest first. GCC tells no column, and no line has room for more than four
+  /// uses of `co_await`.
+  std::map<int, std::array<std::shared_ptr<const void>, 4>> kept_results_;
 };
 
 /// @internal The type in which a coroutine keeps its `Value`. A Reader needs an owner, because its

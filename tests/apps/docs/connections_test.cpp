@@ -17,18 +17,32 @@ TEST(LineClient, JoinsThePiecesOfALine) {
   EXPECT_EQ(it.written(), "tea 7\n");
 }
 
-TEST(PatientClient, RetriesAndRepliesInOrderAfterItsInputHasEnded) {
+TEST(PatientClient, RepliesInOrderAfterItsInputHasEnded) {
   us::alone<patient_client> it{"a"};
   it.send("tea\nmilk\n");
   it.end_input();
-  auto tea = it.probe(us::ref<counter>{"tea"});
-  tea.expect<Add>().reject("busy");
-  EXPECT_TRUE(tea.empty());
-  it.advance(1s);
-  tea.expect<Add>().reply([](auto sum) { sum.setValue(1); });
-  it.probe(us::ref<counter>{"milk"}).expect<Add>().fail("crashed");
+  auto milk = it.probe(us::ref<counter>{"milk"});
+  EXPECT_TRUE(milk.empty());
+  it.probe(us::ref<counter>{"tea"}).expect<Add>().reply([](auto sum) { sum.setValue(1); });
+  milk.expect<Add>().fail("crashed");
   EXPECT_EQ(it.written(), "1\nfailed\n");
   EXPECT_FALSE(it.is_open());
+}
+
+TEST(PatientClient, RetriesUntilTheClusterHasALeader) {
+  auto program = counter_app();
+  program.actors = {us::on_each_connection<patient_client>("patient")};
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                us::app_factory{[&] { return program; }}};
+  cluster.advance(3s);
+  cluster.network().isolate({"b"});
+  cluster.advance(5s);
+  const auto client = cluster.connect("b", "patient");
+  client.send("tea\n");
+  cluster.advance(5500ms);  // Beyond the timeout of the first attempt.
+  cluster.network().heal();
+  cluster.advance(10s);
+  EXPECT_EQ(client.received(), "1\n");
 }
 
 TEST(FrameClient, CountsEachFrame) {

@@ -53,7 +53,7 @@ struct patient_client : line_client {
     for (int attempt = 0; attempt < 3; ++attempt) {
       const auto sum = co_await call<Add>(us::ref<counter>{key}, one);
       if (sum.done()) co_return std::to_string(sum.reply().getValue());
-      if (!sum.rejected()) break;  // The call may have run.
+      if (sum.http_status() != 503) break;  // The call may have run, or a retry cannot help.
       co_await after(std::chrono::seconds{1});
     }
     co_return "failed";

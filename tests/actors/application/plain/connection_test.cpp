@@ -121,6 +121,37 @@ struct Connections : testing::Test {
                                 }}};
 };
 
+/// Waits in start() and in stop().
+struct slow_teller : teller {
+  using teller::teller;
+  us::coroutine<> start() { co_await call<Add>(shared_tank); }
+  us::coroutine<> stop() {
+    co_await after(100ms);
+    co_await add();
+    ++seen.stops;
+  }
+  void on_bytes(std::string_view bytes) override {
+    call<Add>(us::ref<tank>{""});  // Is rejected by a later task.
+    teller::on_bytes(bytes);
+  }
+};
+
+TEST(ConnectionsThatStopInSteps, SurviveTheTasksOfTheirLastCalls) {
+  teller_log seen;
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{.name = "tellers",
+                       .services = {us::service{"tanks"}.add<tank>("tank")},
+                       .actors = {us::on_each_connection<slow_teller>("teller", &seen)}};
+      }}};
+  ASSERT_TRUE(cluster.wait_for_leader());
+  for (int i = 0; i < 10; ++i) cluster.connect("b", "teller").send("CQ");
+  cluster.advance(3s);
+  EXPECT_EQ(seen.stops, 10);
+  EXPECT_EQ(seen.objects, 0);
+  EXPECT_EQ(cluster.client_at("a").read(shared_tank).wait().reply().getAmount(), 20);
+}
+
 TEST_F(Connections, HaveAnActorEachWhichEndsWithThem) {
   const auto ending = send("one"), broken = send("two"), closed = send("threeQ-"), kept = send("k");
   cluster.advance(1s);

@@ -77,6 +77,12 @@ struct speller : us::actor {
     EXPECT_EQ(sliced.getText(), field);
     co_return field;
   }
+  text keep_two_of_one_line(Play::Reader) {
+    const auto get = [this] { return call<Get>(diary); };
+    const std::pair both{(co_await get()).reply().getText(), (co_await get()).reply().getText()};
+    EXPECT_EQ(both.first, both.second);
+    co_return both.first;
+  }
   text keep_value(Play::Reader) {
     const auto& value = (co_await run_job([] { return long_text; })).value();
     auto& move_only = (co_await run_job([] { return std::make_unique<int>(7); })).value();
@@ -150,11 +156,11 @@ struct speller : us::actor {
   }
   text forward(Play::Reader play) { return keep_reply(play); }
 
-  static constexpr std::array scripts{&speller::keep_reply,      &speller::keep_parts_of_replies,
-                                      &speller::keep_value,      &speller::await_reader,
-                                      &speller::catch_exception, &speller::loop_without_waiting,
-                                      &speller::await_lambda,    &speller::spawn_member,
-                                      &speller::spawn_lambda,    &speller::forward};
+  static constexpr std::array scripts{
+      &speller::keep_reply,   &speller::keep_parts_of_replies, &speller::keep_value,
+      &speller::await_reader, &speller::catch_exception,       &speller::loop_without_waiting,
+      &speller::await_lambda, &speller::spawn_member,          &speller::spawn_lambda,
+      &speller::forward,      &speller::keep_two_of_one_line};
   std::string member = long_text;
   std::string stored;
 };

@@ -5,7 +5,7 @@
 
 namespace us = understudy;
 
-#if UNDERSTUDY_CAF_1
+#if CAF_MAJOR_VERSION >= 1
 using mirror = caf::typed_actor<caf::result<us::caf_message<Note>>(us::caf_message<Note>)>;
 #else
 using mirror =

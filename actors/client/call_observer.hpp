@@ -11,7 +11,7 @@ namespace understudy {
 
 struct observed_call {
   /// Replaces the request's callback. If the request has a late reply, also counts the request.
-  std::function<void(call_outcome)> callback;
+  outcome_handler callback;
   std::string trace;  ///< The value of message::Request.trace, or empty.
 };
 

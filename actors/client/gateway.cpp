@@ -67,7 +67,6 @@ class gateway final : public node_actor {
   }
 
  private:
-  using outcome_handler = std::function<void(call_outcome)>;
   struct paginated_call {
     execute_request request;
     std::unique_ptr<paginator> series;

@@ -30,7 +30,7 @@ struct execute_request {
   /// The request's Cap'n Proto message. The sender must not access the message after sending the
   /// request.
   std::shared_ptr<capnp::MessageBuilder> body;
-  std::function<void(call_outcome)> callback;
+  outcome_handler callback;
   submit_options options = {};
   /// The type under which the metrics count a client's request: `type` itself, or
   /// entity_call_type(). nullopt for an internal request, which is not counted.

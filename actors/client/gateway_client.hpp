@@ -14,8 +14,6 @@
 
 namespace understudy {
 
-using outcome_handler = std::function<void(call_outcome)>;
-
 /// Returns a function that any thread can call to run `handler` in the actor `host`. If the last
 /// copy of the function is destroyed without a call, `handler` receives the outcome unknown.
 outcome_handler deliver_in(node_actor& host, outcome_handler handler);

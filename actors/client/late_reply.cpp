@@ -27,8 +27,7 @@ call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
 
 class reply_subscription final : public subscription {
  public:
-  reply_subscription(std::string id, std::function<void(call_outcome)> on_end,
-                     std::function<bool()> is_abandoned)
+  reply_subscription(std::string id, outcome_handler on_end, std::function<bool()> is_abandoned)
       : id_(std::move(id)), on_end_(std::move(on_end)), is_abandoned_(std::move(is_abandoned)) {}
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
@@ -46,7 +45,7 @@ class reply_subscription final : public subscription {
 
  private:
   std::string id_;
-  std::function<void(call_outcome)> on_end_;
+  outcome_handler on_end_;
   std::function<bool()> is_abandoned_;
 };
 
@@ -91,7 +90,7 @@ call_outcome late_reply::unwrap(call_outcome result) const {
   return resumed_.empty() || cancels_ ? std::move(result) : call_outcome::accepted(resumed_);
 }
 
-start_watch late_reply::wait(const std::string& id, std::function<void(call_outcome)> on_end,
+start_watch late_reply::wait(const std::string& id, outcome_handler on_end,
                              std::function<bool()> is_abandoned) const {
   read_->getRoot<message::Invoke>().setResume(id);
   return {service_, read_,

@@ -32,7 +32,7 @@ class late_reply {
   /// Call at most once. Both functions run in the hub's context.
   /// @param on_end receives the reply, `cancelled`, or `unknown` if the reply has already expired.
   /// @param is_abandoned returns true once the caller no longer waits.
-  start_watch wait(const std::string& id, std::function<void(call_outcome)> on_end,
+  start_watch wait(const std::string& id, outcome_handler on_end,
                    std::function<bool()> is_abandoned) const;
 
  private:

@@ -205,7 +205,7 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
   } catch (const rejected& e) {
     throw std::invalid_argument{e.what()};
   }
-  auto& publish = probes_.at(read.to)->publish[read.body ? read.type.getProto().getId() : 0];
+  auto& publish = probes_.at(read.to)->publish[read.type_id];
   publish = [this, watch, earlier_watches = publish](const std::string& state) {
     if (earlier_watches) earlier_watches(state);
     run_in_actor([watch, state] { watch->deliver(state, /*is_stale=*/false); });

@@ -3,6 +3,7 @@
 #include "runtime/caf/call_on_loop.hpp"
 
 #include <caf/actor_clock.hpp>
+#include <caf/logger.hpp>
 
 #include <chrono>
 #include <deque>
@@ -56,6 +57,11 @@ class slice_queue {
 
   void run_slice(actor_loop& loop) {
     running = this;
+#if !UNDERSTUDY_CAF_1
+    // While a thread has a logger, each turn takes its lock twice, although CAF logs nothing. Each
+    // spawn() sets the logger again.
+    caf::logger::set_current_actor_system(nullptr);
+#endif
     const auto& time = ready_.front()->home_system->clock();
     const auto end = time.now() + slice_length;
     do {

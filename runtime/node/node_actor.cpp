@@ -122,16 +122,24 @@ void node_actor::intercept(kj::FunctionParam<void()> handle_message) {
 // CAF tries the handlers in this order, so the most frequent message comes first.
 caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
                                 std::function<void(const frame&)> fallback) {
-  return {[this](const task& work) { intercept([&] { work(); }); },
+  // Nobody awaits a response to these messages. For a handler that returns void, CAF would prepare
+  // one.
+  using no_response = caf::delegated<void>;
+  return {[this](const task& work) {
+            intercept([&] { work(); });
+            return no_response{};
+          },
           [this, handlers = std::move(handlers)](const local_message& msg) {
             intercept([&] {
               if (handlers.dispatch(msg)) return;
               node_->ports.log->write(severity::warning, "message_unhandled",
                                       {{"type", msg.type_name()}});
             });
+            return no_response{};
           },
           [this, table = std::move(table), fallback = std::move(fallback)](const frame& f) {
             intercept([&] { receive(f, table, fallback); });
+            return no_response{};
           }};
 }
 

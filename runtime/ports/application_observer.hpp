@@ -3,23 +3,21 @@
 /// exceptions it throws, and which calls it makes. The node survives those exceptions, so a test
 /// would not notice them otherwise. A live node has this base class, which does nothing.
 
+#include "runtime/core/calls/outcome.hpp"
+
 #include <caf/fwd.hpp>
 
-#include <functional>
 #include <string>
 #include <string_view>
 
 namespace understudy {
 
-struct call_outcome;
 namespace detail {
 struct call_request;
 }
 
 class application_observer {
  public:
-  using call_callback = std::function<void(call_outcome)>;
-
   virtual ~application_observer() = default;
 
   /// Reports that `actor` now runs the plain actor or frontend `name`. If `actor` ends with an
@@ -29,9 +27,9 @@ class application_observer {
   virtual void on_exception(const std::string& /*source*/, const std::string& /*cause*/) {}
   /// Records that `caller` starts `request`. Returns a function that records the outcome, and
   /// passes it on to `callback`.
-  virtual call_callback trace_call(std::string_view /*caller*/,
-                                   const detail::call_request& /*request*/,
-                                   call_callback callback) {
+  virtual outcome_handler trace_call(std::string_view /*caller*/,
+                                     const detail::call_request& /*request*/,
+                                     outcome_handler callback) {
     return callback;
   }
 };

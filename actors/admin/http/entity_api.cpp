@@ -285,8 +285,7 @@ http_response dead_letter_list(const entities::entity_host& host,
 }
 
 template <class Fill>
-execute_request outbox_request(std::uint32_t partition, Fill fill,
-                               std::function<void(call_outcome)> callback) {
+execute_request outbox_request(std::uint32_t partition, Fill fill, outcome_handler callback) {
   auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
   auto request = body->initRoot<message::OutboxRequest>();
   request.setPartition(partition);

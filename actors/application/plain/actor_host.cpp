@@ -38,6 +38,12 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
 
 }  // namespace
 
+/// The reply of one handler, which is built in the string that its outcome will own.
+struct actor_host::reply_buffer {
+  std::string bytes;
+  in_place_builder message{bytes, short_message_words};
+};
+
 /// The coroutines of one handler. Keeps the handler's parameters alive, and runs each step under
 /// the limits of the request.
 class actor_host::handler_stack final : public coroutine_stack {
@@ -47,17 +53,17 @@ class actor_host::handler_stack final : public coroutine_stack {
       : host_(host), request_(std::move(request)), body_(std::move(body)), handler_(handler) {
     // A handler that returns its reply writes nothing before it ends, and only a message with a
     // root has a size.
-    (void)reply_.getRoot<capnp::AnyPointer>();
+    (void)reply_.message.getRoot<capnp::AnyPointer>();
   }
   ~handler_stack() noexcept override { host_.suspended_.remove(charged_bytes_); }
 
-  capnp::MessageBuilder& reply() { return reply_; }
+  capnp::MessageBuilder& reply() { return reply_.message; }
   /// Counts the memory of the suspended handler, which stays even after its caller has left.
   void charge_memory() {
     const auto frame_bytes = request_->frame_bytes();
     const auto local_words = frame_bytes == 0 ? body_.first.targetSize().wordCount : 0;
     charged_bytes_ = sizeof(actor_request) + frame_bytes +
-                     (local_words + reply_.sizeInWords()) * sizeof(capnp::word);
+                     (local_words + reply_.message.sizeInWords()) * sizeof(capnp::word);
     host_.suspended_.add(charged_bytes_);
   }
   void run_step(kj::FunctionParam<void()> step) override {
@@ -76,7 +82,7 @@ class actor_host::handler_stack final : public coroutine_stack {
   std::shared_ptr<actor_request> request_;
   request_body body_;
   const handler_info& handler_;
-  counted_message_builder reply_{64};
+  reply_buffer reply_;
   std::size_t charged_bytes_ = 0;
   bool is_in_step_ = false;
 };
@@ -302,9 +308,9 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     if (!stack->has_root_ended()) stack->charge_memory();
     return;
   }
-  small_message_builder reply;
+  reply_buffer reply;
   run_step(*request, body, *handler, reply, [&] {
-    invoke(reply);
+    invoke(reply.message);
     return true;
   });
 }
@@ -312,17 +318,19 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
 /// Runs a handler, or a part of one if the handler is a coroutine. `step` returns true if the
 /// handler has ended. Ends the request if the handler throws, or has ended without a responder.
 void actor_host::run_step(actor_request& request, const request_body& body,
-                          const handler_info& handler, capnp::MessageBuilder& reply,
+                          const handler_info& handler, reply_buffer& reply,
                           kj::FunctionParam<bool()> step) {
   std::optional<request_budget> budget{
-      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply};
+      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
   attempt_outcome outcome;
   try {
     bool has_ended = false;
     budget->run([&] { has_ended = step(); });
-    if (handler.has_responder || !has_ended) return;
-    if (handler.is_coroutine) budget->check_message(reply, size_in_bytes(reply));
-    outcome.emplace().reply = to_bytes(reply);
+    if (handler.has_responder || !has_ended || !request.is_open()) return;
+    reply.message.finish();
+    // After an awaitable of the application, a coroutine writes its reply outside any budget.
+    if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
+    outcome.emplace().reply = std::move(reply.bytes);
     outcome->kind = outcome_kind::done;
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);

@@ -72,6 +72,7 @@ class actor_host : public node_actor, public answering_actor {
  private:
   /// Only a coroutine keeps the object in `starting` or `stopping` beyond one message.
   enum class lifecycle { constructed, starting, running, stopping, stopped };
+  struct reply_buffer;
   class handler_stack;
   class lifecycle_stack;
 
@@ -90,7 +91,7 @@ class actor_host : public node_actor, public answering_actor {
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
   void run_step(actor_request& request, const request_body& body, const handler_info& handler,
-                capnp::MessageBuilder& reply, kj::FunctionParam<bool()> step);
+                reply_buffer& reply, kj::FunctionParam<bool()> step);
   void run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();

@@ -139,7 +139,7 @@ std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& req
                                                  const principal& caller) {
   entities::invoke_parts parts{.entity = entity.name, .key = request.to.key, .caller = &caller};
   if (request.body) {
-    parts.type = request.type.getProto().getId();
+    parts.type = request.type_id;
     parts.body = request.body->getRoot<capnp::AnyPointer>().asReader();
   }
   return make_invoke(parts);
@@ -153,8 +153,8 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
   const late_reply late{host.node(), service, call, resumed};
   call.callback = [&host, late, caller, callback = std::move(call.callback),
                    deadline = host.now() + timeout](call_outcome first) {
-    const auto result = late.unwrap(std::move(first));
-    if (result.kind != outcome_kind::accepted) return callback(result);
+    auto result = late.unwrap(std::move(first));
+    if (result.kind != outcome_kind::accepted) return callback(std::move(result));
     // The timer ends the wait even if the hub or the gateway has stopped.
     const auto finish = [pending = std::make_shared<outcome_handler>(callback)](call_outcome last) {
       if (*pending) std::exchange(*pending, nullptr)(std::move(last));
@@ -194,8 +194,7 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   return state;
 }
 
-void actor_transport::submit(detail::call_request&& request,
-                             std::function<void(call_outcome)> callback) {
+void actor_transport::submit(detail::call_request&& request, outcome_handler callback) {
   using message::Reason;
   const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
   const auto reject = [&](std::uint64_t lane, Reason reason, const char* text) {
@@ -217,15 +216,16 @@ void actor_transport::submit(detail::call_request&& request,
 
 /// A callback never runs inside the function that made the call. Until it has run, the further
 /// calls of `lane` fail too.
-void actor_transport::reject_later(std::uint64_t lane, std::function<void(call_outcome)> callback,
+void actor_transport::reject_later(std::uint64_t lane, outcome_handler callback,
                                    call_outcome rejection) {
   failed_lanes_.insert(lane);
-  host_.defer([this, callback = std::move(callback), lane, rejection = std::move(rejection)] {
-    // send_or_drop_queued() may have forgotten the lane meanwhile.
-    if (const auto failed = failed_lanes_.find(lane); failed != failed_lanes_.end())
-      failed_lanes_.erase(failed);
-    callback(rejection);
-  });
+  host_.defer(
+      [this, callback = std::move(callback), lane, rejection = std::move(rejection)]() mutable {
+        // send_or_drop_queued() may have forgotten the lane meanwhile.
+        if (const auto failed = failed_lanes_.find(lane); failed != failed_lanes_.end())
+          failed_lanes_.erase(failed);
+        callback(std::move(rejection));
+      });
 }
 
 void actor_transport::count_calls_in(std::shared_ptr<detail::port_calls> port,
@@ -247,9 +247,9 @@ std::uint64_t actor_transport::lane_of(const detail::call_request& request) cons
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 
-void actor_transport::route(detail::call_request& request,
-                            std::function<void(call_outcome)>& callback, const ticket& room) {
-  const auto type = request.body ? request.type.getProto().getId() : 0;
+void actor_transport::route(detail::call_request& request, outcome_handler& callback,
+                            const ticket& room) {
+  const auto type = request.type_id;
   if (request.options.on_behalf_of &&
       (request.to.receiver_class == nullptr ||
        locate_receiver(host_.node(), request.to).service == nullptr))

@@ -30,7 +30,7 @@ class actor_transport final : public detail::call_transport {
   void start_watch(std::shared_ptr<detail::watch_state> watch) override;
 
   /// Like start_call(), but passes the outcome to `callback`, in the host's context.
-  void submit(detail::call_request&& request, std::function<void(call_outcome)> callback);
+  void submit(detail::call_request&& request, outcome_handler callback);
   /// Like start_watch(), but passes the results of `read` to `watcher`.
   void subscribe(detail::call_request read, std::shared_ptr<subscription> watcher);
   /// While `is_held` is true, the watches of start_watch() deliver nothing. Afterwards, each
@@ -46,11 +46,9 @@ class actor_transport final : public detail::call_transport {
  private:
   using ticket = detail::port_calls::ticket;
 
-  void reject_later(std::uint64_t lane, std::function<void(call_outcome)> callback,
-                    call_outcome rejection);
+  void reject_later(std::uint64_t lane, outcome_handler callback, call_outcome rejection);
   /// Takes `callback`, unless it throws `rejected`.
-  void route(detail::call_request& request, std::function<void(call_outcome)>& callback,
-             const ticket& room);
+  void route(detail::call_request& request, outcome_handler& callback, const ticket& room);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
   std::uint64_t lane_of(const detail::call_request& request) const;
 

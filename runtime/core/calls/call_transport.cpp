@@ -36,12 +36,10 @@ std::string checked_error_code(std::string code) {
                               "'.'; pass the text first, and the code second"};
 }
 
-void call_state::complete(call_outcome result) {
+void call_state::complete(call_outcome&& result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;
-  result_ = std::move(result);
-  if (result_.kind == outcome_kind::done)
-    reader_.emplace(as_words(result_.reply), record_reader_options());
+  result_.emplace(std::move(result));
   is_complete_ = true;
   const auto first = std::move(first_);
   const auto further = std::move(further_);
@@ -88,13 +86,15 @@ void call_state::wait() {
 
 const call_outcome& call_state::result() const {
   static const auto& pending = *new call_outcome{};
-  return is_complete_ ? result_ : pending;
+  return is_complete_ ? *result_ : pending;
 }
 
 capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
-  if (!reader_) throw std::logic_error{"the call is not done: " + result_.text};
+  if (result_->kind != outcome_kind::done)
+    throw std::logic_error{"the call is not done: " + result_->text};
   const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
+  if (!reader_) reader_.emplace(as_words(result_->reply), record_reader_options());
   return reader_->getRoot<capnp::AnyPointer>();
 }
 

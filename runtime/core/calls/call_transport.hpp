@@ -12,6 +12,7 @@
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
 
+#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <functional>
@@ -42,6 +43,19 @@ struct request_scope {
   static inline thread_local const request_scope* innermost = nullptr;
   const std::shared_ptr<actor_request> request;
   const request_scope* const outer = std::exchange(innermost, this);
+};
+
+/// The size of the first segment of a request or a reply, in words. Most messages need no other.
+inline constexpr unsigned short_message_words = 64;
+
+/// The first segment of a call_body, which must be constructed before the builder.
+struct call_body_segment {
+  std::array<capnp::word, short_message_words> first_segment = {};
+};
+
+/// The body of a call, which needs one allocation as long as it is short.
+struct call_body : private call_body_segment, capnp::MallocMessageBuilder {
+  call_body() : MallocMessageBuilder({first_segment.data(), first_segment.size()}) {}
 };
 
 /// The default `fill` function of a call, which leaves the request at its default values.
@@ -77,6 +91,7 @@ struct call_request {
   submit_options options = {};
   /// If set, the call runs no handler, and waits for the reply to the open request with this id.
   std::optional<std::string> resume = {};
+  std::uint64_t type_id = 0;  ///< The id of `type`, or 0 without a `body`.
 };
 
 /// Throws `rejected` unless `id` has the form of an open request's id.
@@ -91,7 +106,8 @@ class call_state {
   explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
 
   /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
-  void complete(call_outcome result);
+  void complete(call_outcome&& result);
+  void complete(const call_outcome& result) { complete(call_outcome{result}); }
   /// Adds a function that complete() runs. Runs `callback` at once if the call is complete.
   void add_callback(shared_function<void()> callback);
   /// Like add_callback(), but returns false instead of running `callback` if the call is complete.
@@ -121,8 +137,9 @@ class call_state {
   std::atomic<bool> is_complete_{false};
   continuation first_;  ///< Apart from the others, so that the usual call needs no vector.
   std::vector<continuation> further_;
-  call_outcome result_;
-  std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
+  std::optional<call_outcome> result_;
+  /// Reads `result_.reply`, from the first reply() on.
+  std::optional<capnp::FlatArrayMessageReader> reader_;
 };
 
 /// One watch of an entity's state or of a query.

@@ -4,6 +4,7 @@
 #include "messages/ids.hpp"
 #include "runtime/core/time.hpp"
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -120,6 +121,9 @@ struct call_outcome {
             std::string{source.code()}};
   }
 };
+
+/// Receives the outcome of a call. The reference saves a move in each layer that passes it on.
+using outcome_handler = std::function<void(call_outcome&&)>;
 
 /// Returns the HTTP status for an outcome. Status 503 is reserved for temporary unavailability,
 /// because 503 makes load balancers remove the node and clients retry.

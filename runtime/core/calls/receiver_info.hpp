@@ -39,8 +39,10 @@ struct handler_info {
   bool is_coroutine = false;
   /// Runs the entity's handler for the cancellation of such a request, or is null.
   std::function<void(invocation&)> on_cancelled = {};
+  /// The result of type(). Reading it from the schema would cost more than a small handler.
+  std::uint64_t request_id = request.getProto().getId();
 
-  std::uint64_t type() const { return request.getProto().getId(); }
+  std::uint64_t type() const { return request_id; }
   /// Returns the unqualified schema name of the request, such as "Bid".
   std::string name() const { return request.getShortDisplayName().cStr(); }
 };

@@ -17,9 +17,11 @@ namespace {
 class content_hasher {
  public:
   void add(capnp::AnyPointer::Reader pointer) {
-    if (pointer.isStruct()) return add(pointer.getAs<capnp::AnyStruct>());
-    if (pointer.isList()) return add(pointer.getAs<capnp::AnyList>());
-    add_bytes({});
+    switch (pointer.getPointerType()) {
+      case capnp::PointerType::STRUCT: return add(pointer.getAs<capnp::AnyStruct>());
+      case capnp::PointerType::LIST: return add(pointer.getAs<capnp::AnyList>());
+      default: return add_bytes({});
+    }
   }
   std::uint64_t hash() const { return hash_; }
 

@@ -43,6 +43,13 @@ std::size_t used_words_of(capnp::MessageBuilder& message) {
   return words;
 }
 
+/// The segments double up to 1 MiB. Only a new segment is checked, so larger segments would let a
+/// message grow far beyond its limit.
+std::size_t next_segment_words(std::size_t used_words, std::size_t words_min) {
+  constexpr std::size_t step_words_max = (1u << 20) / sizeof(capnp::word);
+  return std::max(words_min, std::min(used_words, step_words_max));
+}
+
 }  // namespace
 
 std::size_t size_in_bytes(capnp::MessageBuilder& message) {
@@ -107,14 +114,11 @@ counted_message_builder::counted_message_builder(kj::ArrayPtr<capnp::word> first
   charge_.add(first_segment.size() * sizeof(capnp::word));
 }
 
-/// The segments double up to 1 MiB. Only a new segment is checked, so larger segments would let a
-/// message grow far beyond its limit.
 kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned words_min) {
-  constexpr std::size_t step_words_max = (1u << 20) / sizeof(capnp::word);
   const auto used = used_words_of(*this);
   if (used == 0) return MallocMessageBuilder::allocateSegment(words_min);
   check_growth(*this, used, words_min);
-  const auto words = std::max<std::size_t>(words_min, std::min(used, step_words_max));
+  const auto words = next_segment_words(used, words_min);
   charge_.add(words * sizeof(capnp::word));
   return MallocMessageBuilder::allocateSegment(static_cast<unsigned>(words));
 }
@@ -172,8 +176,9 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
     out_.assign(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }
-  const auto count = std::max<std::size_t>(out_.size() / sizeof(capnp::word), words_min);
-  check_growth(*this, used_words_of(*this), words_min);
+  const auto used = used_words_of(*this);
+  check_growth(*this, used, words_min);
+  const auto count = next_segment_words(used, words_min);
   charge_.add(count * sizeof(capnp::word));
   extra_segments_.push_back(std::make_unique<capnp::word[]>(count));
   return {extra_segments_.back().get(), count};

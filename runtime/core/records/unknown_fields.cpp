@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
+#include <unordered_map>
 #include <vector>
 
 namespace understudy {
@@ -95,16 +95,18 @@ unsigned data_bits_of(capnp::Type type) {
   }
 }
 
+struct schema_hash {
+  std::size_t operator()(capnp::StructSchema schema) const { return schema.hashCode(); }
+};
+
 /// Compiles and owns layouts. All schemas are compiled into the program, so the size is bounded.
 class layout_cache {
  public:
   const struct_layout& layout_of(capnp::StructSchema schema) {
-    // The instantiations of a generic struct share an id.
-    auto& brands = by_id_[schema.getProto().getId()];
-    for (const auto& [brand, found] : brands)
-      if (brand == schema) return *found;
+    if (const auto found = by_schema_.find(schema); found != by_schema_.end())
+      return *found->second;
     auto& layout = layouts_.emplace_back();
-    brands.emplace_back(schema, &layout);  // Before the fields, which may refer to the struct.
+    by_schema_.emplace(schema, &layout);  // Before the fields, which may refer to the struct.
     layout.name = schema.getShortDisplayName().cStr();
     add_fields(schema, layout.name, layout.fields, layout.known);
     return layout;
@@ -165,7 +167,8 @@ class layout_cache {
   }
 
   std::deque<struct_layout> layouts_;
-  std::map<std::uint64_t, std::vector<std::pair<capnp::StructSchema, const struct_layout*>>> by_id_;
+  /// Not by id, which the instantiations of a generic struct share.
+  std::unordered_map<capnp::StructSchema, const struct_layout*, schema_hash> by_schema_;
 };
 
 bool is_default_value(capnp::AnyPointer::Reader pointer) {

@@ -427,18 +427,22 @@ class caller {
   }
 
   template <class Request, class Reply, class Fill>
-  static detail::call_request make_request(detail::call_address to, Fill&& fill) {
-    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+  static detail::call_request make_request(detail::call_address&& to, Fill&& fill,
+                                           const submit_options& options = {}) {
+    auto body = std::make_shared<detail::call_body>();
     detail::fill_root<Request>(*body, fill);
-    return {std::move(to), capnp::Schema::from<Request>(), std::move(body),
-            capnp::Schema::from<Reply>()};
+    return {.to = std::move(to),
+            .type = capnp::Schema::from<Request>(),
+            .body = std::move(body),
+            .reply = capnp::Schema::from<Reply>(),
+            .options = options,
+            .type_id = capnp::typeId<Request>()};
   }
 
   template <class Request, class Reply, class Fill>
-  call_result<Reply> start(detail::call_address to, Fill fill, const submit_options& options) {
-    auto request = make_request<Request, Reply>(std::move(to), fill);
-    request.options = options;
-    return call_result<Reply>{transport().start_call(std::move(request))};
+  call_result<Reply> start(detail::call_address&& to, Fill fill, const submit_options& options) {
+    return call_result<Reply>{
+        transport().start_call(make_request<Request, Reply>(std::move(to), fill, options))};
   }
 
   template <class State, class F>

@@ -88,9 +88,9 @@ void observer_port::on_exception(const std::string& source, const std::string& c
     report(source + " on " + process->name + " has failed: " + cause);
 }
 
-application_observer::call_callback observer_port::trace_call(std::string_view caller,
-                                                              const detail::call_request& request,
-                                                              call_callback callback) {
+outcome_handler observer_port::trace_call(std::string_view caller,
+                                          const detail::call_request& request,
+                                          outcome_handler callback) {
   auto label = fmt::format("call {} of {}: ", ++call_count_, caller);
   log_call(label + describe_call(request));
   return [self = shared_from_this(), label = std::move(label), reply_type = request.reply,

@@ -34,9 +34,11 @@ class speculation {
   /// @returns nullopt if the caller must run the handler.
   std::optional<transaction_result> commit(const entity_run& entity, const handler_input& input,
                                            outbox& records, capnp::MessageBuilder& reply);
+  /// Returns true if handlers have run in a wave, and still wait for their turns.
+  bool has_results() const { return !wave_.empty(); }
   /// Returns true if the slice must end. The results of a wave prolong it by at most a slice.
   bool is_slice_over(time_point now) const {
-    return now >= slice_end_ && (wave_.empty() || now >= wave_ended_at_ + slice_time);
+    return now >= slice_end_ && (!has_results() || now >= wave_ended_at_ + slice_time);
   }
   /// Returns a serial number above `last` and above all earlier results. Thread-safe.
   std::uint64_t draw_serial(std::uint64_t last);

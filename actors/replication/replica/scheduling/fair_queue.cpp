@@ -43,15 +43,21 @@ void fair_queue::branch::pop() {
   }
 }
 
-bool fair_queue::branch::peek(const std::function<bool(const request_run&)>& visit) const {
+bool fair_queue::branch::peek_lanes(const run_predicate& is_preferred,
+                                    const run_predicate& visit) const {
+  if (!was_served && !is_preferred(children.front().runs.front())) return false;
+  bool has_skipped = false;
   for (int round = 0, rounds = 1; round < rounds; ++round)
-    for (const auto& child : children) {
-      const auto count = static_cast<int>(child.runs.size());
+    for (const auto& lane : children) {
+      if (!is_preferred(lane.runs.front())) {
+        has_skipped = true;
+        continue;
+      }
+      const auto count = static_cast<int>(lane.runs.size());
       rounds = std::max(rounds, count);
-      if (count == 0 && !child.peek(visit)) return false;
-      if (round < count && !visit(*std::next(child.runs.begin(), round))) return false;
+      if (round < count && !visit(*std::next(lane.runs.begin(), round))) return false;
     }
-  return true;
+  return !has_skipped;
 }
 
 void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& matches,
@@ -83,6 +89,23 @@ void fair_queue::push(lane_id id, request_run run, time_point now) {
   }
   at->size += count;
   at->runs.push_back(std::move(run));
+}
+
+void fair_queue::prefer(const run_predicate& is_preferred) {
+  if (empty()) return;
+  // If a flow could begin its turn with any lane, its first lane might never be served.
+  auto& flow = root_.children.front().children.front();
+  if (!flow.was_served) return;
+  auto& lanes = flow.children;
+  const auto found = std::ranges::find_if(
+      lanes, [&](const branch& lane) { return is_preferred(lane.runs.front()); });
+  if (found != lanes.end()) lanes.splice(lanes.begin(), lanes, found);
+}
+
+void fair_queue::peek(const run_predicate& is_preferred, const run_predicate& visit) const {
+  for (const auto& user : root_.children)
+    for (const auto& flow : user.children)
+      if (!flow.peek_lanes(is_preferred, visit)) return;
 }
 
 void fair_queue::end_turn() {

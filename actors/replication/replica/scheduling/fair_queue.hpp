@@ -7,6 +7,10 @@
 /// key. A thousand slow calls then delay a call of another type, or to another key, by only one
 /// turn. A user who varies the types and keys gains nothing over other users.
 ///
+/// The parallel handlers of one partition run together, so a lane may have its turn early, beside
+/// the lane whose turn it is (backfilling; see prefer()). A lane overtakes only the lanes of its
+/// own flow, and each turn still begins with the lane that has waited longest, so no lane starves.
+///
 /// The queue also measures how fast each flow advances, and so estimates the wait of a new request.
 
 #include "runtime/ports/clock.hpp"
@@ -49,6 +53,8 @@ struct wait_estimate {
 
 class fair_queue {
  public:
+  using run_predicate = std::function<bool(const request_run&)>;
+
   bool empty() const { return root_.size == 0; }
   /// Appends `run`, which must not be empty, to a lane.
   void push(lane_id id, request_run run, time_point now);
@@ -59,8 +65,12 @@ class fair_queue {
   std::uint64_t front_user() const { return root_.children.front().id; }
   /// Removes the first request of front(). At the end of a run, the next lane has its turn.
   void pop() { root_.pop(); }
-  /// Calls `visit` for the next runs, in the order of pop(), until it returns false.
-  void peek(const std::function<bool(const request_run&)>& visit) const { root_.peek(visit); }
+  /// Gives the turn to the first lane of the current flow whose next run `is_preferred`. Does
+  /// nothing if there is no such lane, or if the flow has not been served in this turn.
+  void prefer(const run_predicate& is_preferred);
+  /// Calls `visit` for the next runs until it returns false, in the order that they have if
+  /// prefer() precedes each pop(). Ends where a lane that is not preferred would have its turn.
+  void peek(const run_predicate& is_preferred, const run_predicate& visit) const;
   /// Ends the turns of the user, the flow and the lane that were served last. Call just before the
   /// next slice, so that the flows that have arrived in the meantime go first.
   void end_turn();
@@ -88,7 +98,8 @@ class fair_queue {
     branch* find(std::uint64_t child_id);
     void pass_turn();
     void pop();
-    bool peek(const std::function<bool(const request_run&)>& visit) const;
+    /// Does the work of peek() for a flow. Returns true if it has visited all runs of the flow.
+    bool peek_lanes(const run_predicate& is_preferred, const run_predicate& visit) const;
     void extract_if(const std::function<bool(request_run&)>& matches,
                     std::vector<request_run>& out);
   };

@@ -132,6 +132,21 @@ bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
           a.getCaller() == b.getCaller());
 }
 
+lane_id lane_of(const scheduled_batch& batch, message::Request::Reader request) {
+  const auto client = batch.client.node.value ^ batch.client.actor.value;
+  if (request.getType() == capnp::typeId<message::OutboxRequest>())
+    return {background_user, request.getFlow(), client ^ request.getLane()};
+  // An actor names no lane for its calls. They get one for each partition, because a wave cannot
+  // take a request from the middle of a lane. Named lanes have the lowest 16 bits to themselves.
+  const auto lane_of_partition = batch.encoded.head().to.value << 16;
+  const auto lane = request.getLane() != 0 ? request.getLane() : lane_of_partition;
+  return {request.getUser(), request.getFlow(), client ^ lane};
+}
+
+fair_queue::run_predicate belongs_to(const request_queue& owner) {
+  return [&owner](const request_run& run) { return run.batch->owner == &owner; };
+}
+
 }  // namespace
 
 request_scheduler::request_scheduler(const node_context& node)
@@ -241,10 +256,7 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
     request_run run{batch, position, position + 1, first.getCaller()};
     while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
     position = run.end;
-    const bool is_background = first.getType() == capnp::typeId<message::OutboxRequest>();
-    const lane_id lane{is_background ? background_user : first.getUser(), first.getFlow(),
-                       batch->client.node.value ^ batch->client.actor.value ^ first.getLane()};
-    admit(lane, std::move(run), first.getCaller() != 0, fits, now);
+    admit(lane_of(*batch, first), std::move(run), first.getCaller() != 0, fits, now);
   }
 }
 
@@ -313,6 +325,8 @@ void request_scheduler::run_turn(request_queue& owner) {
                              [&] { look_ahead(owner, turn); }};
   while ((debt_ < slice_time || !turn.is_slice_over(debt_at_)) &&
          !(refused_.empty() && waiting_.empty())) {
+    // The results of a wave would be lost if the turn passed to another partition.
+    if (turn.has_results()) waiting_.prefer(belongs_to(owner));
     auto& source = refused_.empty() ? waiting_ : refused_;
     if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
     // A slow background handler would hold up the commits of the requests that have just run.
@@ -326,9 +340,10 @@ void request_scheduler::run_turn(request_queue& owner) {
   schedule_turn();
 }
 
-/// Adds the requests that `owner` will execute next to `wave`, also those of other batches.
+/// Adds the requests that `owner` will execute next to `wave`, also those of other batches. Skips
+/// the lanes of other partitions: with eight partitions, the next lane is rarely one of `owner`.
 void request_scheduler::look_ahead(const request_queue& owner, entities::speculation& wave) const {
-  waiting_.peek([&, now = owner.actor_->now()](const request_run& run) {
+  waiting_.peek(belongs_to(owner), [&, now = owner.actor_->now()](const request_run& run) {
     if (run.batch->owner != &owner || run.batch->work || reason_to_stop_waiting(run, now))
       return false;
     opened_frame opened{run.batch->encoded};
@@ -437,7 +452,7 @@ void request_scheduler::cancel(node_id origin, std::uint64_t caller, time_point 
 
 void request_scheduler::flush(request_queue& owner) {
   if (memory_.bytes() == 0) return;
-  auto runs = extract_if([&](const request_run& run) { return run.batch->owner == &owner; });
+  auto runs = extract_if(belongs_to(owner));
   std::ranges::sort(runs, {}, [](const request_run& run) {
     return std::pair{run.batch->number, run.begin};
   });
@@ -448,8 +463,7 @@ void request_scheduler::flush(request_queue& owner) {
 }
 
 void request_scheduler::remove(request_queue& owner) {
-  for (const auto& run :
-       extract_if([&](const request_run& each) { return each.batch->owner == &owner; }))
+  for (const auto& run : extract_if(belongs_to(owner)))
     release(*run.batch, run.end - run.begin, {});
   // A slice that has thrown leaves requests that were taken but never released.
   std::erase_if(batches_, [&](const auto& each) {

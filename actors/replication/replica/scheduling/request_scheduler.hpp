@@ -7,7 +7,8 @@
 ///   nothing is queued. After 5 ms of handlers, the remaining requests wait in a fair_queue. The
 ///   loop then gets a pause of an eighth of the handlers' time for heartbeats, commits and replies.
 ///   One scheduler serves all partitions, because their slices would otherwise add up.
-/// - Parallel handlers. The scheduler tells an entities::speculation which requests are next.
+/// - Parallel handlers. The scheduler tells an entities::speculation which requests are next. A
+///   wave belongs to one partition, so its requests overtake the other partitions' in their flow.
 /// - Background work. The relays' requests and the periodic tasks together count as one user.
 /// - Admission. A request is rejected on arrival if its estimated wait ends after its deadline. The
 ///   timeout of an outside client is unknown and may be much shorter. Its requests therefore follow

@@ -106,7 +106,13 @@ class ParallelHandlers : public testing::Test {
  protected:
   static constexpr unsigned key_count = 48;
 
-  ParallelHandlers() {
+  explicit ParallelHandlers(std::size_t nodes = 3, std::uint32_t partitions = 1)
+      : cluster_{
+            {.nodes = nodes,
+             .timing = {.stall_timeout = 6s},
+             .restart_delay = 2s,
+             .partitions = partitions},
+            [] { return us::service{"wallets"}.add<wallet>("wallet").add<checkout>("checkout"); }} {
     take_time = [] { us::simulate_work(handler_time); };
     EXPECT_TRUE(cluster_.wait_for_leader());
     cluster_.advance(1s);
@@ -146,9 +152,7 @@ class ParallelHandlers : public testing::Test {
   }
   static us::ref<wallet> ref_of(unsigned key) { return us::ref<wallet>{std::to_string(key)}; }
 
-  us::simulated_cluster cluster_{
-      {.timing = {.stall_timeout = 6s}, .restart_delay = 2s},
-      [] { return us::service{"wallets"}.add<wallet>("wallet").add<checkout>("checkout"); }};
+  us::simulated_cluster cluster_;
   std::string entrance_ = "b";
 };
 
@@ -259,6 +263,29 @@ TEST_F(ParallelHandlers, RunAloneAfterAChangeOfWhatTheyHaveReadOrAfterACrash) {
   handler_runs = 0;
   EXPECT_EQ(count_after_call("a"), 2u);
   EXPECT_EQ(handler_runs, 1u) << "another handler could get b blamed again, and so parked";
+}
+
+class ParallelHandlersOfEightPartitions : public ParallelHandlers {
+ protected:
+  ParallelHandlersOfEightPartitions() : ParallelHandlers(1, 8) { entrance_ = "a"; }
+};
+
+TEST_F(ParallelHandlersOfEightPartitions, FillTheThreadsAlthoughTheirCallsArriveInterleaved) {
+  const auto start = [this](unsigned key) {
+    return cluster_.client_at(entrance_).call<flows::Start>(us::ref<checkout>{std::to_string(key)});
+  };
+  constexpr unsigned call_count = 200;
+  ASSERT_TRUE(start(call_count).wait().done());
+  handler_runs = 0;
+  std::vector<decltype(start(0))> started;
+  for (unsigned key = 0; key < call_count; ++key) {
+    started.push_back(start(key));
+    cluster_.advance(handler_time /
+                     10);  // Gives each call a batch of its own while the loop is free.
+  }
+  for (const auto& each : started) EXPECT_TRUE(each.wait().done());
+  EXPECT_EQ(handler_runs, call_count);
+  EXPECT_GT(parallel_commits(), call_count * 5 / 6);
 }
 
 /// Gives a simulated node the threads of a real one. ThreadSanitizer cannot check the threads of a

@@ -211,7 +211,7 @@ mutants:
 
 benchmarks:
 	@$(MAKE) -s configured BUILD_TYPE=Release
-	@cmake/install-packages.sh wrk python3-matplotlib etcd-server erlang-base libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
+	@cmake/install-packages.sh wrk valgrind python3-matplotlib etcd-server erlang-base libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
 	@cmake -S . -B $(RELEASE_BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target benchmarks
 

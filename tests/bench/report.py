@@ -145,6 +145,11 @@ def costs():
                 {", ".join(map(str, row)): functools.partial(measure_cost, *row) for row in rows}, options.rounds)
 
 
+def counts():
+    programs = (options.build / each for each in ("tests/actor_calls", "bin/counter", "bin/kv"))
+    subprocess.run([HERE / "calls/counts.py", *programs], check=True)
+
+
 # -- Entities --
 
 
@@ -298,7 +303,7 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, entities, parallel, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, parallel, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

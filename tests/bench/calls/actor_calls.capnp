@@ -3,3 +3,4 @@
 
 struct Ping { payload @0 :Data; }
 struct Pong { payload @0 :Data; }
+struct Repeat { count @0 :UInt32; }

@@ -1,6 +1,7 @@
 // Measures the calls between plain actors, with 128 bytes each way. An actor on node a calls an
 // actor on node a, and then one on node b, with 1 and with 100 calls in flight. Each phase prints
-// "RATE where window calls-per-second failed-calls".
+// "RATE where window calls-per-second failed-calls". On any node, the request Repeat makes a given
+// number of calls, for counts.py.
 //
 // Run: tests/bench/report.py build --sections actors
 #include <understudy/app.hpp>
@@ -49,9 +50,33 @@ struct driver : us::actor {
   }
 };
 
+/// Calls the echo of its own node, one call after the other, and replies after the last one.
+struct repeater : us::actor {
+  using requests = us::list<Repeat>;
+
+  void on(Repeat::Reader repeat, us::responder<Pong> response) {
+    calls_left = repeat.getCount();
+    finished = std::move(response);
+    ping();
+  }
+  void ping() {
+    if (calls_left-- == 0) return finished->reply([](auto) {});
+    call<Ping>(us::ref<echo>{node().name}, [](auto request) {
+      request.initPayload(128);
+    }).then([this](auto result) {
+      if (!result.done()) return finished->reject("a call has failed");
+      ping();
+    });
+  }
+
+  std::uint32_t calls_left = 0;
+  std::optional<us::responder<Pong>> finished;
+};
+
 int main(int argc, char** argv) {
   return us::main(argc, argv, [] {
     return us::app{.name = "calls",
-                   .actors = {us::on_each_node<echo>("echo"), us::on_each_node<driver>("driver")}};
+                   .actors = {us::on_each_node<echo>("echo"), us::on_each_node<driver>("driver"),
+                              us::on_each_node<repeater>("repeater")}};
   });
 }

@@ -12,6 +12,9 @@ struct EntityAddress {
   service @0 :Text;
   name @1 :Text;             # The name of the entity type or of the effect.
   key @2 :Data;              # Empty for an effect.
+  process @3 :UInt32;
+  # In StoredMessage.sender: identifies the process that has put the message into its channel. See
+  # inbox.hpp. As a late field of StoredMessage, it would keep all earlier fields from being trimmed.
 }
 
 struct Caller {
@@ -63,7 +66,7 @@ struct StoredMessage {
   retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
   errorCode @35 :Text;       # For answer.rejection: see rejected::code().
   trace @36 :Data;           # The trace_context of the span that has sent this work, if it is sampled.
-  process @37 :UInt32;       # Identifies the process that has put the message into its channel, or is 0. See inbox.hpp.
+  process @37 :UInt32;       # Older records have this field in place of `sender.process`. See process_of().
   hasCrashed @38 :Bool;      # For a dead letter: true if the work has crashed two nodes.
   isBroughtForward @39 :Bool;  # For an effect: true from an operator's `pending retry` until the next failure.
 
@@ -198,7 +201,7 @@ struct ChannelPosition {
   senders @4 :List(Sender);  # Inbox only: the last handled message of each recent sending process.
 
   struct Sender {
-    process @0 :UInt32;      # StoredMessage.process. The first element has 0, for all other processes.
+    process @0 :UInt32;      # See process_of(). The first element has 0, for all other processes.
     number @1 :UInt64;
     createdMillis @2 :Int64;
   }
@@ -290,7 +293,7 @@ struct OutboxReply {
   through @3 :ChannelPosition;  # deliver: the last message that the sender may erase.
   blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
   events @5 :List(Text);     # Sentences for the operator's log.
-  nowMillis @6 :Int64;       # The time of the partition.
+  nowMillis @6 :Int64;       # The time of the partition. Not set by deliver and acknowledge.
   isPostponed @7 :Bool;      # deliver: true if no handler has run, because of pauseDelivery.
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
   resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.

@@ -33,6 +33,11 @@ void set_records(OutboxReply::Builder reply, const Range& all) {
   for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(*all[i]));
 }
 
+/// Returns true for the steps that every message takes.
+bool is_per_message(OutboxRequest::Reader request) {
+  return request.isDeliver() || request.isAcknowledge();
+}
+
 /// Executes one OutboxRequest.
 class outbox_step {
  public:
@@ -48,7 +53,7 @@ class outbox_step {
         outbox_(dispatcher_.hidden_records()) {}
 
   void execute(OutboxRequest::Reader request) {
-    reply_.setNowMillis(view_.now_ms());
+    if (!is_per_message(request)) reply_.setNowMillis(view_.now_ms());
     switch (request.which()) {
       case OutboxRequest::REBUILD_INDEX: rebuild_index(request.getRebuildIndex()); break;
       case OutboxRequest::FETCH_MESSAGES:
@@ -187,7 +192,7 @@ class outbox_step {
                       }};
     while (next < messages.size()) {
       const stored_message sent{messages[next++]};
-      if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber())) {
+      if (!handled.is_duplicate(process_of(*sent), sent->getCreatedMillis(), sent->getNumber())) {
         if (must_yield(ahead)) break;
         if (const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
             !has_run(result)) {
@@ -329,6 +334,7 @@ class outbox_step {
       events_.push_back(fmt::format("{} has {} more new dead letters; `dead-letters` lists them",
                                     group_name(owner_.name(), view_.partition()),
                                     letters.size() - named));
+    if (events_.empty()) return;
     auto listed = reply_.initEvents(static_cast<unsigned>(events_.size()));
     for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, events_[i]);
   }
@@ -344,6 +350,18 @@ class outbox_step {
   std::vector<std::string> events_;
   time_point slice_end_ = host_.node().ports.clock->now() + slice_time;
 };
+
+void execute_outbox_request(const entity_host& host, const hosted_service& owner, record_view& view,
+                            OutboxRequest::Reader request, capnp::MessageBuilder& reply) {
+  if (!is_per_message(request))
+    return outbox_step{host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+
+  // The log carries each reply to all replicas, so its unset fields are trimmed.
+  small_message_builder untrimmed;
+  const auto result = untrimmed.initRoot<OutboxReply>();
+  outbox_step{host, owner, view, result}.execute(request);
+  reply.getRoot<capnp::AnyPointer>().setCanonicalAs<OutboxReply>(result.asReader());
+}
 
 /// Returns true if `request` is of a kind that a watch repeats.
 bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
@@ -417,7 +435,7 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
   requests.push_back(builtin_request<OutboxRequest>(
       "the delivery of messages of " + owner.name(),
       [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
-        outbox_step{*host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+        execute_outbox_request(*host, owner, view, request, reply);
       },
       [](auto request) { return key_set{.partition = request.getPartition()}; }));
   bound.classify<OutboxRequest>(

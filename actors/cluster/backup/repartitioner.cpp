@@ -215,7 +215,7 @@ void repartitioner::survey_message(const hidden_record& record) {
       channel,
       {.old_number = sent->getNumber(),
        .created_ms = sent->getCreatedMillis(),
-       .process = sent->getProcess(),
+       .process = entities::process_of(*sent),
        .bytes = static_cast<std::uint32_t>(record.value.size()),
        .from = static_cast<std::uint16_t>(record.home_of(has_local_sender ? sender : receiver)),
        .to = static_cast<std::uint16_t>(

@@ -1,6 +1,7 @@
 #include "runtime/entity/work/inbox.hpp"
 
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/entity/work/stored_work.hpp"
 
 #include <algorithm>
 
@@ -24,12 +25,13 @@ bool inbox::is_duplicate(std::uint32_t process, std::int64_t created_ms,
 void inbox::advance(message::StoredMessage::Reader sent) {
   last_ = {sent.getCreatedMillis(), sent.getNumber()};
   ++handled_count_;
-  if (sent.getProcess() == 0) {
+  const auto process = process_of(sent);
+  if (process == 0) {
     senders_.front().last = last_;
     return;
   }
-  std::erase_if(senders_, [&](const sender& each) { return each.process == sent.getProcess(); });
-  senders_.push_back({sent.getProcess(), last_});
+  std::erase_if(senders_, [&](const sender& each) { return each.process == process; });
+  senders_.push_back({process, last_});
   if (senders_.size() <= 1 + processes_max) return;
   senders_[0].last = std::max(senders_[0].last, senders_[1].last);
   senders_.erase(senders_.begin() + 1);

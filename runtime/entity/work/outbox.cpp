@@ -138,14 +138,14 @@ std::string outbox::next_message(section part, const std::string& name,
   const auto number = last->getNumber() + 1;
   const auto created_ms = std::max(records_.now_ms(), last->getCreatedMillis());
   const auto offset = last->getBytes();
-  auto bytes = serialize<message::StoredMessage>([&](auto sent) {
+  auto bytes = serialize_trimmed<message::StoredMessage>([&](auto sent) {
     sent.setNumber(number);
     sent.setCreatedMillis(created_ms);
     sent.setOffset(offset);
-    sent.setProcess(environment_.process());
     fill(sent);
+    sent.getSender().setProcess(environment_.process());
   });
-  put(part, name, serialize<message::ChannelPosition>([&](auto position) {
+  put(part, name, serialize_trimmed<message::ChannelPosition>([&](auto position) {
         position.setNumber(number);
         position.setCreatedMillis(created_ms);
         position.setBytes(offset + bytes.size());
@@ -285,8 +285,9 @@ bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Rea
     erase(section::message, name);
   }
   if (head == old_head) return false;
-  put(section::head, channel,
-      serialize<message::ChannelPosition>([head](auto position) { position.setNumber(head); }));
+  put(section::head, channel, serialize_trimmed<message::ChannelPosition>([head](auto position) {
+        position.setNumber(head);
+      }));
   return true;
 }
 

@@ -49,6 +49,24 @@ std::string serialize(Fill&& fill) {
   return to_bytes(builder);
 }
 
+/// Like serialize(), but omits the unset fields at the end of each struct (Cap'n Proto's canonical
+/// form). A reader gets their default values, as for the fields of a newer schema.
+///
+/// Use this for the records that each message costs. A plain message sets a third of the fields of
+/// a StoredMessage, and its record crosses a link up to three times. A trimmed record grows when a
+/// further field is set, so do not use this for a record that must be changed on a full node.
+template <class T, class Fill>
+std::string serialize_trimmed(Fill&& fill) {
+  small_message_builder builder;
+  const auto root = builder.initRoot<T>();
+  fill(root);
+  std::string bytes;
+  in_place_builder trimmed{bytes, builder.sizeInWords()};
+  trimmed.getRoot<capnp::AnyPointer>().setCanonicalAs<T>(root.asReader());
+  trimmed.finish();
+  return bytes;
+}
+
 /// Returns a serialized copy of `original` with the changes that `edit(StoredMessage::Builder)`
 /// makes.
 template <class Edit>

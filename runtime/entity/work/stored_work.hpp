@@ -8,7 +8,7 @@
 ///
 /// | kind         | section        | fields                                                       |
 /// |--------------|----------------|--------------------------------------------------------------|
-/// | message      | message, aside | envelope, marks, number, offset, process, wantsAnswer        |
+/// | message      | message, aside | envelope, marks, number, offset, sender.process, wantsAnswer |
 /// | answer       | message, aside | as a message, and answer, replyType, errorCode, isAbandoned, |
 /// |              |                | hasInternalError, answeredEffectId, childFlow                |
 /// | timer        | timer          | envelope, marks, dueMillis; number is 0                      |
@@ -100,6 +100,12 @@ inline bool has_failed_before(message::StoredMessage::Reader effect) {
 /// Returns true if an operator has run `entities fail` on the entity of the resumeEntity job `job`.
 inline bool is_failed_by_operator(message::StoredMessage::Reader job) {
   return job.hasFailure();
+}
+
+/// Returns the process that has put `sent` into its channel (inbox.hpp), or 0 if that is unknown.
+inline std::uint32_t process_of(message::StoredMessage::Reader sent) {
+  const auto process = sent.getSender().getProcess();
+  return process != 0 ? process : sent.getProcess();
 }
 
 /// Returns the entity in whose partition `work` is decided: the sender of an effect, and otherwise

@@ -221,7 +221,7 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
   if (work.hasRequest()) out.setId(work.getRequest().getId());
   const std::string caller = work.getRequest().getCaller().getName();
   out.setKind(name_of(type.kind));
-  out.setFrom(work.hasSender()                       ? entities::describe(work.getSender())
+  out.setFrom(work.getSender().hasName()             ? entities::describe(work.getSender())
               : type.kind == work_kind::continuation ? entities::describe(work.getReceiver())
               : caller.empty()                       ? "a client"
                                                      : caller);

@@ -16,6 +16,7 @@ class Inbox : public testing::Test {
     std::uint64_t number = 0;
     std::int64_t created_ms = 0;
     std::uint32_t process = 0;
+    std::uint32_t process_of_older_record = 0;
   };
 
   /// Delivers `notes`, and returns the reply's first event.
@@ -28,7 +29,8 @@ class Inbox : public testing::Test {
       listed.set(i, us::data_of(us::entities::serialize<us::message::StoredMessage>([&](auto sent) {
                    sent.setNumber(notes[i].number);
                    sent.setCreatedMillis(notes[i].created_ms);
-                   sent.setProcess(notes[i].process);
+                   sent.initSender().setProcess(notes[i].process);
+                   sent.setProcess(notes[i].process_of_older_record);
                    sent.initReceiver().setName("sink");
                    sent.getReceiver().setKey(us::data_of("k"));
                    sent.setType(capnp::typeId<Note>());
@@ -73,6 +75,15 @@ TEST_F(Inbox, HandlesTheNewMessagesOfASenderThatHasLostCommitsAndTime) {
   deliver({{2, 200, 7}, {3, 300, 7}});
   deliver({{2, 100, 9}, {3, 101, 9}});
   EXPECT_EQ(handled(), 5u);
+}
+
+TEST_F(Inbox, FindsTheProcessInAnOlderRecord) {
+  deliver({{1, 100, 7}, {2, 200, 7}});
+  deliver({{.number = 2, .created_ms = 200, .process_of_older_record = 7}});
+  EXPECT_EQ(handled(), 2u);
+  deliver({{.number = 2, .created_ms = 100, .process_of_older_record = 9}});
+  deliver({{2, 100, 9}});
+  EXPECT_EQ(handled(), 3u);
 }
 
 TEST_F(Inbox, IgnoresTheDuplicatesOfMoreProcessesThanItLists) {

@@ -55,6 +55,14 @@ TEST(Relay, DoesNotLetASlowReceiverDelayOtherChannels) {
   EXPECT_LT(times[1] / 1ms, 20);
 }
 
+TEST(Relay, CarriesAMessageWithoutItsUnsetFields) {
+  courier_cluster cluster;
+  ASSERT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());
+  const auto pending = courier_at(cluster, cluster.leader()).index.status();
+  ASSERT_EQ(pending.messages, 1u);
+  EXPECT_LT(pending.bytes, 256u);  // The fields of a StoredMessage alone have 216 bytes.
+}
+
 // With several writers, each channel needs three requests, and a gateway takes 10,000.
 TEST(Relay, WorksOffMoreChannelsThanTheGatewayTakesRequests) {
   courier_cluster cluster{

@@ -298,6 +298,7 @@ struct OutboxReply {
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
   resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.
   congestedJobs @10 :List(Data);  # fireTimers: the jobs that must wait for a backlog to shrink.
+  hasCausedWork @11 :Bool;   # deliver: true if a handler has changed more than its state, as by a send.
 }
 
 # -- Frames between nodes

@@ -213,6 +213,7 @@ class outbox_step {
     }
     // Write even after duplicates only, so that the reply waits until a quorum has their effects.
     if (through.getNumber() == 0) return false;
+    reply_.setHasCausedWork(outbox_.written_bytes() > 0);
     outbox_.put(section::inbox, source, handled.to_record());
     return true;
   }

@@ -75,8 +75,8 @@ class relay_pacer {
   /// idle relay thus starts at once. Under load, messages collect and share log entries. The wait
   /// shrinks as the steps end, so that one slow receiver does not set the pace of all channels.
   void wake_at(time_point time) {
-    time = std::max(
-        time, last_pass_ + std::min(open_steps_ * relay_pass_delay_per_step, relay_pass_delay_max));
+    const auto delay = open_steps_ * relay_pass_delay_per_step + linger_.value_or(0ms);
+    time = std::max(time, last_pass_ + std::min(delay, relay_pass_delay_max));
     if (next_pass_ && *next_pass_ <= time) return;
     next_pass_ = time;
     const auto run = [this, time] {
@@ -84,6 +84,7 @@ class relay_pacer {
       next_pass_.reset();
       last_pass_ = actor_.now();
       open_steps_ = 0;
+      linger_ = 0ms;
       pass_(++pass_count_);
     };
     time <= actor_.now() ? actor_.defer(run) : actor_.after(time - actor_.now(), run);
@@ -103,11 +104,21 @@ class relay_pacer {
     return step.is_running = true;
   }
 
+  /// Ends a step after which further work may be urgent, so the next pass does not linger.
   void end(relay_step& step, duration retry_delay) {
-    step.is_running = false;
-    step.not_before = actor_.now() + retry_delay;
-    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
-    wake_at(was_last ? actor_.now() : step.not_before);
+    linger_.reset();
+    release(step, retry_delay);
+  }
+
+  /// Ends a delivery for which no entity waits, and which has left no work behind.
+  ///
+  /// With many partitions, the messages of one commit spread over many channels, and nearly each
+  /// would cost a request and a log entry of its own. After a pass of only such deliveries, the
+  /// next pass therefore lingers for as long as they would have taken one after the other. A single
+  /// delivery thus delays nothing, and neither does a chain of messages, whose rate would suffer.
+  void end_and_linger(relay_step& step) {
+    if (linger_ && step.pass == pass_count_) *linger_ += actor_.now() - step.started_at;
+    release(step, 0ms);
   }
 
   /// Ends a step whose handlers may have run in vain. A leader refuses a write only after its
@@ -119,12 +130,21 @@ class relay_pacer {
   }
 
  private:
+  void release(relay_step& step, duration retry_delay) {
+    step.is_running = false;
+    step.not_before = actor_.now() + retry_delay;
+    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
+    wake_at(was_last ? actor_.now() : step.not_before);
+  }
+
   node_actor& actor_;
   std::function<void(std::uint64_t)> pass_;
   std::optional<time_point> next_pass_;
   time_point last_pass_;
   std::uint64_t pass_count_ = 0;
   int open_steps_ = 0;  ///< The running steps that the last pass has started.
+  /// The sum of end_and_linger() since the last pass, or nullopt once another step has ended.
+  std::optional<duration> linger_;
 };
 
 /// What the drivers of one partition share.
@@ -289,7 +309,10 @@ class channel_driver : driver_context {
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
             progress.stuck_for = {};
           }
-          pacer_.end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);
+          if ((*reply)->hasBlocked()) return pacer_.end(progress, relay_blocked_delay);
+          const bool is_urgent = waiting > 0 || !entity.empty() || (*reply)->getHasCausedWork();
+          if (is_urgent) return pacer_.end(progress, 0ms);
+          pacer_.end_and_linger(progress);
         });
   }
 

@@ -23,6 +23,9 @@
 /// The receiver handles only as many messages as fit into one slice of time
 /// (request_scheduler.hpp), and the next batch starts with the rest. Timers are fired likewise.
 ///
+/// Under load, messages collect between two passes of the relay, and so share requests and log
+/// entries. They collect for longer if the previous ones have caused no further work.
+///
 /// On a graceful shutdown, the relay starts no further effect, and waits until the results of the
 /// running effects are committed, for at most effects_drain_timeout.
 ///

@@ -55,6 +55,42 @@ TEST(Relay, DoesNotLetASlowReceiverDelayOtherChannels) {
   EXPECT_LT(times[1] / 1ms, 20);
 }
 
+/// Lets 64 sources send one message each, in ten rounds that follow each other without a pause.
+/// @returns the average time from the calls of a round until the last of its messages is handled.
+us::duration time_of_a_round(bool as_note) {
+  constexpr unsigned sources = 64;
+  constexpr unsigned rounds = 10;
+  unsigned handled = 0;
+  compute_for = [&handled](auto) { ++handled; };
+  const auto restore = kj::defer([] { compute_for = us::simulate_work; });
+  courier_cluster cluster{{.partitions = 12}};
+  const auto run_round = [&] {
+    handled = 0;
+    for (unsigned i = 0; i < sources; ++i)
+      (void)cluster.client_at("a").call<Emit>(us::ref<source>{std::to_string(i)}, [&](auto emit) {
+        emit.setTo("to" + std::to_string(i));
+        emit.setAsNote(as_note);
+        emit.setBehavior(Behavior::COMPUTE);
+      });
+    EXPECT_TRUE(cluster.advance_until([&] { return handled == sources; }, 5s));
+  };
+
+  // Lets the leaders settle, and opens the sessions.
+  cluster.advance(3s);
+  run_round();
+  cluster.advance(1s);
+  const auto started_at = cluster.now();
+  for (unsigned i = 0; i < rounds; ++i) run_round();
+  return (cluster.now() - started_at) / rounds;
+}
+
+TEST(Relay, LingersOnlyAfterMessagesThatCauseNoFurtherWork) {
+  const auto with_answers = time_of_a_round(/*as_note=*/false);
+  const auto without_answers = time_of_a_round(/*as_note=*/true);
+  EXPECT_GT(without_answers / 1ms, 2 * with_answers / 1ms);
+  EXPECT_LT(without_answers / 1ms, 35);
+}
+
 TEST(Relay, CarriesAMessageWithoutItsUnsetFields) {
   courier_cluster cluster;
   ASSERT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());

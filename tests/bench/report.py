@@ -10,6 +10,7 @@ import argparse, contextlib, functools, json, os, pathlib, re, statistics, subpr
 sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "support"), str(HERE / "entity")]
+import messages as message_costs
 import speed
 from cluster import Cluster, free_port, wait_for
 from restate import running_restate
@@ -187,6 +188,12 @@ def entities():
         print_table(title, {name: functools.partial(measure_entities, sample, each) for name, each in systems.items()}, rounds)
 
 
+def messages():
+    row = lambda *arguments: functools.partial(message_costs.measure, options.build / "tests/entity_messages", *arguments, LATENCY_SECONDS)
+    print_table("message", {"1 partition": row(1, "near"), "12 partitions, within each": row(12, "near"),
+                            "12 partitions, between them": row(12, "far")}, options.rounds)
+
+
 def measure_parallel(handler_us):
     settings = 'profile = "lan"' + "".join(f'\n[service.{name}]\nreplication = "leader-follower"' for name in ("serial", "parallel"))
     with Cluster(options.build / "tests/parallel_handlers", settings, "a") as cluster:
@@ -303,7 +310,7 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, parallel, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, messages, parallel, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

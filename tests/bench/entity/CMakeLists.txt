@@ -1,3 +1,5 @@
-# The program is not in the directory bench, because only report.py runs it.
-understudy_executable(parallel_handlers SOURCES parallel_handlers.cpp LINK understudy::app counter_schemas)
-set_target_properties(parallel_handlers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+# The programs are not in the directory bench, because only the scripts run them.
+foreach(program entity_messages parallel_handlers)
+  understudy_executable(${program} SOURCES ${program}.cpp LINK understudy::app counter_schemas)
+  set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+endforeach()

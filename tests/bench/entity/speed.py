@@ -1,4 +1,4 @@
-"""Starts clusters of three node processes with fsync, and loads them with wrk, for report.py and load.py.
+"""Starts clusters of three node processes with fsync, and loads them with wrk, for report.py, load.py and messages.py.
 
 The importing script sets `options` to its command line, which has `seconds` and `rounds`.
 """

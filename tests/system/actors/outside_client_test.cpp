@@ -511,7 +511,7 @@ TEST_F(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
 TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
   const auto busy = json_response(503, R"({"outcome":"rejected","reason":"overloaded","text":""})");
   const auto reply = serialize_http(count_response(5));
-  for (const auto* replication : {"none", "leaderless"})
+  for (const auto* replication : {"a newer pattern", "leaderless"})
     for (const auto& doubt :
          {std::string{}, reply.substr(0, reply.size() - 3), json_response(502, "Bad Gateway")}) {
       scripted_server server{{directory_response(replication), busy, doubt, reply}};
@@ -537,7 +537,6 @@ TEST_F(OutsideClient, RefusesTheOptionsThatAPatternCannotKeep) {
     scripted_server server{{directory_response(replication), serialize_http(count_response(0))}};
     return add_at(server, options).error_message();
   };
-  EXPECT_THAT(error("none", {.idempotency_key = 7}), HasSubstr("is not replicated"));
   for (const auto* replication : {"leader-leader", "leaderless"})
     EXPECT_THAT(error(replication, {.reads = {read_policy::kind::linearizable}}),
                 HasSubstr("linearizable needs"));

@@ -58,7 +58,8 @@ def exchange(port, sent, expected):
 def quiet_requests(cluster):
     """Returns the quiet client's request for each port, as a function that returns an error or ""."""
     def probe(ports):
-        return "" if request(ports[TARGET], "GET", "/healthz")[0] else "no answer"
+        status = request(ports[TARGET], "GET", "/healthz")[0]
+        return "" if status == 200 else f"status {status}"
 
     login = f"AUTH {cluster.secrets['quiet']}\r\n"
     requests = {"redis": functools.partial(exchange, cluster.redis_ports[TARGET], login + "SET quiet 1\r\n", "+OK\r\n" * 2)}

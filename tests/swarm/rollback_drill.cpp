@@ -94,8 +94,10 @@ class rollback_drill {
     cluster_.note("operator: " + name + " gets a file");
     host(name).file.shared = file.shared;
     host(name).applies_settings = true;
-    if (host(name).is_lost || !cluster_.view()->find(node_id_of(name))) return false;
+    if (host(name).is_lost) return false;
     auto& node = cluster_.world().node(name);
+    // A node that has just joined runs with its earlier file before any view lists it.
+    if (!node.running() && !cluster_.view()->find(node_id_of(name))) return false;
     if (!node.stop()) node.kill();
     node.start();
     const duration patience = 6 * cluster_.config().timing.election_timeout_min;

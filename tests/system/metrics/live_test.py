@@ -106,7 +106,7 @@ def cluster(program, tables, names="abc", secure=False):
         processes.start(names)
         nodes = [Node(processes, name, tls) for name in processes.processes]
         for node in nodes:
-            wait_for(f"node {node.name} to be ready", lambda: node.http("/readyz")[0] == 200 if program in (GUARD, BALANCE)
+            wait_for(f"node {node.name} to be ready", lambda: node.http("/readyz")[0] == 200 if program in (GUARD, BALANCE, ECHO)
                      else set(node.values("understudy_service_ready")) == {1})
         yield nodes
 

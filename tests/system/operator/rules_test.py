@@ -57,11 +57,12 @@ class Rules(unittest.TestCase):
         self.assertEqual([self.stock(key) for key in keys], [101, 11, 11, 1])
 
     def test_settings_that_the_program_cannot_run_are_an_invalid_configuration(self):
-        for replication in ("leaderless", "leader-leader", "none"):  # systemd restarts a node after any other exit code.
+        # systemd restarts a node after any other exit code.
+        for replication, error in (("leaderless", "service orders has"), ("leader-leader", "service orders has"), ("none", "on_each_node")):
             with SecureCluster(sys.argv[1], "[service.orders]\n", "a") as other:
                 other.config.write_text(other.config.read_text().replace("[service.orders]", f'[service.orders]\nreplication = "{replication}"'))
                 for command in ("run", "cluster"):
-                    self.assertIn("service orders has", other.command(command, code=2))
+                    self.assertIn(error, other.command(command, code=2))
 
     def test_a_key_may_look_like_syntax(self):
         for key in ("[a,b]", "++", "{}", "--all", "list", "..", "a//b", "-"):

@@ -227,8 +227,10 @@ TEST(StoredNames, AllowARollbackUntilAChangeIsAccepted) {
 
 TEST(StoredNames, KeepOnlyTheHandlersOfStoredMessages) {
   const auto renaming = [](std::size_t handler) {
-    return bank_with(
-        [&](auto& to) { to.handlers[handler].request = capnp::Schema::from<Range>(); });
+    return bank_with([&](auto& to) {
+      to.handlers[handler].request = capnp::Schema::from<Range>();
+      to.handlers[handler].request_id = capnp::typeId<Range>();
+    });
   };
   const auto first = bank_app_of(1);
   EXPECT_THAT(release_refusal(first, renaming(0)), HasSubstr("lacks the handler for Pay"));

@@ -12,7 +12,7 @@ set_target_properties(test_schemas PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_S
 add_subdirectory(support)
 
 understudy_test(runtime_test LABEL unit
-                FOLDERS messages runtime/config runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
+                FOLDERS messages runtime/config_file runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
 target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
 understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
                 LINK understudy::dns understudy::ldns)

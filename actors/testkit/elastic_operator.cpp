@@ -4,7 +4,7 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <stdexcept>
 

@@ -12,7 +12,7 @@
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/ports/http_transport.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <algorithm>

@@ -5,7 +5,7 @@
 #include "apps/cli/server_screen.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 

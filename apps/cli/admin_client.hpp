@@ -7,7 +7,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 
 #include <string>

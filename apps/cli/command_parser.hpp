@@ -12,7 +12,7 @@
 
 #include "apps/cli/argument_scanner.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "runtime/config/command_line.hpp"
+#include "runtime/config_file/command_line.hpp"
 
 #include <CLI/CLI.hpp>
 

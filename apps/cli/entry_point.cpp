@@ -10,7 +10,7 @@
 #include "apps/cli/server_screen.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_reader.hpp"
-#include "runtime/core/net/client_credentials.hpp"
+#include "runtime/core/transport/client_credentials.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <algorithm>

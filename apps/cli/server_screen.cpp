@@ -4,7 +4,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

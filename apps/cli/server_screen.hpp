@@ -8,7 +8,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/core/net/client_credentials.hpp"
+#include "runtime/core/transport/client_credentials.hpp"
 
 namespace understudy {
 

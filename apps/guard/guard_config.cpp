@@ -1,8 +1,8 @@
 #include "apps/guard/guard_config.hpp"
 
-#include "runtime/config/check_reader.hpp"
-#include "runtime/config/common_tables.hpp"
-#include "runtime/config/node_validator.hpp"
+#include "runtime/config_file/check_reader.hpp"
+#include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/address_config.hpp"
 #include "runtime/core/config/toml_file.hpp"
 

@@ -8,8 +8,8 @@
 
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/failover/active_passive/group.hpp"
-#include "runtime/config/command_line.hpp"
-#include "runtime/config/health_check.hpp"
+#include "runtime/config_file/command_line.hpp"
+#include "runtime/config_file/health_check.hpp"
 #include "runtime/core/config/ip_prefix.hpp"
 
 #include <chrono>

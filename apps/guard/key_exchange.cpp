@@ -1,6 +1,6 @@
 #include "apps/guard/key_exchange.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/posix/live_clock.hpp"

@@ -15,7 +15,7 @@
 /// The class owns one thread, which serves all sockets. Inbound connections are limited in number,
 /// bytes and time, and their handshakes get a quarter of the thread's time.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/datagrams/address_cache.hpp"
 #include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"

@@ -6,7 +6,7 @@
 #include "apps/cli/output.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/hook_commands.hpp"
-#include "runtime/config/command_line.hpp"
+#include "runtime/config_file/command_line.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/live/file_modes.hpp"

@@ -3,7 +3,7 @@
 #include "runtime/client/client_thread.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_file.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 
 #include <algorithm>
 #include <cstdio>

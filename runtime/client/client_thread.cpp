@@ -4,8 +4,8 @@
 
 #include "runtime/client/watch_runner.hpp"
 #include "runtime/core/calls/invocation.hpp"
-#include "runtime/core/net/kj_support.hpp"
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/kj_support.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 
 #include <csignal>
 #include <sys/eventfd.h>

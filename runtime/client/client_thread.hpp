@@ -8,7 +8,7 @@
 /// before a running call.
 
 #include "runtime/client/call_runner.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <future>
 #include <list>

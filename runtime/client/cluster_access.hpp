@@ -1,7 +1,7 @@
 #pragma once
 /// The validated settings of a client outside the cluster.
 
-#include "runtime/core/net/client_credentials.hpp"
+#include "runtime/core/transport/client_credentials.hpp"
 
 #include <chrono>
 #include <functional>

@@ -1,7 +1,7 @@
 #include "runtime/client/node_pool.hpp"
 
-#include "runtime/core/net/kj_support.hpp"
-#include "runtime/core/net/tls_stream.hpp"
+#include "runtime/core/transport/kj_support.hpp"
+#include "runtime/core/transport/tls_stream.hpp"
 
 #include <algorithm>
 

@@ -3,7 +3,7 @@
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/read_policy.hpp"
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 
 #include <charconv>
 

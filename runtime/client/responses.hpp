@@ -2,7 +2,7 @@
 /// Pure functions that interpret the responses of the HTTP API (docs/reference/commands.md).
 
 #include "runtime/core/calls/outcome.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <capnp/message.h>
 #include <capnp/schema.h>

@@ -3,9 +3,9 @@
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/core/config/patterns.hpp"
-#include "runtime/core/net/capnp_body.hpp"
-#include "runtime/core/net/entity_path.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 
 namespace understudy::outside {
 

@@ -4,7 +4,7 @@
 
 #include "runtime/client/cluster_access.hpp"
 #include "runtime/core/calls/call_transport.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <string>
 

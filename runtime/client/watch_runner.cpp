@@ -2,8 +2,8 @@
 
 #include "messages/text.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
-#include "runtime/core/net/capnp_body.hpp"
-#include "runtime/core/net/tls_stream.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
+#include "runtime/core/transport/tls_stream.hpp"
 
 #include <kj/encoding.h>
 

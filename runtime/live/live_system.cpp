@@ -1,6 +1,6 @@
 #include "runtime/live/live_system.hpp"
 
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/memory/allocator.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 

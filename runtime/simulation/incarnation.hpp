@@ -5,8 +5,8 @@
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/simulation/ports/sim_clock.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_clock.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <caf/actor.hpp>
 

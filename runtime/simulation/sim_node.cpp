@@ -10,10 +10,10 @@
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/ports/process_ports.hpp"
-#include "runtime/simulation/ports/sim_executor.hpp"
-#include "runtime/simulation/ports/sim_memory.hpp"
-#include "runtime/simulation/ports/sim_observer.hpp"
+#include "runtime/simulation/machine/process_ports.hpp"
+#include "runtime/simulation/machine/sim_executor.hpp"
+#include "runtime/simulation/machine/sim_memory.hpp"
+#include "runtime/simulation/machine/sim_observer.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <caf/send.hpp>

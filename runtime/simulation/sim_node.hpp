@@ -10,8 +10,8 @@
 
 #include "messages/ids.hpp"
 #include "runtime/node/program.hpp"
-#include "runtime/simulation/ports/sim_clock.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_clock.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <cstdint>
 #include <functional>

@@ -24,7 +24,7 @@
 #include "runtime/node/program.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"
-#include "runtime/simulation/ports/sim_network.hpp"
+#include "runtime/simulation/machine/sim_network.hpp"
 #include "runtime/simulation/random_stream.hpp"
 #include "runtime/simulation/sim_node.hpp"
 

@@ -3,7 +3,7 @@
 #include "runtime/core/ensure.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/simulation/ports/sim_executor.hpp"
+#include "runtime/simulation/machine/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>
 #include <fmt/format.h>

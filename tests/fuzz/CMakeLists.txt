@@ -92,9 +92,9 @@ fuzz_target(crdt
             LIBRARIES -lxxhash)
 fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live
-            PRODUCT runtime/core/net/tls_channel.cpp runtime/core/net/tls_credentials.cpp runtime/core/net/pem.cpp
+            PRODUCT runtime/core/transport/tls_channel.cpp runtime/core/transport/tls_credentials.cpp runtime/core/transport/pem.cpp
                     runtime/live/net/tls/certificate_authority.cpp runtime/live/net/datagrams/datagram_keyring.cpp
-                    runtime/core/net/socket.cpp runtime/core/net/posix_error.cpp runtime/core/config/endpoint.cpp
+                    runtime/core/transport/socket.cpp runtime/core/transport/posix_error.cpp runtime/core/config/endpoint.cpp
                     runtime/core/config/ip_prefix.cpp runtime/live/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
@@ -104,14 +104,14 @@ fuzz_target(json
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(capnp
             SOURCES tests/fuzz/capnp_fuzz.cpp LINK us_runtime test_schemas
-            PRODUCT runtime/core/net/capnp_body.cpp runtime/core/records/unknown_fields.cpp runtime/core/records/record.cpp
+            PRODUCT runtime/core/transport/capnp_body.cpp runtime/core/records/unknown_fields.cpp runtime/core/records/record.cpp
                     runtime/core/calls/request_budget.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
             SCHEMAS tests/runtime/core/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
-            PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/net/message.cpp runtime/core/net/kj_support.cpp
+            PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/transport/message.cpp runtime/core/transport/kj_support.cpp
                     runtime/core/json/json_encoder.cpp
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)

@@ -1,7 +1,7 @@
 // Fuzz target for the Cap'n Proto bodies of HTTP calls. An accepted request must show the values of
 // its input, must hold nothing besides them, and must be about as large as the limits allow at
 // most.
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 
 #include <kj/debug.h>
 

@@ -2,7 +2,7 @@
 /// Damages and removes single files on the disk of a simulated node.
 
 #include "runtime/ports/disk.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <string>
 #include <vector>

@@ -1,7 +1,7 @@
 #include "tests/support/disk_backends.hpp"
 
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <cerrno>

@@ -1,6 +1,6 @@
 #include "tests/support/free_ports.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <deque>
 #include <mutex>

@@ -1,8 +1,8 @@
 #pragma once
 /// A kv cluster of real processes with TLS and users, and a blocking TLS client for its ports.
 
-#include "runtime/core/net/socket.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/socket.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "tests/support/client_socket.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/scoped_variable.hpp"

@@ -2,7 +2,7 @@
 /// A certificate authority in a temporary directory, which issues node and user certificates for
 /// one test. All functions throw std::runtime_error on failure.
 
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "tests/support/temporary_directory.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
 /// Judges which nodes have held the virtual IP addresses of a simulation, and when.
 
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 
 #include <algorithm>
 #include <utility>

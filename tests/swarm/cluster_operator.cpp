@@ -5,7 +5,7 @@
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
@@ -13,7 +13,7 @@
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <fmt/ranges.h>
 

@@ -10,7 +10,7 @@
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/simulation/faults/file_damage.hpp"
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 #include "tests/support/simulated_console.hpp"
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/excuses.hpp"

@@ -3,7 +3,7 @@
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/ports/sim_file.hpp"
+#include "runtime/simulation/machine/sim_file.hpp"
 
 #include "messages/request.capnp.h"
 

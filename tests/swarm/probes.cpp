@@ -1,7 +1,7 @@
 #include "tests/swarm/probes.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"

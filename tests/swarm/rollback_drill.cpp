@@ -1,7 +1,7 @@
 #include "tests/swarm/rollback_drill.hpp"
 
 #include "actors/cluster/metadata/settings_rules.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 

@@ -1,5 +1,5 @@
 // Tests `run --apply-settings`, with which the nodes commit the shared settings of a changed file.
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"

@@ -1,7 +1,7 @@
 #include "tests/swarm/trial.hpp"
 
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "tests/support/provocation.hpp"
 #include "tests/swarm/actor_trial.hpp"

@@ -1,8 +1,8 @@
 #pragma once
 /// Builds the JSON error and outcome responses of a node's HTTP API.
 
-#include "runtime/core/net/capnp_body.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <chrono>
 #include <cstdint>

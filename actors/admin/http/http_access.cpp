@@ -1,7 +1,7 @@
 #include "actors/admin/http/http_access.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"
-#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 

@@ -1,7 +1,7 @@
 #include "actors/admin/http/openapi.hpp"
 
 #include "runtime/core/json/json_format.hpp"
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -2,7 +2,7 @@
 
 #include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/nodes_api.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"

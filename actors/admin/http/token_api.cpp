@@ -3,7 +3,7 @@
 #include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/nodes_api.hpp"
 #include "messages/text.hpp"
-#include "runtime/config/node_validator.hpp"
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"

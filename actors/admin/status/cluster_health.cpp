@@ -2,8 +2,8 @@
 
 #include "actors/cluster/metadata/recovery_plan.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
-#include "runtime/config/failure_domains.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/config_file/failure_domains.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 
 #include <fmt/format.h>

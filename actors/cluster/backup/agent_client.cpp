@@ -1,6 +1,6 @@
 #include "actors/cluster/backup/agent_client.hpp"
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 
 #include <algorithm>

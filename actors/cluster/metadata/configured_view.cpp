@@ -3,7 +3,7 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 
 #include <algorithm>
 

@@ -7,7 +7,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/move_watchdog.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
-#include "runtime/config/failure_domains.hpp"
+#include "runtime/config_file/failure_domains.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/finding_code.hpp"

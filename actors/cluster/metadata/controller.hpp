@@ -14,7 +14,7 @@
 /// RoomRequest and ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of
 /// Redpanda.
 
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/node_actor.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "actors/cluster/metadata/controller.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/settings/shared_changes.hpp"

@@ -3,7 +3,7 @@
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/controller_client.hpp"

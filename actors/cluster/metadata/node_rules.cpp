@@ -1,8 +1,8 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 
 #include "actors/cluster/metadata/placement/room_rules.hpp"
-#include "runtime/config/failure_domains.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/config_file/failure_domains.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

@@ -1,7 +1,7 @@
 #include "actors/cluster/metadata/settings_rules.hpp"
 
 #include "actors/cluster/metadata/node_rules.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 

@@ -27,14 +27,14 @@
 #include <understudy/probe.hpp>
 #include <understudy/simulated_connection.hpp>  // IWYU pragma: export
 
-#include "actors/testkit/simulated_client.hpp"       // IWYU pragma: export
-#include "runtime/simulation/faults/fault_plan.hpp"  // IWYU pragma: export
-#include "runtime/simulation/ports/sim_clock.hpp"    // IWYU pragma: export
-#include "runtime/simulation/ports/sim_disk.hpp"     // IWYU pragma: export
-#include "runtime/simulation/ports/sim_network.hpp"  // IWYU pragma: export
-#include "runtime/simulation/sim_node.hpp"           // IWYU pragma: export
-#include "runtime/simulation/simulate_work.hpp"      // IWYU pragma: export
-#include "runtime/simulation/simulation.hpp"         // IWYU pragma: export
+#include "actors/testkit/simulated_client.hpp"         // IWYU pragma: export
+#include "runtime/simulation/faults/fault_plan.hpp"    // IWYU pragma: export
+#include "runtime/simulation/machine/sim_clock.hpp"    // IWYU pragma: export
+#include "runtime/simulation/machine/sim_disk.hpp"     // IWYU pragma: export
+#include "runtime/simulation/machine/sim_network.hpp"  // IWYU pragma: export
+#include "runtime/simulation/sim_node.hpp"             // IWYU pragma: export
+#include "runtime/simulation/simulate_work.hpp"        // IWYU pragma: export
+#include "runtime/simulation/simulation.hpp"           // IWYU pragma: export
 
 #include <cstdint>
 #include <functional>

@@ -1,6 +1,6 @@
 #include "actors/node/host/descriptors.hpp"
 
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 
 #include <pthread.h>
 

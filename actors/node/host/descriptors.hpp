@@ -4,7 +4,7 @@
 ///
 /// Functions that create a descriptor throw std::system_error on failure.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <chrono>
 #include <csignal>

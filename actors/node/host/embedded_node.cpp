@@ -11,7 +11,7 @@
 #include "actors/node/host/node_runner.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/core/config/program_state.hpp"
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/local_http_server.hpp"
 

@@ -6,7 +6,7 @@
 /// /healthz succeeds, and every other path responds with status 503 and the reason.
 
 #include "actors/node/host/shutdown_coordinator.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/live/output/live_log_sink.hpp"

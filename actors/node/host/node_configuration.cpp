@@ -4,7 +4,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"

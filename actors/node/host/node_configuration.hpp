@@ -8,7 +8,7 @@
 #include <understudy/app.hpp>
 
 #include "actors/node/host/run_options.hpp"
-#include "runtime/config/command_line.hpp"
+#include "runtime/config_file/command_line.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/received_config.hpp"

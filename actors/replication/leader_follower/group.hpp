@@ -8,7 +8,7 @@
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/telemetry/handler_timer.hpp"

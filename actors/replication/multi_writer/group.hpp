@@ -8,7 +8,7 @@
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/ids.hpp"
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"

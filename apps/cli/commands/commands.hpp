@@ -6,7 +6,7 @@
 
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/discovery.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <cstdint>
 #include <cstdio>

@@ -2,7 +2,7 @@
 
 #include "actors/admin/http/nodes_api.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/received_config.hpp"

@@ -5,7 +5,7 @@
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
-#include "runtime/config/command_line.hpp"
+#include "runtime/config_file/command_line.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 #include "apps/cli/launcher/service_notifier.hpp"
 
 #include "apps/cli/output.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <cerrno>
 #include <cstddef>

@@ -2,7 +2,7 @@
 /// Owns the sockets of a DNS server, and one responder thread per socket. open_dns_udp() and
 /// open_dns_tcp() create the servers. The destructor stops the threads and closes the sockets.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <thread>
 #include <vector>

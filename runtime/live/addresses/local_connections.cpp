@@ -1,6 +1,6 @@
 #include "runtime/live/addresses/local_connections.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 
 #include <algorithm>

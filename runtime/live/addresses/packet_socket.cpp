@@ -1,6 +1,6 @@
 #include "runtime/live/addresses/packet_socket.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 
 #include <arpa/inet.h>
 #include <cerrno>

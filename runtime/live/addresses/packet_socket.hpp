@@ -4,7 +4,7 @@
 
 #include <understudy/error.hpp>
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/addresses/neighbour_packets.hpp"
 
 #include <optional>

@@ -1,6 +1,6 @@
 #include "runtime/live/addresses/vip_worker.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/addresses/local_connections.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 

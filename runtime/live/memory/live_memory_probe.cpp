@@ -1,6 +1,6 @@
 #include "runtime/live/memory/live_memory_probe.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/memory/allocator.hpp"
 #include "runtime/live/memory/cgroup.hpp"
 #include "runtime/storage/state/record_heap.hpp"

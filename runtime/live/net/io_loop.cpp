@@ -1,8 +1,8 @@
 #include "runtime/live/net/io_loop.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/posix_error.hpp"
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/posix_error.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 
 #include <kj/async-unix.h>
 

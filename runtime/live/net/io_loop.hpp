@@ -7,8 +7,8 @@
 ///
 /// Pass callbacks to Promise::then() as rvalues. KJ 0.9 keeps only a reference to a named lambda.
 
-#include "runtime/core/net/kj_support.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/kj_support.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <kj/async-io.h>
 

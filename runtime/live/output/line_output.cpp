@@ -1,6 +1,6 @@
 #include "runtime/live/output/line_output.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <limits.h>
 

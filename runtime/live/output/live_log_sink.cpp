@@ -1,8 +1,8 @@
 #include "runtime/live/output/live_log_sink.hpp"
 
 #include "runtime/core/json/json.hpp"
-#include "runtime/core/net/posix_error.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <fmt/chrono.h>

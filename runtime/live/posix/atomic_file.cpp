@@ -1,6 +1,6 @@
 #include "runtime/live/posix/atomic_file.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 
 #include <fcntl.h>
 #include <filesystem>

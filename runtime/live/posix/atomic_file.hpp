@@ -7,7 +7,7 @@
 
 #include <understudy/error.hpp>
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <optional>
 #include <string>

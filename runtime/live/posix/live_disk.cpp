@@ -1,6 +1,6 @@
 #include "runtime/live/posix/live_disk.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 
 #include <xxhash.h>
 

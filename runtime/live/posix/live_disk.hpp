@@ -7,7 +7,7 @@
 /// Errors: disk_full for ENOSPC and EDQUOT, not_found for ENOENT, wrong_owner if the directory is
 /// in use, and io_failed otherwise. The error text contains the operation, the path and the cause.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/ports/disk.hpp"
 

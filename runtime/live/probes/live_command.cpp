@@ -1,6 +1,6 @@
 #include "runtime/live/probes/live_command.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <spawn.h>

@@ -2,7 +2,7 @@
 /// Runs external programs for hooks, fencing and health checks. Each program gets its own process
 /// group, an empty signal mask, the environment of this process, and /dev/null as stdin.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <chrono>
 #include <string>

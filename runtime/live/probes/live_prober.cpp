@@ -2,7 +2,7 @@
 
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/probes/live_command.hpp"
 

@@ -207,7 +207,7 @@ struct cluster_view {
   std::map<std::string, placement, std::less<>> placements = {};
   /// The names of the most recently removed nodes, oldest first.
   std::vector<std::string> removed_nodes = {};
-  /// The settings that all nodes share (runtime/config/shared_settings.hpp).
+  /// The settings that all nodes share (runtime/config_file/shared_settings.hpp).
   versioned_text settings = {};
   std::vector<join_token> tokens = {};
   /// How long a node may be unreachable before its replicas are rebuilt on other nodes.

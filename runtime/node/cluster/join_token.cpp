@@ -1,6 +1,6 @@
 #include "runtime/node/cluster/join_token.hpp"
 
-#include "runtime/config/node_validator.hpp"
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 

@@ -1,6 +1,6 @@
 #include "runtime/node/settings/node_settings.hpp"
 
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -11,7 +11,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/node/settings/repair.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 

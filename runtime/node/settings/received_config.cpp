@@ -1,8 +1,8 @@
 #include "runtime/node/settings/received_config.hpp"
 
-#include "runtime/config/common_tables.hpp"
-#include "runtime/config/node_validator.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/node_validator.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/settings/file_rules.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/node/settings/shared_changes.hpp"
 
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/core/users/user_table.hpp"
 

@@ -1,7 +1,7 @@
 #include "runtime/simulation/faults/file_damage.hpp"
 
 #include "runtime/ports/disk.hpp"
-#include "runtime/simulation/ports/sim_file.hpp"
+#include "runtime/simulation/machine/sim_file.hpp"
 
 #include <fmt/format.h>
 

@@ -3,7 +3,7 @@
 /// operator would. The damage is durable, and a running process sees it through its open files,
 /// except that a deleted file stays readable until it is closed.
 
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <cstdint>
 #include <optional>

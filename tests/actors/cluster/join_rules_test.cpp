@@ -4,7 +4,7 @@
 #include "actors/cluster/metadata/join_rules.hpp"
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "messages/text.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/links/peer_directory.hpp"

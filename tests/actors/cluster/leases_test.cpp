@@ -13,7 +13,7 @@
 #include "actors/node/program.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 #include "runtime/supervision/supervisor.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/vip_checks.hpp"

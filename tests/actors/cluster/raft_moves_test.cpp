@@ -8,7 +8,7 @@
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/simulation/checkers/linearizability.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"

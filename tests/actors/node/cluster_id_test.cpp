@@ -1,7 +1,7 @@
 // Tests the cluster id in simulation, with nodes that run only the cluster id actor. All nodes
 // agree on one id despite faults, and foreign nodes never learn the id.
 #include "actors/node/cluster_id_actor.hpp"
-#include "runtime/simulation/ports/sim_network.hpp"
+#include "runtime/simulation/machine/sim_network.hpp"
 #include "runtime/simulation/sim_node.hpp"
 #include "runtime/simulation/simulation.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <understudy/simulated_cluster.hpp>
 
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 
 #include <string>
 

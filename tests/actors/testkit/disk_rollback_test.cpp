@@ -5,7 +5,7 @@
 
 #include "actors/node/program.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include "tests/support/record_counter.capnp.h"

@@ -3,7 +3,7 @@
 #include <understudy/testing.hpp>
 
 #include "runtime/node/context.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Tests the limits of a live process: the cgroup's limits, the cores, the measurement of memory,
 // the budget of file descriptors, and TCP keepalive.
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/cores.hpp"
 #include "runtime/live/memory/cgroup.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"

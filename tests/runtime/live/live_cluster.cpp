@@ -1,6 +1,6 @@
 #include "tests/runtime/live/live_cluster.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "tests/support/free_ports.hpp"
 
 #include <caf/actor_system.hpp>

@@ -1,6 +1,6 @@
 // Tests the live log sink: the text and JSON formats, and the behavior when the reader of stderr
 // stalls or exits.
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/live/output/live_log_sink.hpp"

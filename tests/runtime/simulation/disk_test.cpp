@@ -4,7 +4,7 @@
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <algorithm>
 #include <array>

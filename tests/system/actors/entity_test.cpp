@@ -1,6 +1,6 @@
 // Tests entities with real processes: the HTTP paths, server-sent events, the command line, dead
 // letters, and handlers that end their process.
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/scoped_variable.hpp"
 

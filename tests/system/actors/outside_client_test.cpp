@@ -4,7 +4,7 @@
 
 #include "messages/text.hpp"
 #include "runtime/client/responses.hpp"
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "tests/support/scoped_variable.hpp"

@@ -1,6 +1,6 @@
 // Tests real kv processes at their limits of memory and of open files. For the peak memory under
 // sustained load, see memory_limit_test.py.
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"

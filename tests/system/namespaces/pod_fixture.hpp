@@ -5,7 +5,7 @@
 /// The fixture moves the test into a mount namespace with its own /etc/hosts and /etc/resolv.conf.
 /// The name server is 127.0.0.53, where nothing listens unless a test opens the port.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "tests/support/network_namespaces.hpp"
 #include "tests/support/temporary_directory.hpp"
 

@@ -13,7 +13,7 @@
 
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 

@@ -9,7 +9,7 @@
 /// While cluster_view::are_moves_paused is set, the senders send nothing that counts against the
 /// budget, and end their snapshot transfers, which would keep the logs from being compacted.
 
-#include "runtime/config/live_rate.hpp"
+#include "runtime/config_file/live_rate.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>

@@ -3,7 +3,7 @@
 #include "actors/node/program.hpp"
 #include "actors/testkit/lab/observations.hpp"
 #include "actors/testkit/lab/simulated/simulated_transport.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <algorithm>
 #include <memory>

@@ -12,7 +12,7 @@
 
 #include "actors/testkit/lab/clients/client_transport.hpp"
 #include "actors/testkit/lab/combinations.hpp"
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 
 #include <map>
 #include <memory>

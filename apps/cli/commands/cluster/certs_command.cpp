@@ -1,6 +1,6 @@
 #include "apps/cli/commands/common.hpp"
-#include "runtime/config/command_line.hpp"
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/config_file/command_line.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
 #include <fmt/format.h>

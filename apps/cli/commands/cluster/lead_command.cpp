@@ -1,7 +1,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "runtime/config/command_line.hpp"
+#include "runtime/config_file/command_line.hpp"
 #include "runtime/core/json/json.hpp"
 
 #include <capnp/message.h>

@@ -5,7 +5,7 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/config/shared_settings.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/controller_client.hpp"

@@ -2,7 +2,7 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/config/toml_file.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
 

@@ -6,7 +6,7 @@
 #include "actors/cluster/backup/take_backup.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 

@@ -1,7 +1,7 @@
 #include "actors/node/program.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 
 #include <algorithm>
 #include <cstdio>

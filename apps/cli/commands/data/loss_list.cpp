@@ -4,7 +4,7 @@
 #include "messages/text.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

@@ -5,7 +5,7 @@
 
 #include <understudy/app.hpp>
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "runtime/node/loss_journal/conflict_list.hpp"
 #include "runtime/node/loss_journal/loss_files.hpp"
 

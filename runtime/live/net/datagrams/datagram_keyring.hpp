@@ -11,7 +11,7 @@
 /// other at the same time. Keys outlive their TLS connection. Thread-safe.
 
 #include "messages/ids.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 
 #include <deque>
 #include <map>

@@ -1,7 +1,7 @@
 #include "runtime/live/net/datagrams/datagram_transport.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/posix_error.hpp"
+#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "runtime/live/posix/live_clock.hpp"
 #include "runtime/node/telemetry/metrics.hpp"

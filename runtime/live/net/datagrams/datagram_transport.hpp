@@ -13,7 +13,7 @@
 #include <understudy/config.hpp>
 
 #include "messages/wire.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <functional>

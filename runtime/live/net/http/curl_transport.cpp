@@ -2,7 +2,7 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 
 #include <curl/curl.h>

@@ -1,6 +1,6 @@
 #include "runtime/live/net/http/http_client.hpp"
 
-#include "runtime/core/net/tls_stream.hpp"
+#include "runtime/core/transport/tls_stream.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 
 #include <kj/compat/http.h>

@@ -5,8 +5,8 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/core/net/client_credentials.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/client_credentials.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <chrono>
 

@@ -10,7 +10,7 @@
 /// Any thread may select a connection as a victim. The connection is then `closed` at once, and
 /// stays in the table until its own thread has released the socket.
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "runtime/node/limits/connection_limits.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"
 

@@ -4,7 +4,7 @@
 /// readers. It performs no I/O and reads no clock. Its two transports are a client's socket
 /// (http_server.cpp) and a call of serve() (local_http_server.cpp). Used only inside this folder.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"

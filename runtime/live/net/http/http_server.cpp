@@ -1,7 +1,7 @@
 #include "runtime/live/net/http/http_server.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/net/kj_support.hpp"
+#include "runtime/core/transport/kj_support.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"

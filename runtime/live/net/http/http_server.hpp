@@ -39,7 +39,7 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <chrono>
 #include <cstdint>

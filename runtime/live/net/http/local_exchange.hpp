@@ -6,7 +6,7 @@
 /// has read the previous ones, so a slow reader causes the same backpressure as a slow socket.
 
 #include "runtime/core/calls/principal.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <condition_variable>
 #include <functional>

@@ -1,7 +1,7 @@
 #include "runtime/live/net/http/local_http_server.hpp"
 
-#include "runtime/core/net/entity_path.hpp"
-#include "runtime/core/net/quiet_thread.hpp"
+#include "runtime/core/transport/entity_path.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/origin_check.hpp"

@@ -2,7 +2,7 @@
 /// Recognizes requests that a page of another web site may have sent from an operator's browser.
 /// The module performs no I/O.
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <string>
 #include <vector>

@@ -1,6 +1,6 @@
 #include "runtime/live/net/http/request_parser.hpp"
 
-#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 
 #include <boost/beast/http/basic_parser.hpp>
 #include <kj/encoding.h>

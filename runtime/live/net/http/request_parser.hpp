@@ -13,7 +13,7 @@
 /// (request smuggling; RFC 9112, 11.2): folded lines, a repeated Content-Length, any
 /// Transfer-Encoding except "chunked", chunks in HTTP/1.0, and a bare LF in a chunk extension.
 
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <memory>
 

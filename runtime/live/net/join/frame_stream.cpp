@@ -1,6 +1,6 @@
 #include "runtime/live/net/join/frame_stream.hpp"
 
-#include "runtime/core/net/tls_stream.hpp"
+#include "runtime/core/transport/tls_stream.hpp"
 
 #include <algorithm>
 

@@ -4,7 +4,7 @@
 /// Errors: invalid_config if TLS fails, and unreachable if the connection fails.
 
 #include "messages/wire.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/live/net/io_loop.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 

@@ -5,7 +5,7 @@
 /// Each error is one sentence for the operator. The code `unreachable` means that a later attempt
 /// may succeed.
 
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/cluster/join_token.hpp"

@@ -2,7 +2,7 @@
 
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/config/node_validator.hpp"
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/join/frame_stream.hpp"
 #include "runtime/live/net/links/link_hello.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/live/net/links/link_connection.hpp"
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 namespace understudy {
 

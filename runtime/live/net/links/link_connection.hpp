@@ -2,7 +2,7 @@
 /// One TCP connection of the link broker, before or after the handshake.
 
 #include "messages/wire.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 
 #include <memory>
 #include <optional>

@@ -3,7 +3,7 @@
 /// that connection, and the attempts to reconnect. The link broker, the actor that owns the
 /// sockets, keeps one such object per node.
 
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/links/link_connection.hpp"
 #include "runtime/live/net/links/link_writer.hpp"
 #include "runtime/live/net/links/reconnect_state.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/live/net/links/peer_admission.hpp"
 
-#include "runtime/config/node_validator.hpp"
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/live/net/join/frame_stream.hpp"
 #include "runtime/live/net/unauthenticated_connections.hpp"
 #include "runtime/node/cluster/join_token.hpp"

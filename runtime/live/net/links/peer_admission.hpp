@@ -8,7 +8,7 @@
 /// the name in the Hello must be the name in the peer's certificate, and a key that the view pins
 /// must be the certificate's key. A log_limiter bounds the reports.
 
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/live/net/links/link_hello.hpp"
 #include "runtime/live/net/links/peer_directory.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"

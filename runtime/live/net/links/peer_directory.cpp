@@ -1,6 +1,6 @@
 #include "runtime/live/net/links/peer_directory.hpp"
 
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/links/link_hello.hpp"
 
 #include <algorithm>

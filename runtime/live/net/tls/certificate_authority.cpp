@@ -1,7 +1,7 @@
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
-#include "runtime/core/net/posix_error.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/posix_error.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
 
 #include <fmt/format.h>

@@ -7,7 +7,7 @@
 /// tls.crt and tls.key, the layout that cert-manager uses. All keys are ECDSA P-256 keys, and their
 /// files have the mode 0600. Each file is replaced atomically.
 
-#include "runtime/core/net/pem.hpp"
+#include "runtime/core/transport/pem.hpp"
 
 #include <string>
 #include <vector>

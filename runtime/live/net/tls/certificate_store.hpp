@@ -7,7 +7,7 @@
 /// previous credentials in use, and so does a certificate that the previous authorities have not
 /// issued, unless the current certificate has expired. Thread-safe.
 
-#include "runtime/core/net/tls_credentials.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 
 #include <mutex>
 #include <string>

@@ -17,8 +17,8 @@
 /// - At `connections_max`, a new connection displaces the connection that has waited longest for
 ///   its client.
 
-#include "runtime/core/net/socket.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/socket.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/core/users/user_table.hpp"
 
 #include <functional>

@@ -2,7 +2,7 @@
 // of its row.
 #include "actors/admin/http/openapi.hpp"
 #include "runtime/core/config/toml_file.hpp"
-#include "runtime/core/net/entity_path.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
 #include "tests/support/manual_node.hpp"

@@ -1,6 +1,6 @@
 // Tests that moves fit into the nodes, that a full cluster has a way out, and that an operator can
 // stop the moves.
-#include "runtime/simulation/ports/sim_memory.hpp"
+#include "runtime/simulation/machine/sim_memory.hpp"
 #include "tests/actors/cluster/repair/operated_cluster.hpp"
 
 namespace understudy::repair_test {

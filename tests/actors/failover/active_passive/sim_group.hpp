@@ -5,7 +5,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/role_supervisor.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <map>

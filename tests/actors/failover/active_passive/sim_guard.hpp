@@ -17,7 +17,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/hooks/hook_runner.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "runtime/simulation/machine/sim_vip_manager.hpp"
 
 #include <chrono>
 #include <map>

@@ -4,7 +4,7 @@
 #include <understudy/embedded.hpp>
 
 #include "messages/text.hpp"
-#include "runtime/core/net/message.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "tests/actors/application/entity/flows.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 #include "tests/support/free_ports.hpp"

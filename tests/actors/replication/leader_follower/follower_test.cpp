@@ -2,7 +2,7 @@
 // and timing of the replies.
 #include "actors/replication/leader_follower/follower.hpp"
 #include "runtime/core/coverage.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/actors/replication/leader_follower/fake_log.hpp"
 #include "tests/actors/replication/leader_follower/role_fixture.hpp"

@@ -3,7 +3,7 @@
 #include "actors/replication/leader_follower/group.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/manifest.hpp"
 
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 // Tests the recovery state file on a simulated disk: round trip, format version, copy detection and
 // corruption.
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include "actors/replication/leader_follower/open_store.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 #include "tests/support/temporary_directory.hpp"

@@ -3,7 +3,7 @@
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_receiver.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_follower/fake_log.hpp"
 
 #include <gtest/gtest.h>

@@ -6,7 +6,7 @@
 
 #include "runtime/node/inspection.hpp"
 #include "runtime/ports/disk.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <algorithm>

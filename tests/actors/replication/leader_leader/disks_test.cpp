@@ -1,7 +1,7 @@
 // Tests recovery from disk loss, disk rollback and log corruption, and catch-up by snapshot after
 // log compaction.
 #include "runtime/node/cluster/cluster_identity.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 #include "tests/support/simulated_console.hpp"
 #include "tests/support/soak.hpp"

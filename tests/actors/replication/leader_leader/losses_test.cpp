@@ -2,7 +2,7 @@
 // network partition.
 #include "runtime/node/loss_journal/conflict_list.hpp"
 #include "runtime/node/loss_journal/loss_files.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
 #include "tests/runtime/service/crdt/merges.capnp.h"

@@ -3,7 +3,7 @@
 #include "actors/replication/multi_writer/storage/log_compactor.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
 #include "messages/text.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 
 #include <gtest/gtest.h>

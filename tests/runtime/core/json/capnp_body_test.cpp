@@ -1,5 +1,5 @@
 // Tests the Cap'n Proto bodies of HTTP calls with the messages that JSON cannot express.
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 
 #include <gmock/gmock.h>
 

@@ -1,7 +1,7 @@
 // Unit tests for the conversion between JSON and Cap'n Proto messages: exact 64-bit integers,
 // binary data, escapes and error messages.
 #include "runtime/core/json/json.hpp"
-#include "runtime/core/net/capnp_body.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>

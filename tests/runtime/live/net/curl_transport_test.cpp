@@ -1,8 +1,8 @@
 // Tests the HTTP client of effects against a server on a loopback port.
 #include <understudy/service.hpp>
 
-#include "runtime/core/net/socket.hpp"
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/socket.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/curl_transport.hpp"
 #include "runtime/live/net/http/http_server.hpp"

@@ -1,8 +1,8 @@
 #pragma once
 /// A test client for the HTTP server.
 
-#include "runtime/core/net/kj_support.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/kj_support.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <gtest/gtest.h>
 #include <kj/compat/http.h>

@@ -1,6 +1,6 @@
 // Tests the TLS channel as two objects in memory, the certificate store, the signatures of
 // datagrams and the handshake budget.
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/live/net/datagrams/datagram_keyring.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/live/net/tls/handshake_budget.hpp"

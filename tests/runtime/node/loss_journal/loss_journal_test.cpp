@@ -1,7 +1,7 @@
 // Tests the loss journal on a simulated disk. The journal must record each lost write once, report
 // a loss only when the loss is durable, and track whether the lost request later took effect.
 #include "runtime/node/loss_journal/loss_journal.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/node/loss_journal/sample_losses.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 

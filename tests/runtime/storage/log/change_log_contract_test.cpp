@@ -1,7 +1,7 @@
 // Runs the change log contract tests for the segmented log, on the simulated disk and on real
 // files.
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/storage/log/change_log_contract.hpp"
 
 #include <filesystem>

@@ -1,6 +1,6 @@
 // Tests the redo log with several change logs on one simulated disk.
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"

@@ -2,7 +2,7 @@
 /// A test helper that holds a segmented log on a simulated disk, into which a test can inject
 /// faults.
 
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 
 #include <gtest/gtest.h>

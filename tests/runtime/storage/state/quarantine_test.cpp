@@ -1,6 +1,6 @@
 // Tests that setting a replica's files aside loses none of them, whenever the power fails.
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/quarantine.hpp"
 
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Tests the snapshot file format on a simulated disk. A snapshot must round-trip, and a corrupt or
 // truncated snapshot must be rejected.
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 // corrupted disk.
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"

@@ -2,7 +2,7 @@
 // or another replica's files are copied in. Writes that a majority acknowledged must survive.
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/manifest.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
 

@@ -2,7 +2,7 @@
 // entries, and how replicas regain their place in the quorum.
 #include "actors/replication/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
 
 #include <gtest/gtest.h>

@@ -6,7 +6,7 @@
 #include "actors/replication/leader_follower/role_actor.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_follower/append_service.hpp"
 
 #include <algorithm>

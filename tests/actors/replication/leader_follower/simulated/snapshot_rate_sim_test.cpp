@@ -1,7 +1,7 @@
 // Tests in a simulated cluster the rate limit for taking and sending snapshots, and the limit on
 // concurrent snapshot transfers.
 #include "runtime/simulation/gtest.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 #include "tests/actors/replication/leader_follower/simulated/sim_cluster.hpp"
 

@@ -1,7 +1,7 @@
 #include "tests/runtime/live/net/links/raw_peer.hpp"
 
 #include "messages/wire.hpp"
-#include "runtime/core/net/socket.hpp"
+#include "runtime/core/transport/socket.hpp"
 
 #include <arpa/inet.h>
 #include <cstring>

@@ -1,6 +1,6 @@
 // Tests links over TLS between nodes in this process: identity checks, error messages on both
 // sides, floods of unfinished handshakes, and the replacement of certificates.
-#include "runtime/core/net/tls_channel.hpp"
+#include "runtime/core/transport/tls_channel.hpp"
 #include "runtime/live/net/links/link_hello.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "tests/runtime/live/live_cluster.hpp"

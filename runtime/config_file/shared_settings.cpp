@@ -1,0 +1,254 @@
+#include "runtime/config_file/shared_settings.hpp"
+
+#include "runtime/config_file/common_tables.hpp"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <sstream>
+
+namespace understudy {
+
+namespace {
+
+/// Parses `text`, without the stateless services that stored settings may still have.
+toml::table parse_without_stateless_services(const std::string& text) {
+  auto table = toml::parse(text);
+  auto* services = table["service"].as_table();
+  if (services == nullptr) return table;
+  for (auto each = services->begin(); each != services->end();) {
+    if (each->second.at_path("replication") == "none")
+      each = services->erase(each);
+    else
+      ++each;
+  }
+  return table;
+}
+
+toml::table parse_or_empty(const std::string& text) {
+  try {
+    return parse_without_stateless_services(text);
+  } catch (const toml::parse_error&) {
+    return {};
+  }
+}
+
+std::string settings_text_of(const toml::table& root) {
+  static const auto& no_file = *new std::string{};
+  return toml_reader{root, "", no_file}.text_without("node");
+}
+
+std::vector<std::string> key_names_of(const toml::table* table) {
+  std::vector<std::string> names;
+  if (table != nullptr)
+    for (const auto& [name, value] : *table) names.emplace_back(name.str());
+  return names;
+}
+
+/// Adds each value below `table` to `out`, as one line of text under the value's dotted name.
+void flatten_settings(const toml::table& table, const std::string& path,
+                      std::map<std::string, std::string>& out) {
+  for (const auto& [name, value] : table) {
+    const auto key = path + std::string{name.str()};
+    if (const auto* inner = value.as_table()) {
+      if (path == "service.") out[key] = "a table";
+      flatten_settings(*inner, key + ".", out);
+      continue;
+    }
+    std::ostringstream text;
+    text << toml::json_formatter{value, toml::format_flags::none};
+    std::erase(out[key] = text.str(), '\n');
+  }
+}
+
+/// Removes `command` from each table `check` in or below `node`.
+void erase_check_commands(toml::node& node) {
+  if (auto* array = node.as_array())
+    for (auto& each : *array) erase_check_commands(each);
+  if (auto* table = node.as_table()) {
+    if (auto* check = (*table)["check"].as_table()) check->erase("command");
+    for (auto&& [name, each] : *table) erase_check_commands(each);
+  }
+}
+
+/// Returns the values of the settings `text` that nodes take from the cluster, by their keys.
+std::map<std::string, std::string> shared_values_of(const std::string& text) {
+  auto table = parse_or_empty(text);
+  erase_check_commands(table);
+  std::map<std::string, std::string> values;
+  flatten_settings(table, "", values);
+  // Wherever a service accepts both words, they select the same reads.
+  for (auto& [key, value] : values)
+    if (key.starts_with("service.") && key.ends_with(".reads") && value == "\"linearizable\"")
+      value = "\"quorum\"";
+  return values;
+}
+
+/// Returns the schema that allows exactly the tables of `text`.
+config_schema schema_of_tables(const std::string& text) {
+  const auto table = parse_or_empty(text);
+  return {.services = key_names_of(table["service"].as_table()),
+          .frontend_keys = {},
+          .singletons = key_names_of(table["singleton"].as_table()),
+          .tables = key_names_of(&table)};
+}
+
+result<cluster_config> parse_settings_as(const std::string& text, const config_schema& schema) {
+  static const auto& file = *new std::string("the settings");
+  try {
+    auto table = parse_without_stateless_services(text);
+    if (table.contains("node"))
+      return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
+    table.insert("node", toml::array{toml::table{{"name", "stand-in"},
+                                                 {"address", "127.0.0.1:1"},
+                                                 {"data", "unused"},
+                                                 {"interface", "unused"}}});
+    return read_received_file({table, "", file}, file, schema, {});
+  } catch (const toml::parse_error&) {
+    return failure{errc::invalid_config, "the settings are not valid TOML"};
+  } catch (const config_error& error) {
+    return failure{errc::invalid_config, error.what()};
+  }
+}
+
+/// Fails if a service in `text` has a value that only stored settings may have. `text` must be
+/// valid TOML.
+status check_no_retired_values(const std::string& text, const timing& timing) try {
+  const std::string file = "the settings";
+  check_services_as_in_file({toml::parse(text), "", file}, timing);
+  return done{};
+} catch (const config_error& error) {
+  return failure{errc::invalid_config, error.what()};
+}
+
+}  // namespace
+
+std::string shared_settings_of(const toml_reader& root) {
+  auto table = parse_or_empty(root.text_without("node"));
+  if (auto* services = table["service"].as_table())
+    for (auto&& [name, each] : *services)
+      if (auto* keys = each.as_table()) keys->erase("witnesses");
+  if (auto* cluster = table["cluster"].as_table()) cluster->erase("auto_init");
+  // The settings have no addresses, from which a node that joins could derive the same default.
+  if (const auto profile = default_profile_of(root); profile != "local")
+    if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
+  return settings_text_of(table);
+}
+
+result<cluster_config> parse_shared_settings(const std::string& text) {
+  return parse_settings_as(text, schema_of_tables(text));
+}
+
+bool has_tables_besides_cluster(const std::string& text) {
+  const auto table = parse_or_empty(text);
+  return table.size() > (table.contains("cluster") ? 1u : 0u);
+}
+
+status check_added_tables(const std::string& previous, const std::string& next,
+                          const config_schema& schema) {
+  const auto before = schema_of_tables(previous);
+  auto allowed = schema_of_tables(next);
+  for (const auto names :
+       {&config_schema::services, &config_schema::singletons, &config_schema::tables})
+    std::erase_if(allowed.*names, [&](const std::string& name) {
+      return std::ranges::count(before.*names, name) + std::ranges::count(schema.*names, name) == 0;
+    });
+  const auto parsed = parse_settings_as(next, allowed);
+  return parsed ? status{done{}} : parsed.error();
+}
+
+bool settings_difference::is_live() const {
+  constexpr std::array<std::string_view, 8> live_keys{
+      "cluster.anonymous",      "cluster.http_hosts",
+      "cluster.http_origins",   "cluster.insecure",
+      "cluster.users",          "log.snapshot_bytes_per_second",
+      "moves.bytes_per_second", "moves.rebuild_after_seconds"};
+  return std::ranges::count(live_keys, key) > 0 ||
+         (key.starts_with("service.") && key.ends_with(".replicas"));
+}
+
+std::string settings_difference::describe() const {
+  const auto shown = [](const std::string& value) { return value.empty() ? "(not set)" : value; };
+  return key + ": " + shown(before) + " -> " + shown(after);
+}
+
+std::vector<settings_difference> compare_settings(const std::string& before,
+                                                  const std::string& after) {
+  auto old_values = shared_values_of(before);
+  auto new_values = shared_values_of(after);
+  for (const auto& each : new_values) old_values.try_emplace(each.first);
+  std::erase_if(old_values, [](const auto& each) {  // Stored settings may still have removed keys.
+    return each.first == "cluster.existing" || each.first.ends_with(".idempotency_memory");
+  });
+  std::vector<settings_difference> differences;
+  for (const auto& [key, value] : old_values) {
+    const auto& next = new_values[key];
+    if (key == "cluster.users" ? value.empty() != next.empty() : value != next)
+      differences.push_back({key, value, next});
+  }
+  return differences;
+}
+
+std::uint64_t hash_settings(const std::string& text) {
+  std::string lines;
+  for (const auto& each : compare_settings("", text))
+    lines += each.key + "=" + (each.key == "cluster.users" ? "" : each.after) + "\n";
+  return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
+}
+
+std::vector<std::string> keys_of(const std::vector<settings_difference>& differences) {
+  std::vector<std::string> keys;
+  for (const auto& each : differences) keys.push_back(each.key);
+  return keys;
+}
+
+std::string with_missing_tables(const std::string& text, const std::string& source,
+                                const char* kind, const std::vector<std::string>& names) {
+  auto merged = parse_or_empty(text);
+  const auto from = parse_or_empty(source);
+  bool has_changed = false;
+  for (const auto& name : names) {
+    const auto* table = from[kind][name].as_table();
+    if (table == nullptr) continue;
+    merged.insert(kind, toml::table{});
+    if (auto* tables = merged[kind].as_table()) has_changed |= tables->insert(name, *table).second;
+  }
+  return has_changed ? settings_text_of(merged) : text;
+}
+
+std::string with_removed_services(const std::string& next, const std::string& previous) {
+  return with_missing_tables(next, previous, "service",
+                             key_names_of(parse_or_empty(previous)["service"].as_table()));
+}
+
+bool has_same_layout(const service_config& x, const service_config& y) {
+  return x.replication == y.replication && x.partitions == y.partitions;
+}
+
+result<cluster_config> check_settings_change(const std::string& previous, const std::string& next) {
+  auto after = parse_shared_settings(next);
+  auto before = parse_shared_settings(previous);
+  if (!after || !before) return after;
+  if (before->name != after->name)
+    return failure{errc::invalid_config,
+                   "the cluster's name is " + before->name + ", and cannot change; check the file"};
+  if (const auto checked = check_no_retired_values(next, after->timing);
+      !checked && check_no_retired_values(previous, before->timing))
+    return checked.error();
+  for (const auto& each : before->services) {
+    const auto* changed = after->find_service(each.name);
+    if (changed == nullptr || has_same_layout(each, *changed)) continue;
+    return failure{errc::invalid_config,
+                   "\"" + each.name + "\" has replication = \"" +
+                       std::string{traits_of(each.replication).name} +
+                       "\" and partitions = " + std::to_string(each.partitions) +
+                       ", which cannot change in this cluster; keep both, or move the data with "
+                       "`backup --freeze` and `restore` into a new cluster, with any replication "
+                       "and the same partitions or a multiple"};
+  }
+  return after;
+}
+
+}  // namespace understudy

@@ -1,0 +1,177 @@
+#include "runtime/core/transport/message.hpp"
+
+#include "runtime/core/json/json.hpp"
+
+#include <kj/compat/url.h>
+#include <kj/encoding.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "messages/http.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+constexpr auto lower = [](char c) {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
+};
+
+std::string percent_encode(std::string_view text) {
+  return kj::encodeUriComponent(kj::arrayPtr(text.data(), text.size())).cStr();
+}
+
+/// Returns true if `target` is a path that decoding and normalizing would not change.
+bool is_plain_path(std::string_view target) {
+  const auto is_plain = [](char c) {
+    return (lower(c) >= 'a' && lower(c) <= 'z') || (c >= '0' && c <= '9') || c == '/' || c == ':' ||
+           c == '-' || c == '_';
+  };
+  return target.starts_with('/') && std::ranges::all_of(target, is_plain) &&
+         target.find("//") == target.npos;
+}
+
+const char* reason_phrase(int status) {
+  constexpr std::array<std::pair<int, const char*>, 21> reasons{
+      {{200, "OK"},
+       {202, "Accepted"},
+       {400, "Bad Request"},
+       {401, "Unauthorized"},
+       {403, "Forbidden"},
+       {404, "Not Found"},
+       {405, "Method Not Allowed"},
+       {408, "Request Timeout"},
+       {409, "Conflict"},
+       {410, "Gone"},
+       {412, "Precondition Failed"},
+       {413, "Content Too Large"},
+       {415, "Unsupported Media Type"},
+       {421, "Misdirected Request"},
+       {422, "Unprocessable Content"},
+       {431, "Request Header Fields Too Large"},
+       {500, "Internal Server Error"},
+       {501, "Not Implemented"},
+       {503, "Service Unavailable"},
+       {504, "Gateway Timeout"},
+       {505, "HTTP Version Not Supported"}}};
+  const auto at = std::ranges::find(reasons, status, &std::pair<int, const char*>::first);
+  return at == reasons.end() ? "" : at->second;
+}
+
+}  // namespace
+
+bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
+  return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
+}
+
+bool equals_ignoring_case(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, {}, lower, lower);
+}
+
+http_response http_error(int status, std::string_view text) {
+  return {status,
+          make_json<message::HttpError>([&](auto out) { out.setError(std::string{text}); })};
+}
+
+http_response http_failure(int status, const char* outcome, const std::string& reason,
+                           std::string_view text, const std::string& code) {
+  return {status, make_json<message::HttpOutcome>([&](auto out) {
+            out.setOutcome(outcome);
+            out.setReason(reason);
+            out.setText(std::string{text});
+            if (!code.empty()) out.setCode(code);
+          })};
+}
+
+http_response http_status(int status, const char* word, const std::string& warning) {
+  return {status, make_json<message::HttpStatus>([&](auto out) {
+            out.setStatus(word);
+            if (!warning.empty()) out.setWarning(warning);
+          })};
+}
+
+bool is_open_to_all(const http_request& request) {
+  return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz" ||
+                                     request.path == "/api/v1/node-keys");
+}
+
+bool is_service_request(const http_request& request) {
+  constexpr std::string_view prefix = "/api/v1/services/";
+  const std::string_view path = request.path;
+  return path.starts_with(prefix) && path.find('/', prefix.size()) != std::string_view::npos;
+}
+
+bool names_media_type(const http_request& request, const char* header, std::string_view type) {
+  const auto found = request.headers.find(header);
+  if (found == request.headers.end()) return false;
+  auto value = found->second;
+  std::ranges::transform(value, value.begin(), lower);
+  std::erase(value, ' ');
+  const auto at = value.find(type);
+  if (at == value.npos) return false;
+  const auto range = value.substr(at, value.find(',', at) - at);
+  const auto weight = range.find(";q=");
+  return weight == range.npos || range.find_first_not_of("0.", weight + 3) != range.npos;
+}
+
+http_headers login_challenge() {
+  return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
+}
+
+std::string encode_target(const http_request& request) {
+  auto target = is_plain_path(request.path) ? request.path : percent_encode(request.path);
+  for (std::size_t at = 0; (at = target.find("%2F", at)) != target.npos;)
+    target.replace(at, 3, "/");
+  char separator = '?';
+  for (const auto& [name, value] : request.query)
+    target += std::exchange(separator, '&') + percent_encode(name) + '=' + percent_encode(value);
+  return target;
+}
+
+bool decode_target(const char* target, http_request& request) {
+  if (is_plain_path(target)) {  // kj::Url would allocate several times for each segment.
+    request.path = target;
+    return true;
+  }
+  const bool is_absolute = target[0] != '/';
+  const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
+  KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
+    const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
+    if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
+    for (const auto& segment : url->path) {
+      request.path += '/';
+      for (const char c : segment) {
+        if (c == '/') request.encoded_slashes.push_back(request.path.size());
+        request.path += c;
+      }
+    }
+    if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
+    for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
+    return true;
+  }
+  return false;
+}
+
+std::string serialize_http_head(const http_response& response, std::string_view framing) {
+  std::string head;
+  head.reserve(256);
+  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+  head.append(reason_phrase(response.status)).append("\r\n").append(framing);
+  const auto add = [&head](std::string_view name, std::string_view value) {
+    head.append(name).append(": ");
+    for (const char c : value) head += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
+    head.append("\r\n");
+  };
+  add("Content-Type", response.content_type);
+  for (const auto& [name, value] : response.headers) add(name, value);
+  return std::move(head.append("\r\n"));
+}
+
+std::string serialize_http(const http_response& response) {
+  const auto length = "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
+  return serialize_http_head(response, "Connection: close\r\n" + length) + response.body;
+}
+
+}  // namespace understudy

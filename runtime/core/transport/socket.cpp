@@ -1,0 +1,219 @@
+#include "runtime/core/transport/socket.hpp"
+
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/transport/posix_error.hpp"
+
+#include <netdb.h>
+
+#include <algorithm>
+#include <arpa/inet.h>
+#include <cstring>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <system_error>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr int backlog = 256;
+
+failure listen_error(const endpoint& address, const std::string& label, int error_number) {
+  auto subject = label + " " + to_string(address);
+  if (error_number == EADDRINUSE)
+    return {errc::io_failed,
+            subject + " is in use by another program; stop that program or choose another port"};
+  if (error_number == EADDRNOTAVAIL)
+    return {errc::io_failed, subject +
+                                 " is not an address of this machine; choose a local address" +
+                                 (label == "address" ? ", or set listen to one" : "")};
+  return {errc::io_failed,
+          "cannot listen on " + subject + ": " + std::generic_category().message(error_number)};
+}
+
+/// Enables TCP keepalive for the connections that `listener` accepts, which inherit the options.
+/// The kernel then closes a connection four minutes after the client's machine has vanished.
+void enable_keepalive(const owned_socket& listener) {
+  const auto set = [&](int level, int option, int value) {
+    (void)::setsockopt(listener.get(), level, option, &value, sizeof value);
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 120);  // Seconds until the first probe.
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 30);  // Seconds between two probes.
+  set(IPPROTO_TCP, TCP_KEEPCNT, 4);
+}
+
+/// Opens `socket` and binds the socket to `address`. Returns 0 or an errno value.
+int bind_one(owned_socket& socket, const resolved_address& address, bool stream) {
+  const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
+  socket = owned_socket{::socket(address.storage.ss_family, type | SOCK_CLOEXEC, 0)};
+  if (!socket) return errno;
+  if (stream) enable_keepalive(socket);
+  const int descriptor = socket.get(), on = 1, off = 0;
+  if (address.storage.ss_family == AF_INET6)
+    (void)::setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+  // Set SO_REUSEADDR only for TCP. For UDP, the option would let several sockets share the port.
+  if ((stream && ::setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
+      ::bind(descriptor, address.get(), address.size) != 0 ||
+      (stream && ::listen(descriptor, backlog) != 0))
+    return errno;
+  return 0;
+}
+
+bool means_not_local(int bind_error) {
+  return bind_error == EADDRNOTAVAIL || bind_error == EAFNOSUPPORT;
+}
+
+result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::string& label,
+                                          bool stream) {
+  auto resolved = resolve_host(address);
+  if (!resolved) return unresolved_address(address, label, resolved.error());
+  std::vector<owned_socket> sockets;
+  int error = 0;
+  for (auto& each : *resolved) {
+    if (!sockets.empty()) each = with_port(each, bound_port(sockets.front()));
+    owned_socket socket;
+    error = bind_one(socket, each, stream);
+    if (error == 0)
+      sockets.push_back(std::move(socket));
+    else if (!means_not_local(error))
+      return listen_error(address, label, error);
+  }
+  if (sockets.empty()) return listen_error(address, label, error);
+  return sockets;
+}
+
+}  // namespace
+
+owned_socket& owned_socket::operator=(owned_socket&& other) noexcept {
+  std::swap(descriptor_, other.descriptor_);
+  return *this;
+}
+
+owned_socket::~owned_socket() {
+  if (descriptor_ >= 0) ::close(descriptor_);
+}
+
+bool operator==(const resolved_address& x, const resolved_address& y) {
+  const auto first = unmapped(x).storage, second = unmapped(y).storage;
+  if (first.ss_family != second.ss_family) return false;
+  if (first.ss_family == AF_INET6) {
+    const auto& a = reinterpret_cast<const sockaddr_in6&>(first);
+    const auto& b = reinterpret_cast<const sockaddr_in6&>(second);
+    return a.sin6_port == b.sin6_port &&
+           std::memcmp(&a.sin6_addr, &b.sin6_addr, sizeof a.sin6_addr) == 0;
+  }
+  const auto& a = reinterpret_cast<const sockaddr_in&>(first);
+  const auto& b = reinterpret_cast<const sockaddr_in&>(second);
+  return a.sin_port == b.sin_port && a.sin_addr.s_addr == b.sin_addr.s_addr;
+}
+
+resolved_address with_port(resolved_address address, std::uint16_t port) {
+  if (address.storage.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6&>(address.storage).sin6_port = htons(port);
+  else
+    reinterpret_cast<sockaddr_in&>(address.storage).sin_port = htons(port);
+  return address;
+}
+
+resolved_address unmapped(const resolved_address& address) {
+  if (address.storage.ss_family != AF_INET6) return address;
+  sockaddr_in6 v6{};
+  std::memcpy(&v6, &address.storage, sizeof v6);
+  if (!IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) return address;
+  sockaddr_in v4{};
+  v4.sin_family = AF_INET;
+  v4.sin_port = v6.sin6_port;
+  std::memcpy(&v4.sin_addr, &v6.sin6_addr.s6_addr[12], sizeof v4.sin_addr);
+  resolved_address converted{.size = sizeof v4};
+  std::memcpy(&converted.storage, &v4, sizeof v4);
+  return converted;
+}
+
+result<std::vector<resolved_address>> resolve_host(const endpoint& address) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const auto error =
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  if (error != 0) return failure{errc::unreachable, ::gai_strerror(error)};
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner{found, ::freeaddrinfo};
+  std::vector<resolved_address> addresses;
+  for (const auto* each = found; each != nullptr; each = each->ai_next) {
+    resolved_address next{.size = each->ai_addrlen};
+    std::memcpy(&next.storage, each->ai_addr, next.size);
+    if (std::ranges::find(addresses, next) == addresses.end()) addresses.push_back(unmapped(next));
+  }
+  return addresses;
+}
+
+failure unresolved_address(const endpoint& address, const std::string& label,
+                           const failure& cause) {
+  return {errc::invalid_config,
+          label + " " + to_string(address) + " cannot be resolved: " + cause.text};
+}
+
+bool is_local_address(const resolved_address& address) {
+  owned_socket socket;
+  return !means_not_local(bind_one(socket, with_port(address, 0), /*stream=*/false));
+}
+
+result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const std::string& label) {
+  return bind_to(address, label, /*stream=*/true);
+}
+
+result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
+                                                 const std::string& label) {
+  return bind_to(address, label, /*stream=*/false);
+}
+
+bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other) {
+  pollfd watched[2] = {{descriptor, POLLIN, 0}, {other, POLLIN, 0}};
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  const auto wait = [&] {
+    const auto rest =
+        std::chrono::ceil<decltype(limit)>(deadline - std::chrono::steady_clock::now());
+    return ::poll(watched, 2, limit.count() < 0 ? -1 : std::max(static_cast<int>(rest.count()), 0));
+  };
+  return retry_interrupted(wait) > 0;
+}
+
+bool send_without_waiting(int descriptor, std::string_view bytes) {
+  return bytes.empty() || ::send(descriptor, bytes.data(), bytes.size(),
+                                 MSG_DONTWAIT | MSG_NOSIGNAL) == static_cast<ssize_t>(bytes.size());
+}
+
+std::uint16_t bound_port(const owned_socket& s) {
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  if (::getsockname(s.get(), reinterpret_cast<sockaddr*>(&socket_address), &size) != 0) return 0;
+  if (socket_address.ss_family == AF_INET6)
+    return ntohs(reinterpret_cast<sockaddr_in6&>(socket_address).sin6_port);
+  return ntohs(reinterpret_cast<sockaddr_in&>(socket_address).sin_port);
+}
+
+std::string peer_address_text(int descriptor) {
+  sockaddr_storage socket_address{};
+  socklen_t size = sizeof socket_address;
+  // Unlike getpeername(), SO_PEERNAME still works after a reset, but it needs the exact size.
+  if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0 ||
+      ::getsockopt(descriptor, SOL_SOCKET, SO_PEERNAME, &socket_address, &size) != 0)
+    return "unknown";
+  return address_text(socket_address);
+}
+
+std::string address_text(const sockaddr_storage& socket_address) {
+  const auto address = unmapped({socket_address});
+  char host[64];
+  char port[16];
+  if (::getnameinfo(address.get(), address.size, host, sizeof host, port, sizeof port,
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+    return "unknown";
+  const bool is_v6 = address.storage.ss_family == AF_INET6;
+  return (is_v6 ? "[" + std::string{host} + "]" : std::string{host}) + ":" + port;
+}
+
+}  // namespace understudy

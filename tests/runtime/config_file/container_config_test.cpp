@@ -1,0 +1,135 @@
+// Unit tests for the settings that containers need: environment variables, `listen`, wildcard hosts
+// and `http_hosts`.
+#include "runtime/config_file/command_line.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/variables.hpp"
+#include "tests/support/temporary_directory.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+
+namespace understudy {
+namespace {
+
+using testing::HasSubstr;
+
+std::string expanded(std::string_view text) {
+  const auto value = expand_variables(text);
+  return value ? *value : value.error().text;
+}
+
+std::string pod_table(const std::string& name, const std::string& keys) {
+  return "[[node]]\nname = \"" + name + "\"\naddress = \"" + name + ".kv:7101\"\n" + keys;
+}
+
+struct ContainerConfig : testing::Test {
+  ContainerConfig() {
+    ::setenv("US_HOST", "10.0.0.7", 1);
+    ::setenv("US_EMPTY", "", 1);
+  }
+  /// Loads a file in which `text` starts in line 4, within [cluster].
+  result<cluster_config> load(const std::string& text, const local_nodes& local = {}) const {
+    std::ofstream{directory / "kv.toml"} << "[service.kv]\n[cluster]\nname = \"x\"\n" << text;
+    return load_config(directory / "kv.toml", {{"kv"}, {"redis"}}, local);
+  }
+  std::string problem(const std::string& text, const local_nodes& local = {}) const {
+    auto config = load(text, local);
+    return config ? "accepted" : config.error().text.substr(directory.path().size() + 1);
+  }
+
+  const test::temporary_directory directory;
+  const std::string insecure = "insecure = true\n";
+};
+
+TEST_F(ContainerConfig, ReplacesVariablesWithDefaultsAndEscapes) {
+  EXPECT_EQ(expanded("${US_HOST}:1/${US_HOST:-x}"), "10.0.0.7:1/10.0.0.7");
+  EXPECT_EQ(expanded("${US_UNSET:-a:-b}|${US_EMPTY:-c}|${US_UNSET:-}"), "a:-b|c|");
+  EXPECT_EQ(expanded("$${US_HOST} $US_HOST $$ } $"), "${US_HOST} $US_HOST $$ } $");
+  EXPECT_THAT(expanded("${US_EMPTY}/data"), HasSubstr("US_EMPTY is empty"));
+  for (const auto* text :
+       {"${", "${}", "${US_HOST", "${1}", "${a b}", "${A:b}", "${A:-${US_HOST}}"})
+    EXPECT_THAT(expanded(text), HasSubstr("is written as ${NAME}")) << text;
+}
+
+TEST_F(ContainerConfig, ValueOfAVariableIsOnlyText) {
+  const std::string hostile = "x\\c\", priority = 0 # ${US_HOST}";
+  ::setenv("US_VALUE", hostile.c_str(), 1);
+  const auto text = insecure + "# ${US_UNSET}\n" + pod_table("a", "data = \"${US_VALUE}\"\n");
+  auto config = load(text);
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_EQ(config->nodes[0].data, hostile);
+  ::setenv("US_VALUE", "x\"\npriority = 0", 1);
+  EXPECT_THAT(problem(text), HasSubstr("US_VALUE contains a control character"));
+}
+
+TEST_F(ContainerConfig, UnsetVariableIsAnErrorUnlessOnlyAnotherNodeUsesIt) {
+  const auto text = insecure + pod_table("a", "data = \"a\"\n") +
+                    pod_table("b", "data = \"${US_UNSET}/b\"\nlisten = \"${US_UNSET}:7101\"\n");
+  const auto error =
+      "kv.toml:13: node.listen: the environment variable US_UNSET is not set; set it, or write "
+      "${US_UNSET:-default}";
+  EXPECT_EQ(problem(text), error);
+  EXPECT_EQ(problem(text, {"b"}), error);
+  EXPECT_EQ(problem(text, {"a"}), "accepted");
+  EXPECT_EQ(problem(text, {""}), "accepted");
+  EXPECT_THAT(problem(text + "admin = \"${US_PORT}\"\n", {"a"}),
+              HasSubstr("kv.toml:14: node.admin: the environment variable US_PORT"));
+}
+
+TEST_F(ContainerConfig, NodesShareListenersAndAreReachedAtTheirAdvertisedHosts) {
+  for (const std::string listen : {"0.0.0.0:7101", "${US_HOST}:7101"}) {
+    const auto keys =
+        "data = \"d\"\nadmin = \"[0::0]:8101\"\nredis = \"0.0.0.0:6379\"\nlisten = \"" + listen +
+        "\"\n";
+    auto config = load(insecure + pod_table("a", keys) + pod_table("b", keys));
+    ASSERT_TRUE(config) << config.error().text;
+    const auto& b = config->nodes[1];
+    EXPECT_EQ(to_string(listen_endpoint(b)), expanded(listen));
+    EXPECT_EQ(to_string(admin_endpoint(b)), "b.kv:8101");
+    EXPECT_EQ(to_string(reachable_endpoint(b, b.frontends.at("redis"))), "b.kv:6379");
+  }
+}
+
+TEST_F(ContainerConfig, ListenFollowsTheRulesOfOtherListeners) {
+  const std::string node =
+      "[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\ndata = \"a\"\nlisten = "
+      "\"0.0.0.0:7102\"\n";
+  EXPECT_THAT(problem(node), HasSubstr("node.listen: 0.0.0.0:7102 is not a loopback address"));
+  EXPECT_THAT(problem(insecure + node + "admin = \"127.0.0.1:7102\"\n"),
+              HasSubstr("is taken by node a's listen"));
+  EXPECT_THAT(
+      problem(insecure + node +
+              "[[node]]\nname = \"b\"\naddress = \"[::ffff:127.0.0.1]:7101\"\ndata = \"b\"\n"),
+      HasSubstr("is taken by node a's address"));
+}
+
+TEST_F(ContainerConfig, EachMachineHasItsOwnLoopbackPorts) {
+  const auto nodes = [](const std::string& second) {
+    return "[[node]]\nname = 'a'\naddress = '10.0.0.1:1'\ndata = 'a'\nadmin = '127.0.0.1:8101'\n"
+           "[[node]]\nname = 'b'\naddress = '" +
+           second + "'\ndata = 'b'\nadmin = '127.0.0.1:8101'\n";
+  };
+  EXPECT_EQ(problem(insecure + nodes("10.0.0.2:1")), "accepted");
+  EXPECT_THAT(problem(insecure + nodes("10.0.0.1:2")), HasSubstr("is taken by node a's admin"));
+}
+
+TEST_F(ContainerConfig, EndpointsHaveOneForm) {
+  EXPECT_EQ(to_string(*parse_endpoint("[FD00:0::01]:1")), "[fd00::1]:1");
+  EXPECT_EQ(to_string(*parse_endpoint("Shop_KV_1:1")), "shop_kv_1:1");
+  EXPECT_TRUE(parse_endpoint("[0:0:0:0:0:0:0:1]:1")->is_loopback());
+  EXPECT_TRUE(may_be_same_endpoint({"a.kv.", 1}, {"a.kv", 1}));
+}
+
+TEST_F(ContainerConfig, HttpHostsAreNamesWithoutPorts) {
+  const auto node = insecure + pod_table("a", "data = \"a\"\n");
+  EXPECT_THAT(load("http_hosts = [\"KV.${US_UNSET:-shop}.\"]\n" + node)->http_hosts,
+              testing::ElementsAre("kv.shop"));
+  for (const std::string host : {"kv.shop:8101", "*.shop", "http://kv.shop", ""})
+    EXPECT_THAT(problem("http_hosts = [\"" + host + "\"]\n" + node),
+                HasSubstr("kv.toml:4: cluster.http_hosts: \"" + host + "\" is not a host name"));
+}
+
+}  // namespace
+}  // namespace understudy

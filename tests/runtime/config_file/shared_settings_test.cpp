@@ -1,0 +1,32 @@
+// Tests the comparison of two versions of the shared settings.
+#include "runtime/config_file/shared_settings.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace understudy {
+namespace {
+
+// Each node runs the commands of its own file, so no node needs `settings apply` for them.
+TEST(SharedSettings, DoNotDifferInTheCommandsOfChecks) {
+  const auto settings = [](const std::string& program, int rise) {
+    const auto command = "command = ['" + program + "']\n";
+    return "[check]\nrise = " + std::to_string(rise) + "\n" + command +
+           "[[backend]]\nname = 'web'\n[backend.check]\n" + command;
+  };
+  EXPECT_THAT(compare_settings(settings("old", 2), settings("new", 2)), testing::IsEmpty());
+  EXPECT_THAT(keys_of(compare_settings(settings("old", 2), settings("new", 3))),
+              testing::ElementsAre("check.rise"));
+}
+
+// With another hash for the same file, an upgrade would undo a `settings apply`.
+TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
+  const std::string rest = "[timing]\nphi_threshold = 7.5\n[[backend]]\nport = 1\nname = 'a'\n";
+  const auto hash = hash_settings("[cluster]\nname = 'x'\nusers = 'here'\n" + rest);
+  EXPECT_EQ(hash, 16'959'076'288'414'622'270u);
+  EXPECT_EQ(hash_settings(rest + "[cluster] # Note\nusers = 'there'\nname=\"x\"\n[log]"), hash);
+  EXPECT_NE(hash_settings("[cluster]\nname = 'x'\n" + rest), hash);
+}
+
+}  // namespace
+}  // namespace understudy

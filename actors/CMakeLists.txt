@@ -36,9 +36,11 @@ file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS admin
 understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")
 
-# The DNS server of balance. The library is not installed.
+# Only guard and balance use these libraries, so they are neither linked into other nodes nor installed.
+understudy_library(health_checks LINK understudy::actors understudy::live LINK_PRIVATE CapnProto::kj-http tomlplusplus::tomlplusplus)
+understudy_library(hooks LINK understudy::health_checks)
 if(UNDERSTUDY_DNS)
-  understudy_library(dns LINK understudy::actors understudy::live LINK_PRIVATE understudy::ldns understudy::xxhash CapnProto::kj-async)
+  understudy_library(dns LINK understudy::health_checks LINK_PRIVATE understudy::ldns understudy::xxhash CapnProto::kj-async)
 endif()
 
 understudy_library(testkit LINK understudy::node understudy::simulator)

@@ -16,9 +16,9 @@ understudy_test(runtime_test LABEL unit
 target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
 understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
                 LINK understudy::dns understudy::ldns)
-understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/heartbeat actors/replication
-                UNIT actors/client actors/heartbeat actors/replication/leader_follower actors/replication/multi_writer
-                LINK understudy::dns)
+understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/health_checker actors/heartbeat actors/replication
+                UNIT actors/client actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/multi_writer
+                LINK understudy::dns understudy::hooks)
 if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this file's folder.
   set(parallel_threads_source actors/application/entity/parallel_test.cpp)
 endif()

@@ -2,7 +2,7 @@
 
 #include <understudy/config_reader.hpp>
 
-#include "runtime/config_file/check_reader.hpp"
+#include "runtime/health_checks/check_reader.hpp"
 
 #include <arpa/inet.h>
 #include <functional>

@@ -1,10 +1,10 @@
 #include "apps/guard/guard_config.hpp"
 
-#include "runtime/config_file/check_reader.hpp"
 #include "runtime/config_file/common_tables.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/address_config.hpp"
 #include "runtime/core/config/toml_file.hpp"
+#include "runtime/health_checks/check_reader.hpp"
 
 #include <algorithm>
 

@@ -9,8 +9,8 @@
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/failover/active_passive/group.hpp"
 #include "runtime/config_file/command_line.hpp"
-#include "runtime/config_file/health_check.hpp"
 #include "runtime/core/config/ip_prefix.hpp"
+#include "runtime/health_checks/health_check.hpp"
 
 #include <chrono>
 #include <map>

@@ -10,8 +10,8 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/config_file/health_check.hpp"
 #include "runtime/dns/zone.hpp"
+#include "runtime/health_checks/health_check.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/ports/prober.hpp"
 

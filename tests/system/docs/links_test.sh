@@ -75,7 +75,7 @@ grep -rhozE 'make_(counter|gauge|histogram)\(\s*"understudy_[a-z_]+"' runtime ac
 done
 
 # Every configuration key must occur on some page.
-grep -ohE '"[a-z]+_[a-z_]+"' runtime/core/config/*_config.[ch]pp runtime/config_file/config.cpp runtime/config_file/check_reader.cpp apps/*/*_config.cpp |
+grep -ohE '"[a-z]+_[a-z_]+"' runtime/core/config/*_config.[ch]pp runtime/config_file/config.cpp runtime/health_checks/check_reader.cpp apps/*/*_config.cpp |
   tr -d '"' | sort -u | while read -r key; do
   grep -rqw -- "$key" docs || { echo "no page documents the key $key"; exit 1; }
 done

@@ -8,7 +8,7 @@
 /// arrival. Reordered and duplicate reports are ignored.
 
 #include "messages/ids.hpp"
-#include "runtime/config_file/health_check.hpp"
+#include "runtime/health_checks/health_check.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <map>

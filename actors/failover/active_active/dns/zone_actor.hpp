@@ -17,7 +17,7 @@
 #include <understudy/config.hpp>
 
 #include "actors/failover/active_active/dns/health_table.hpp"
-#include "actors/heartbeat/health_checker.hpp"
+#include "actors/health_checker/health_checker.hpp"
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/node/context.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/group_tracker.hpp"
-#include "actors/heartbeat/health_checker.hpp"
+#include "actors/health_checker/health_checker.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notice_board.hpp"
 #include "runtime/node/node_actor.hpp"

@@ -17,7 +17,7 @@
 
 #include "actors/failover/active_passive/group.hpp"
 #include "actors/failover/active_passive/hooks/hook_rules.hpp"
-#include "runtime/config_file/health_check.hpp"
+#include "runtime/health_checks/health_check.hpp"
 #include "runtime/ports/prober.hpp"
 #include "runtime/supervision/supervisor.hpp"
 

@@ -1,4 +1,4 @@
-#include "actors/heartbeat/health_checker.hpp"
+#include "actors/health_checker/health_checker.hpp"
 
 #include "runtime/node/node_actor.hpp"
 

@@ -13,7 +13,7 @@
 /// Timers use the node's monotonic clock. A late timer delays one probe but does not shift the
 /// schedule.
 
-#include "runtime/config_file/health_check.hpp"
+#include "runtime/health_checks/health_check.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

@@ -1,6 +1,6 @@
 // Unit tests for `check_history`, which applies the rise and fall thresholds to health check
 // results.
-#include "runtime/config_file/health_check.hpp"
+#include "runtime/health_checks/health_check.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "runtime/config_file/check_reader.hpp"
+#include "runtime/health_checks/check_reader.hpp"
 
 namespace understudy {
 

@@ -1,6 +1,6 @@
 // Tests the health checker actor with a scripted prober and a manual clock: probe scheduling and
 // the reporting of state changes.
-#include "actors/heartbeat/health_checker.hpp"
+#include "actors/health_checker/health_checker.hpp"
 #include "runtime/caf/post.hpp"
 #include "tests/support/manual_node.hpp"
 

@@ -7,8 +7,8 @@
 /// `host`, `status_min` and `status_max`. A command check requires `command = ["/path",
 /// "argument"]`.
 
-#include "runtime/config_file/health_check.hpp"
 #include "runtime/core/config/toml_reader.hpp"
+#include "runtime/health_checks/health_check.hpp"
 
 namespace understudy {
 

@@ -1,4 +1,4 @@
-#include "runtime/config_file/health_check.hpp"
+#include "runtime/health_checks/health_check.hpp"
 
 namespace understudy {
 

@@ -46,6 +46,16 @@ TEST(Findings, TheGoodFileUndoesABadOne) {
   expect_no_finding(plan, 8);
 }
 
+// A third of the drawn settings has another number of replicas, so the partition shrinks under
+// load.
+TEST(Findings, ALeaderlessServiceLosesNoWriteWhenItsReplicasChange) {
+  auto plan =
+      plan_for("abcde", {{"service.kv", {{"replication", "'leaderless'"}, {"replicas", "5"}}}});
+  plan.commands = {{0s, "settings", 0}, {500ms, "settings", 10}, {1s, "settings", 20}};
+  plan.faults = {{1200ms, 400ms, fault_kind::crash, {"b"}}};
+  expect_no_finding(plan, 4);
+}
+
 TEST(Findings, ANewSingletonStartsAfterARestartOfAllNodes) {
   for (const auto* nodes : {"a", "abc"}) {
     auto plan = plan_for(nodes, {{"service.kv", {}}});

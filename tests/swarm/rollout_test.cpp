@@ -16,7 +16,7 @@ class Rollout : public testing::Test {
     plan_.seed = 1;
     plan_.file.shared = {{"cluster", {{"name", "'simulated'"}}},
                          {"log", {{"segment_bytes", "65536"}}},
-                         {"service.kv", {}}};
+                         {"service.kv", service_}};
     for (const auto* each : {"a", "b", "c"}) plan_.file.add_node(each);
     cluster_.emplace(plan_);
     for (auto& each : cluster_->machines) each.second.applies_settings = true;
@@ -73,6 +73,7 @@ class Rollout : public testing::Test {
               "");
   }
 
+  cluster_file::table service_;
   scenario plan_;
   std::optional<deployment> cluster_;
 };
@@ -91,6 +92,21 @@ TEST_F(Rollout, CommitsANewFileOnceAndTheEarlierFileInARollback) {
     }
     EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
   }
+}
+
+class LeaderlessRollout : public Rollout {
+ protected:
+  LeaderlessRollout() { service_ = {{"replication", "'leaderless'"}, {"replicas", "1"}}; }
+};
+
+TEST_F(LeaderlessRollout, ReturnsToFewerReplicasInARollback) {
+  for (const std::size_t replicas : {3u, 1u}) {
+    file("c").shared["service.kv"]["replicas"] = std::to_string(replicas);
+    restart("c");
+    run_for(30s);
+    EXPECT_EQ(cluster_->view()->replicas_of("kv", 0).size(), replicas);
+  }
+  EXPECT_EQ(changes(), "");
 }
 
 TEST_F(Rollout, LeavesNoNodeBehindInARollback) {

@@ -161,15 +161,6 @@ status set_replication_factor(const cluster_view& view, const std::string& name,
     return failure{errc::invalid_config, describe_factor(name, replicas) +
                                              ", but the cluster has only " + describe_hosts(count) +
                                              "; join more nodes first, or lower `replicas`"};
-  std::size_t current = group.replication_factor;
-  if (current == 0)
-    for (const auto& each : group.partitions) current = std::max(current, each.replicas.size());
-  if (group.kind == group_kind::multi_writer && replicas != 0 && replicas < current)
-    return failure{
-        errc::invalid_config,
-        "\"" + name + "\" has " + std::to_string(current) +
-            " replicas, and fewer replicas could lose acknowledged writes; keep `replicas`, or "
-            "restore a backup into a new cluster"};
   group.replication_factor = replicas;
   return done{};
 }

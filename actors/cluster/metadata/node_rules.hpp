@@ -23,7 +23,7 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
 std::optional<missing_successor> successor_problem(const cluster_view& view);
 
 /// Gives `group`, which is called `name`, the replication factor `replicas`. Rejects a factor that
-/// the nodes of `view` cannot provide, or that could lose writes.
+/// the nodes of `view` cannot provide.
 status set_replication_factor(const cluster_view& view, const std::string& name,
                               cluster_view::placement& group, std::uint32_t replicas);
 

@@ -1,7 +1,7 @@
 #pragma once
 /// Keeps the order of an actor's calls to a leader-follower entity. Lives inside a gateway.
 ///
-/// The calls with the same execute_request::order form a *lane*, which has one batch in flight.
+/// The calls with the same execute_request::order form a *sequence*, which has one batch in flight.
 /// Later calls wait, and form the next batch. They are rejected if a call before them fails.
 ///
 /// A batch executes in order, but its retry might not. Suppose that an actor on node a sends the
@@ -19,14 +19,14 @@ namespace understudy {
 
 class ordered_calls {
  public:
-  /// `host` must own this object. `submit` receives the next batches of all lanes.
+  /// `host` must own this object. `submit` receives the next batches of all sequences.
   ordered_calls(node_actor& host, std::string service, std::function<void(execute_batch)> submit)
       : host_(host), service_(std::move(service)), submit_(std::move(submit)) {}
 
-  bool empty() const { return lanes_.empty(); }
+  bool empty() const { return sequences_.empty(); }
 
   void add(const execute_request& request) {
-    auto& to = lanes_[request.order];
+    auto& to = sequences_[request.order];
     to.order = request.order;
     const auto timeout = detail::timeout_or(request.options.timeout, usual_timeout_);
     const auto bytes = sizeof(call) + request.body->sizeInWords() * sizeof(capnp::word);
@@ -35,9 +35,9 @@ class ordered_calls {
     memory_.add(bytes);
     if (to.has_failed) return reject_from(to, to.waiting.size() - 1);
     if (to.in_flight == 0 && to.waiting.size() == 1) return schedule(to);
-    // As in outgoing_calls, a lane that is stuck must leave room for the others.
+    // As in outgoing_calls, a sequence that is stuck must leave room for the others.
     if (const auto room = memory_.limit() / 2;
-        memory_.bytes() > room && to.bytes > room / lanes_.size())
+        memory_.bytes() > room && to.bytes > room / sequences_.size())
       return reject_from(to, to.waiting.size() - 1, "too many calls wait for the entity");
     wake_by(to.waiting.back().deadline);
   }
@@ -50,7 +50,7 @@ class ordered_calls {
     time_point deadline;
     std::size_t bytes;
   };
-  struct lane {
+  struct sequence {
     std::uint64_t order = 0;
     std::deque<call> waiting;
     std::size_t bytes = 0;  ///< The size of `waiting`.
@@ -59,16 +59,16 @@ class ordered_calls {
   };
 
   /// Continues with `due` after the messages that are in the mailbox now.
-  void schedule(const lane& due) {
+  void schedule(const sequence& due) {
     due_.push_back(due.order);
     if (due_.size() > 1) return;
     host_.defer([this] {
       execute_batch batches;
       for (const auto order : std::exchange(due_, {})) {
-        auto& next = lanes_[order];
+        auto& next = sequences_[order];
         next.has_failed = false;
         if (next.in_flight == 0 && !next.waiting.empty()) take_batch(next, batches.requests);
-        if (next.in_flight == 0) lanes_.erase(order);
+        if (next.in_flight == 0) sequences_.erase(order);
       }
       submit_(std::move(batches));
     });
@@ -88,7 +88,7 @@ class ordered_calls {
                std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 2;
   }
 
-  void take_batch(lane& from, std::vector<execute_request>& out) {
+  void take_batch(sequence& from, std::vector<execute_request>& out) {
     using std::chrono::milliseconds;
     const auto& first = from.waiting.front();
     auto shared = first.options;
@@ -119,14 +119,14 @@ class ordered_calls {
     }
   }
 
-  execute_request release(lane& from, call& taken) {
+  execute_request release(sequence& from, call& taken) {
     from.bytes -= taken.bytes;
     memory_.remove(taken.bytes);
     return std::move(taken);
   }
 
   /// Rejects the waiting calls from `position` on. With a `cause`, the first is an overload.
-  void reject_from(lane& of, std::size_t position, const char* cause = nullptr) {
+  void reject_from(sequence& of, std::size_t position, const char* cause = nullptr) {
     for (auto i = position; i < of.waiting.size(); ++i, cause = nullptr)
       refuse_batch(host_.node(), {{release(of, of.waiting[i])}, service_},
                    cause ? message::Reason::OVERLOADED : message::Reason::OUT_OF_ORDER,
@@ -144,7 +144,7 @@ class ordered_calls {
           if (wake_at_ != due) return;
           wake_at_ = time_point::max();
           auto next = wake_at_;
-          for (const auto now = host_.now(); auto& [order, each] : lanes_)
+          for (const auto now = host_.now(); auto& [order, each] : sequences_)
             for (std::size_t i = 0; i < each.waiting.size(); ++i)
               if (each.waiting[i].deadline > now)
                 next = std::min(next, each.waiting[i].deadline);
@@ -159,7 +159,7 @@ class ordered_calls {
   std::string service_;
   std::function<void(execute_batch)> submit_;
   std::chrono::milliseconds usual_timeout_ = host_.node().timing.request_timeout;
-  std::map<std::uint64_t, lane> lanes_;
+  std::map<std::uint64_t, sequence> sequences_;
   std::vector<std::uint64_t> due_;
   time_point wake_at_ = time_point::max();
   memory_claim memory_{&host_.node(), memory_use::waiting_requests};

@@ -41,9 +41,9 @@ log_index index_of_token(log_index tagged);
 /// Tells a busy node whose request this is, so that the node can let its clients take turns. The
 /// members set the fields of the same names in message::Request.
 struct request_flow {
-  std::uint32_t user = 0;  ///< The result of user_of(), or 0 for an actor.
-  std::uint32_t flow = 0;  ///< Usually a hash of the request type.
-  std::uint16_t lane = 0;  ///< The connection or the key. Only a lane keeps its order.
+  std::uint32_t user = 0;     ///< The result of user_of(), or 0 for an actor.
+  std::uint32_t flow = 0;     ///< Usually a hash of the request type.
+  std::uint16_t subflow = 0;  ///< The connection or the key. Only a subflow keeps its order.
   /// If true, no other request runs between the previous request and this one.
   bool joins_previous = false;
   std::uint64_t caller = 0;     ///< The id for partitioned_client::cancel(), or 0 for an actor.
@@ -60,7 +60,7 @@ struct request_flow {
   void write_to(message::Request::Builder request) const {
     request.setUser(user);
     request.setFlow(flow);
-    request.setLane(lane);
+    request.setLane(subflow);
     request.setJoinsPrevious(joins_previous);
     request.setCaller(caller);
     request.setFollowers(followers);

@@ -13,7 +13,8 @@
 ///   gets half a second more per megabyte, both between retries and until its timeout.
 /// - Backpressure: beyond `pending_max` pending requests, the client rejects batches as overloaded.
 ///
-/// This class decides when to retry and which outcome a reply means. The other jobs are delegated:
+/// This class decides when to retry and which outcome a reply means. The other duties are
+/// delegated:
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
 /// - `client_coordinator` routes the writes of a multi-writer service. Such a write is never

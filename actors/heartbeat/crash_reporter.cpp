@@ -134,7 +134,7 @@ class crash_reporter final : public node_actor {
   }
 
   void store_ledger() {
-    run_job(
+    run_on_lane(
         lane::bulk,
         [storage = node().ports.disk, time = node().ports.clock, known = node().crashes] {
           return replace_file(*storage, crash_file_name, encode_crash_file(*known->all(), *time));

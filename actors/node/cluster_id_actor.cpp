@@ -75,7 +75,7 @@ class cluster_id_actor final : public node_actor {
   /// generate a second id after other nodes have adopted the first id.
   void persist(cluster_id id) {
     if (std::exchange(storing_, true)) return;
-    run_job(
+    run_on_lane(
         lane::bulk,
         [id, disk = node().ports.disk] {
           return load_cluster_id(*disk) == id ? status{understudy::done{}}

@@ -104,7 +104,7 @@ class data_directory_monitor final : public node_actor {
     schedule_check();
     // A simulated_cluster has no operator who could empty a directory that is refused.
     if (node().access.settings) create_id();
-    run_job(
+    run_on_lane(
         lane::bulk,
         [disk = node().ports.disk] {
           return find_last_copies(*disk, list_possible_replicas(*disk));
@@ -121,7 +121,7 @@ class data_directory_monitor final : public node_actor {
   /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
   void stop_node(exclusion what) {
     const auto text = former_member_text(node().name, what);
-    run_job(
+    run_on_lane(
         lane::bulk, [text, disk = node().ports.disk] { return mark_former_member(*disk, text); },
         [this, text](const status&) { quit(permanent_failure(text)); });
   }
@@ -136,7 +136,7 @@ class data_directory_monitor final : public node_actor {
     if (view->generation() == 0 || own == nullptr) return repeat();
     if (id_ != 0 && own->directory_id == id_) return node().identity->set_directory_id(id_);
     if (directory_generation(id_) > directory_generation(own->directory_id)) return repeat();
-    run_job(
+    run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, named = own->directory_id,
          random = node().ports.random->next()] { return renew_directory_id(*disk, named, random); },
@@ -153,7 +153,7 @@ class data_directory_monitor final : public node_actor {
     if (own == nullptr || node().identity->directory_id() == 0 || own->directory_id == id_) return;
     const bool is_ahead = directory_generation(id_) > directory_generation(own->directory_id);
     if (is_ahead || names_newer_directory(*view, node().id, id_)) return;
-    run_job(
+    run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, named = own->directory_id, id = id_] {
           return renew_directory_id(*disk, named, id);
@@ -184,7 +184,7 @@ class data_directory_monitor final : public node_actor {
 
   void schedule_check() {
     after(check_interval, [this] {
-      run_job(
+      run_on_lane(
           lane::bulk, [disk = node().ports.disk] { return disk->is_in_place(); },
           [this](bool in_place) { on_checked(in_place); });
     });
@@ -194,7 +194,7 @@ class data_directory_monitor final : public node_actor {
     std::vector<std::string> directories;
     for (const auto& each : last_copies_) directories.push_back(each.first);
     if (directories.empty()) return;
-    run_job(
+    run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, directories] { return find_last_copies(*disk, directories); },
         [this](const last_copies& found) { report(found); });

@@ -117,7 +117,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
       execute([&](entities::dispatcher& handlers) { handlers.fire(next.mapped()); });
     }
   }
-  /// Runs the deliveries, and the jobs that they start, but no timer.
+  /// Runs the deliveries, and the procedures that they start, but no timer.
   void settle() { settle(INT64_MIN); }
 
   std::size_t count_records(section part) { return hidden.names(part, "", "", SIZE_MAX).size(); }
@@ -153,7 +153,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
         if (is_new) deliveries_.push_back([this, name] { start_attempt(name); });
         return;
       case section::timer:
-      case section::job:
+      case section::procedure:
         return schedule(entities::scheduled_name(at.section, name), *stored_message{value});
       case section::reply:
         return deliveries_.push_back([this, value] {
@@ -298,7 +298,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
   /// The requests of these types that probes hold, with their records, by ticket.
   std::map<std::uint64_t, std::pair<std::shared_ptr<probed_message>, std::string>> probed_requests_;
   std::deque<std::function<void()>> deliveries_;
-  /// The scheduled_name() of each timer and job, by due time and then in the order of their
+  /// The scheduled_name() of each timer and procedure, by due time and then in the order of their
   /// setting.
   std::multimap<std::int64_t, std::string> due_;
   std::deque<capnp::MallocMessageBuilder> copies_;

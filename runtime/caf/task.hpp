@@ -1,6 +1,6 @@
 #pragma once
 /// A closure that is sent as a message to an actor in the same process and runs in the context of
-/// that actor. Timers and executor jobs deliver their callbacks as tasks.
+/// that actor. Timers and executor work items deliver their callbacks as tasks.
 
 #include "runtime/caf/version.hpp"
 #include "runtime/core/shared_function.hpp"

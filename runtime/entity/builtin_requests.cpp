@@ -3,7 +3,7 @@
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/entity/operations/dead_letter_resolver.hpp"
 #include "runtime/entity/operations/inspection.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
@@ -230,7 +230,7 @@ class outbox_step {
                     to, number, last, from, number > last ? to : from));
   }
 
-  /// Fires the timers and jobs that are due.
+  /// Fires the timers and procedures that are due.
   void fire_timers(capnp::List<capnp::Data>::Reader names, bool only_reclaims) {
     if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
     std::vector<record_bytes> waiting;
@@ -247,12 +247,12 @@ class outbox_step {
       if (has_run(result)) {
         reply_.setTotal(reply_.getTotal() + 1);
         // Each firing handles one of the messages that are set aside.
-        if (name.starts_with(scheduled_name(section::job, resume_job_name(""))))
+        if (name.starts_with(scheduled_name(section::procedure, resume_procedure_name(""))))
           while (!must_yield(ahead) && has_run(dispatcher_.fire(name))) continue;
       } else if (const auto* obstacle = std::get_if<waits>(&result)) {
         reply_.setBlocked(obstacle->cause);
         waiting.emplace_back(name);
-      } else if (name.starts_with(scheduled_name(section::job, ""))) {
+      } else if (name.starts_with(scheduled_name(section::procedure, ""))) {
         congested.push_back(each);
       }
     }

@@ -3,7 +3,7 @@
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
@@ -62,7 +62,10 @@ handler_input input_of_call(message::Invoke::Reader request, const detail::handl
 
 /// The name of a timer starts with an entity type, and so never with '.'.
 std::string scheduled_name(section part, std::string_view name) {
-  return std::string{part == section::job ? ".j" : part == section::reply ? ".r" : ""}.append(name);
+  return std::string{part == section::procedure ? ".j"
+                     : part == section::reply   ? ".r"
+                                                : ""}
+      .append(name);
 }
 
 dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
@@ -234,7 +237,7 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
   // Like the operator's command, an abandonment needs no upgrade. It waits only for its request.
   const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
   if (reason.empty() && has_log && !may_overtake &&
-      outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))))
+      outbox_.get(section::procedure, resume_procedure_name(owner_at(pending.getReceiver()))))
     reason = reason_of_aside(pending.getReceiver());
   if (reason.empty()) {
     handle(work, pending);
@@ -256,15 +259,16 @@ std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
   return "earlier messages to " + describe(entity) + " are set aside";
 }
 
-/// The job's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
+/// The procedure's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
 dispatch_result dispatcher::resume_entity(std::string_view owner) {
-  const auto job_name = resume_job_name(owner);
-  const stored_message job{outbox_.get(section::job, job_name)};
-  if (!job.exists()) return nothing_due{};
-  const auto names = outbox_.names(section::aside, owner, text_of(job->getJob().getAfter()), 1);
+  const auto procedure_name = resume_procedure_name(owner);
+  const stored_message procedure{outbox_.get(section::procedure, procedure_name)};
+  if (!procedure.exists()) return nothing_due{};
+  const auto names =
+      outbox_.names(section::aside, owner, text_of(procedure->getJob().getAfter()), 1);
   if (names.empty()) {
     outcomes_.note_reclaiming();
-    outbox_.erase(section::job, job_name);
+    outbox_.erase(section::procedure, procedure_name);
     return ran{};
   }
   const std::string bytes{*outbox_.get(section::aside, names.front())};
@@ -272,11 +276,11 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const auto work = key_hash(environment_.service_name() + '/' + names.front());
   auto reason = reason_to_wait(work, *pending);
   // After `entities fail`, a message from outside must not hold up the undos behind it.
-  const bool may_park = is_failed_by_operator(*job) && is_for_program(*pending) &&
+  const bool may_park = is_failed_by_operator(*procedure) && is_for_program(*pending) &&
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
   if (!reason.empty() && !may_park) return waits{std::move(reason)};
-  outbox_.put(section::job, job_name, edited_copy(*job, [&](auto changed) {
+  outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
@@ -316,7 +320,7 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
 bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Reader pending) {
   const auto to = find_target(pending);
   return to.handler != nullptr && reason_to_wait(work, pending).empty() &&
-         !outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))) &&
+         !outbox_.get(section::procedure, resume_procedure_name(owner_at(pending.getReceiver()))) &&
          !outcomes_.find_park_rule(pending) &&
          ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
                    {.pending = pending, .handler = to.handler});
@@ -330,7 +334,7 @@ bool dispatcher::speculate(speculation& ahead, std::string_view name) {
 
 /// Erasing a timer and running its handler are one log entry.
 dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
-  const auto part = scheduled.starts_with(".j")   ? section::job
+  const auto part = scheduled.starts_with(".j")   ? section::procedure
                     : scheduled.starts_with(".r") ? section::reply
                                                   : section::timer;
   const auto name = scheduled.substr(part == section::timer ? 0 : 2);
@@ -343,12 +347,12 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
                           : timer->getDueMillis();
   if (due_ms > records_.now_ms()) return nothing_due{};
   const bool is_sweep =
-      part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
+      part == section::procedure && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return nothing_due{};
-  if (part == section::job) {
+  if (part == section::procedure) {
     if (timer->getJob().getKind() == message::Job::Kind::RESUME_ENTITY)
-      return resume_entity(name.substr(resume_job_name("").size()));
-    if (!run_job(*this, name, *timer)) return nothing_due{};
+      return resume_entity(name.substr(resume_procedure_name("").size()));
+    if (!run_procedure(*this, name, *timer)) return nothing_due{};
   } else if (part == section::reply) {
     outcomes_.note_reclaiming();
     outbox_.erase(part, name);
@@ -444,17 +448,19 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
                              bool abandons) {
   detail::check_entity_key(key);
   const auto& type = any_entity(entity);
-  const auto job_name = resume_job_name(owner_name(entity, key));
-  const stored_message job{outbox_.get(section::job, job_name)};
+  const auto procedure_name = resume_procedure_name(owner_name(entity, key));
+  const stored_message procedure{outbox_.get(section::procedure, procedure_name)};
   const stored_record<message::EntitySummary> summary{
       outbox_.get(section::summary, owner_name(entity, key))};
-  const bool only_frees_undos = job.exists() && !is_failed_by_operator(*job) && !abandons &&
+  const bool only_frees_undos = procedure.exists() && !is_failed_by_operator(*procedure) &&
+                                !abandons &&
                                 summary->getFlow().getPhase() == message::Flow::Phase::UNDOING &&
                                 find_unknown_step(type, summary->getFlow()).empty();
   if (!only_frees_undos && !runner_.fail_entity({type, key}, reason, abandons)) return false;
-  if (job.exists())
-    outbox_.put(section::job, job_name,
-                edited_copy(*job, [&](auto changed) { changed.setFailure(shortened(reason)); }));
+  if (procedure.exists())
+    outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
+                  changed.setFailure(shortened(reason));
+                }));
   return true;
 }
 

@@ -15,7 +15,8 @@
 
 namespace understudy::entities {
 
-/// Returns the name under which the work index schedules a timer, a job or the expiry of a reply.
+/// Returns the name under which the work index schedules a timer, a procedure or the expiry of a
+/// reply.
 std::string scheduled_name(section part, std::string_view name);
 
 /// The work has run, or was set aside.
@@ -55,8 +56,8 @@ class dispatcher {
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
-  /// Fires the timer, runs the job or expires the reply whose scheduled_name() is `scheduled`.
-  /// With `only_reclaims`, skips everything but sweeps and expiries.
+  /// Fires the timer, runs the procedure or expires the reply whose scheduled_name() is
+  /// `scheduled`. With `only_reclaims`, skips everything but sweeps and expiries.
   dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
   /// Adds the handler that receive() or fire() would run to `ahead`. See speculation::add().
   bool speculate(speculation& ahead, work_id work, message::StoredMessage::Reader pending);

@@ -4,7 +4,7 @@
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
 
@@ -295,10 +295,10 @@ void entity_transaction::cancel_timers_of(std::uint64_t step) {
       cancel_timer(name);
 }
 
-/// Jobs cancel the work of a step, which may be more than one transaction can change.
+/// Procedures cancel the work of a step, which may be more than one transaction can change.
 void entity_transaction::cancel_effects_of(std::uint64_t step, std::uint32_t through) {
   if (through > 0 && awaits_answer(step, 0))
-    cancellation_jobs_[message::Job::Kind::CANCEL_EFFECTS] = {step, through};
+    cancellation_procedures_[message::Job::Kind::CANCEL_EFFECTS] = {step, through};
 }
 
 /// Without the deadline, a mail about a failed charge would delay the refund for as long as the
@@ -306,7 +306,7 @@ void entity_transaction::cancel_effects_of(std::uint64_t step, std::uint32_t thr
 void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t through) {
   constexpr std::int64_t parting_effect_ms = 60'000;
   if (through > 0 && awaits_answer(step, 0))
-    cancellation_jobs_[message::Job::Kind::CANCEL_SENDS] = {step, through};
+    cancellation_procedures_[message::Job::Kind::CANCEL_SENDS] = {step, through};
   for (auto& each : outgoing_)
     if (each.is_for_effect && each.tag.step == step && each.tag.position <= through &&
         each.due_ms == 0)
@@ -494,11 +494,11 @@ void entity_transaction::commit_cancellations() {
     records_.erase_effect(name, *pending);
   }
   for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
-  for (const auto& [kind, last] : cancellation_jobs_)
-    start_cancelling(records_, kind, last.step, [&, through = last.position](auto job) {
-      set_address(job.initSender(), {environment_.service_name(), entity_.name}, run_.key);
-      job.setPosition(through);
-      job.getJob().setRepeats(input_.runs_no_code && !input_.pending.hasReceiver());
+  for (const auto& [kind, last] : cancellation_procedures_)
+    start_cancelling(records_, kind, last.step, [&, through = last.position](auto procedure) {
+      set_address(procedure.initSender(), {environment_.service_name(), entity_.name}, run_.key);
+      procedure.setPosition(through);
+      procedure.getJob().setRepeats(input_.runs_no_code && !input_.pending.hasReceiver());
     });
 }
 

@@ -137,7 +137,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   std::map<std::string, std::optional<std::size_t>> timers_;
   std::set<std::string> cancelled_effects_;   ///< The names of their records.
   std::set<std::string> cancelled_requests_;  ///< The names of their notes.
-  std::map<message::Job::Kind, step_tag> cancellation_jobs_;
+  std::map<message::Job::Kind, step_tag> cancellation_procedures_;
   std::string answered_note_;  ///< The name of the note that the input answers, if any.
   std::optional<staged_requests> requests_;
   std::list<staged_table> tables_;

@@ -1,7 +1,7 @@
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
@@ -289,11 +289,11 @@ void handler_runner::abandon_children(const entity_run& entity, std::string_view
   for (const auto step : summary->getFlow().getSteps())
     if (step.getSent() > 0 && step.getStatus() != message::Flow::Step::Status::UNDOING)
       start_cancelling(records_, message::Job::Kind::ABANDON_SENDS, step.getNumber(),
-                       [&](auto job) {
-                         set_address(job.initSender(),
+                       [&](auto procedure) {
+                         set_address(procedure.initSender(),
                                      {environment_.service_name(), entity.type.name}, entity.key);
-                         job.setPosition(step.getSent());
-                         job.setFailure(shortened(reason));
+                         procedure.setPosition(step.getSent());
+                         procedure.setFailure(shortened(reason));
                        });
 }
 

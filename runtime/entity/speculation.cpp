@@ -279,18 +279,18 @@ static void measure_this_thread(thread_clocks& threads) {
 /// After the end of the slice, each thread starts only its first handler.
 void speculation::run_wave() {
   const auto& ports = host_.node().ports;
-  const auto run = [&, event_loop = ::pthread_self()](std::size_t job) {
+  const auto run = [&, event_loop = ::pthread_self()](std::size_t item) {
     if (!::pthread_equal(::pthread_self(), event_loop)) measure_this_thread(*ports.threads);
-    if (job < ports.executor->threads() || ports.clock->now() < slice_end_)
-      wave_[job]->execute(host_.handler_bytes_max() / wave_.size());
+    if (item < ports.executor->threads() || ports.clock->now() < slice_end_)
+      wave_[item]->execute(host_.handler_bytes_max() / wave_.size());
   };
-  const auto supervise = [&](std::size_t job, const std::function<void()>& block) {
-    const handler_scope scope{ports, wave_[job]->work};
+  const auto supervise = [&](std::size_t item, const std::function<void()>& block) {
+    const handler_scope scope{ports, wave_[item]->work};
     block();
   };
   const auto lengths = ports.executor->run_parallel({wave_.size(), run, supervise});
-  for (std::size_t job = 0; job < wave_.size(); ++job)
-    if (wave_[job]->has_started) host_.record_handler_time(wave_[job]->label(), lengths[job]);
+  for (std::size_t item = 0; item < wave_.size(); ++item)
+    if (wave_[item]->has_started) host_.record_handler_time(wave_[item]->label(), lengths[item]);
   std::erase_if(wave_, [](const auto& each) { return !each->has_started; });
   wave_ended_at_ = ports.clock->now();
 }

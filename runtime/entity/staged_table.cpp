@@ -1,6 +1,6 @@
 #include "runtime/entity/staged_table.hpp"
 
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <fmt/format.h>

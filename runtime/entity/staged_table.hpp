@@ -3,8 +3,8 @@
 /// stored rows. Nothing is written before commit(), so a handler that throws changes nothing.
 ///
 /// Each row is a hidden record under the table's id. Clearing a table only retires the id, and a
-/// job sweeps the old rows later (jobs.hpp). Rows that the handler adds afterwards get a new id, so
-/// the sweep cannot erase them.
+/// procedure sweeps the old rows later (procedures.hpp). Rows that the handler adds afterwards get
+/// a new id, so the sweep cannot erase them.
 ///
 /// A cursor is a tag that names the entity and the table, followed by the row's key in hexadecimal.
 /// The cursor does not contain the id, and so outlives a clear(). The tag alone is the cursor of a

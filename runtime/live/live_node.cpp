@@ -93,7 +93,7 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
   const auto heartbeat_started =
       heartbeat_->start(node_, bound,
-                        {[jobs = executor_] { return jobs->is_running_inline(); },
+                        {[items = executor_] { return items->is_running_inline(); },
                          [network](node_id to) {
                            const auto* out = network->find(to);
                            return out == nullptr ? std::size_t{0} : out->inflight_bytes();

@@ -52,9 +52,9 @@ class live_node {
   /// Returns the same context, for the program that starts on the node.
   const starting_node_ptr& starting_node() const { return starting_node_; }
 
-  /// Closes the connections, finishes the executor's jobs, and releases the listen address and the
-  /// data directory. Call stop() or the destructor from outside the event loop. The node's root
-  /// actor must have terminated, because no actor may use the node's disk, network or executor
+  /// Closes the connections, finishes the executor's work items, and releases the listen address
+  /// and the data directory. Call stop() or the destructor from outside the event loop. The node's
+  /// root actor must have terminated, because no actor may use the node's disk, network or executor
   /// afterwards.
   void stop();
 

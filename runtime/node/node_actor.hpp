@@ -73,14 +73,14 @@ class node_actor : public loop_actor {
     node_->ports.clock->after(delay, handle(),
                               task{[anchor = timer_anchor(), f = std::move(f)]() mutable { f(); }});
   }
-  /// Runs `job()` outside the event loop, on the background work queue `job_lane`. Then runs
-  /// `on_done(result)` in this actor with the job's return value. Skips `on_done` if the actor has
-  /// terminated. The job must not access the actor's state.
-  template <class Job, class OnDone>
-  void run_job(lane job_lane, Job job, OnDone on_done) {
-    auto result = std::make_shared<std::optional<std::invoke_result_t<Job>>>();
+  /// Runs `item()` outside the event loop, on the background work queue `target_lane`. Then runs
+  /// `on_done(result)` in this actor with the work item's return value. Skips `on_done` if the
+  /// actor has terminated. The work item must not access the actor's state.
+  template <class Work, class OnDone>
+  void run_on_lane(lane target_lane, Work item, OnDone on_done) {
+    auto result = std::make_shared<std::optional<std::invoke_result_t<Work>>>();
     node_->ports.executor->run(
-        job_lane, [result, job = std::move(job)] { result->emplace(job()); }, handle(),
+        target_lane, [result, item = std::move(item)] { result->emplace(item()); }, handle(),
         task{[result, on_done = std::move(on_done)] { on_done(std::move(**result)); }});
   }
   /// Runs `f()` in this actor after all messages that are in the mailbox now. Use this function to

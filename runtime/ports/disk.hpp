@@ -3,8 +3,8 @@
 /// simulator uses an in-memory disk that loses unsynced writes in a crash and injects torn writes,
 /// corruption, full disks and stalls.
 ///
-/// Every call blocks. Call the disk during startup or from an executor job, never from an actor's
-/// message handler. Paths are relative to the data directory and use '/' as the separator.
+/// Every call blocks. Call the disk during startup or from an executor work item, never from an
+/// actor's message handler. Paths are relative to the data directory and use '/' as the separator.
 ///
 /// Errors are disk_full if no space is left, not_found if a path does not exist, and io_failed
 /// otherwise.

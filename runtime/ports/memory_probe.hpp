@@ -27,7 +27,7 @@ class memory_probe {
   /// memory to the operating system. The probe limits the time that this work takes.
   virtual void set_scarce(bool /*is_scarce*/) {}
   /// Returns the calling thread's free memory to the operating system. Any thread may call, for
-  /// example before a background job allocates many records.
+  /// example before a background work item allocates many records.
   virtual void release_free_memory() {}
 };
 

@@ -30,7 +30,7 @@ struct ports {
   std::shared_ptr<random_source> random;
   /// Provides the files in the node's data directory. All calls block.
   std::shared_ptr<understudy::disk> disk;
-  /// Runs blocking jobs, such as disk I/O, outside the actors' thread.
+  /// Runs blocking work items, such as disk I/O, outside the actors' thread.
   std::shared_ptr<understudy::executor> executor;
   /// Sends frames to other nodes.
   std::shared_ptr<understudy::network> network;

@@ -30,7 +30,7 @@
 /// | sent    | OWNER TYPE NAME, 0, the effect's name   | ChannelPosition |
 /// | request | OWNER ID                                | StoredMessage   |
 /// | row     | TABLE and the row's key                 | the row         |
-/// | job     | see jobs.hpp                            | StoredMessage   |
+/// | job     | see procedures.hpp                      | StoredMessage   |
 /// | awaited | OWNER STEP POSITION TYPE NAME, 0, TICKET| StoredMessage   |
 /// | aside   | OWNER SERIAL                            | StoredMessage   |
 
@@ -65,7 +65,7 @@ enum class section : unsigned char {
   sent,
   request,
   row,
-  job,
+  procedure,
   awaited,
   aside
 };

@@ -19,9 +19,9 @@ enum class event_kind : std::uint8_t {
   frame,          ///< A frame arrives at node `to`.
   damaged_frame,  ///< A frame arrives at node `to` with flipped bits.
   timer,          ///< A timer of node `to` fires.
-  /// The oldest disk job in one job queue of node `to` finishes. `from` is the index of that queue
-  /// (executor lane).
-  disk_job,
+  /// The oldest disk work item in one work queue of node `to` finishes. `from` is the index of that
+  /// queue (executor lane).
+  disk_work,
   call,       ///< The simulator runs a callback, such as a fault or a test's after() function.
   caf_timer,  ///< The timers that the actors of node `to` have set on CAF's clock may be due.
 };
@@ -30,8 +30,8 @@ struct event {
   event_kind kind = event_kind::call;
   std::uint32_t from = 0;
   std::uint32_t to = 0;
-  /// For `timer`, `caf_timer` and `disk_job` events, the node's number of starts when the event was
-  /// scheduled. Identifies the process to which the event belongs.
+  /// For `timer`, `caf_timer` and `disk_work` events, the node's number of starts when the event
+  /// was scheduled. Identifies the process to which the event belongs.
   std::uint64_t start_count = 0;
   time_point deadline{};  ///< For `timer`, the deadline on the node's local clock.
   frame payload{};

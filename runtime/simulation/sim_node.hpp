@@ -4,7 +4,7 @@
 ///
 /// The node owns the context and the root actor of the running process. Each start creates a new
 /// context with new instances of the I/O interfaces. After a process has ended, its timers and disk
-/// jobs never complete, and its outgoing messages are dropped.
+/// work items never complete, and its outgoing messages are dropped.
 ///
 /// Invariant: no actor of a process is alive after the process has ended.
 
@@ -67,8 +67,8 @@ class node {
   /// Starts a new process on this node, with the existing disk contents. Does nothing if the node
   /// is running. If the node is shutting down, the new process starts after the shutdown completes.
   void start();
-  /// Simulates a power loss. Each unsynced write is lost, kept or torn, and running disk jobs are
-  /// interrupted partway. Does nothing if the node is down.
+  /// Simulates a power loss. Each unsynced write is lost, kept or torn, and running disk work items
+  /// are interrupted partway. Does nothing if the node is down.
   void crash();
   /// Simulates `kill -9` of the node's process. Unlike in the power loss that crash() simulates,
   /// unsynced writes survive in the page cache.

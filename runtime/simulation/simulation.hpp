@@ -2,7 +2,7 @@
 /// Deterministic simulation of a whole cluster in one process and in virtual time, in the style of
 /// FoundationDB's simulator and TigerBeetle's VOPR.
 ///
-/// The simulation runs the production actors in one thread, on CAF's test coordinator. Each node
+/// The simulation runs the production actors in one thread, on CAF's test scheduler. Each node
 /// has a simulated clock, disk, executor and network links, all of which support fault injection.
 /// The same seed and the same calls give the same trace_hash() in every run and every build. The
 /// simulator has no global state, so several simulations can exist at once.
@@ -13,7 +13,7 @@
 ///   EXPECT_TRUE(sim.run_until([&] { return leader_of(sim) == "b"; }, 3s));
 ///   sim.node("a").crash();
 ///
-/// An event is a frame arrival, a timer, a finished disk job or a fault. After each event, the
+/// An event is a frame arrival, a timer, a finished work item or a fault. After each event, the
 /// simulator runs the actors until all actors are idle, and then runs the registered checks.
 ///
 /// The simulator throws simulation_failure if a check fails, an actor violates an invariant, an

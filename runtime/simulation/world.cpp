@@ -17,8 +17,8 @@ namespace understudy::sim {
 
 namespace {
 
-/// An iteration that runs this many actor jobs is treated as a livelock.
-constexpr std::size_t iteration_jobs_max = 1'000'000;
+/// An iteration that runs this many actor steps is treated as a livelock.
+constexpr std::size_t iteration_steps_max = 1'000'000;
 
 /// A later CAF timer takes several wakeups, so that the virtual time of a wakeup cannot overflow.
 constexpr duration caf_wakeup_delay_max = std::chrono::hours{24};
@@ -116,8 +116,8 @@ void world::schedule_timer(const incarnation& process, duration local_delay, caf
                .work = std::move(work)});
 }
 
-void world::schedule_disk_job(const incarnation& process, std::size_t lane, duration delay) {
-  queue_.push(now_ + delay, {.kind = event_kind::disk_job,
+void world::schedule_disk_item(const incarnation& process, std::size_t lane, duration delay) {
+  queue_.push(now_ + delay, {.kind = event_kind::disk_work,
                              .from = static_cast<std::uint32_t>(lane),
                              .to = process.node_index,
                              .start_count = process.start_count});
@@ -145,7 +145,7 @@ void world::drop_frames_of(const incarnation& process) {
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
   events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
-  if (events_at_current_time_ > iteration_jobs_max)
+  if (events_at_current_time_ > iteration_steps_max)
     fail("livelock: zero-delay timers prevent virtual time from advancing");
   now_ = queue_.next_time();
   dispatch(queue_.pop());
@@ -165,7 +165,7 @@ void world::dispatch(event e) {
 void world::dispatch_to_node(node& target, event& e) {
   auto* process = target.current_incarnation();
   auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::caf_timer ||
-                              e.kind == event_kind::disk_job;
+                              e.kind == event_kind::disk_work;
   if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
   e.has_arrived = true;
   if (target.paused()) return target.defer(std::move(e));
@@ -177,8 +177,8 @@ void world::dispatch_to_node(node& target, event& e) {
       return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
     case event_kind::timer: return fire_timer(target, e);
     case event_kind::caf_timer: return fire_caf_timers(target, *process);
-    case event_kind::disk_job:
-      return target.run_iteration([&] { process->executor->finish_job(e.from); });
+    case event_kind::disk_work:
+      return target.run_iteration([&] { process->executor->finish_item(e.from); });
     case event_kind::call: return;
   }
 }
@@ -282,11 +282,11 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
   const stepped_timers::scope clock_guard{system_, process.caf_timers, process.clock->now()};
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
   f();
-  const auto jobs = run_actors(process);
+  const auto steps = run_actors(process);
   process.live_actors += static_cast<std::int64_t>(system().registry().running()) - actors_before;
   schedule_caf_wakeup(process);
   in_iteration_ = false;
-  if (jobs >= iteration_jobs_max)
+  if (steps >= iteration_steps_max)
     fail("the actors of " + process.name +
          " never become idle (livelock); a message within a node takes no virtual time, so if "
          "actors call each other without a pause, let one of them wait with after()");
@@ -319,12 +319,12 @@ void world::crash_in_handler(incarnation& process, message::Crash::Cause cause) 
 }
 
 std::size_t world::run_actors(const incarnation& process) {
-  std::size_t jobs = 0;
-  while (jobs < iteration_jobs_max && system_.step()) {
-    ++jobs;
+  std::size_t steps = 0;
+  while (steps < iteration_steps_max && system_.step()) {
+    ++steps;
     if (hooks_.on_step) hooks_.on_step(process.name);
   }
-  return jobs;
+  return steps;
 }
 
 void world::log_event(std::string message, severity level) {

@@ -80,7 +80,7 @@ class world {
   void schedule_frame(std::uint32_t from, std::uint32_t to, duration delay, frame f, bool damaged);
   void schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver,
                       task work);
-  void schedule_disk_job(const incarnation& process, std::size_t lane, duration delay);
+  void schedule_disk_item(const incarnation& process, std::size_t lane, duration delay);
   void schedule_call(duration delay, std::function<void()> f);
   /// Reschedules, at the current time, the events that were deferred while `process` was paused. If
   /// the process has ended, drops its frames.

@@ -50,7 +50,7 @@ bool is_quarantine_name(std::string_view name);
 result<std::vector<quarantine>> list_quarantines(disk& storage, const std::string& directory);
 
 /// Durably sets the files in the replica's `directory` aside, in the state `unexamined` or
-/// `last_copy`. Fences the replica's background jobs, and deletes the replaced quarantines.
+/// `last_copy`. Fences the replica's background work items, and deletes the replaced quarantines.
 result<quarantine> quarantine_replica(const std::shared_ptr<disk>& storage,
                                       const std::string& directory, quarantine_state initial);
 

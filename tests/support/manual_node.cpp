@@ -47,9 +47,9 @@ std::vector<recording_log::line> recording_log::matching(severity level) const {
 }
 
 void queued_executor::run_one() {
-  auto next = std::move(jobs_.front());
-  jobs_.pop_front();
-  next.job();
+  auto next = std::move(items_.front());
+  items_.pop_front();
+  next.item();
   caf::anon_send(next.receiver, std::move(next.callback));
 }
 
@@ -72,7 +72,7 @@ manual_node::manual_node(const std::string& name) {
 
 manual_node::~manual_node() {
   clock_->drop_timers();
-  executor_->drop_jobs();
+  executor_->drop_items();
 }
 
 void manual_node::advance(duration length) {

@@ -1,7 +1,7 @@
 #pragma once
 /// A node context for testing single actors in the test's thread. The test advances the clock and
-/// runs executor jobs explicitly. Random numbers are fixed, and log lines are recorded. There is no
-/// disk, and outgoing frames are stored in recording_network::sent.
+/// runs executor work items explicitly. Random numbers are fixed, and log lines are recorded. There
+/// is no disk, and outgoing frames are stored in recording_network::sent.
 
 #include "messages/frame.hpp"
 #include "runtime/caf/systems.hpp"
@@ -68,24 +68,24 @@ class recording_network final : public network {
   errc send_result = errc::none;
 };
 
-/// An executor that queues jobs until the test runs them. All lanes share one queue.
+/// An executor that queues work items until the test runs them. All lanes share one queue.
 class queued_executor final : public executor {
  public:
-  void run(lane, std::function<void()> job, caf::actor receiver, task callback) override {
-    jobs_.push_back({std::move(job), std::move(receiver), std::move(callback)});
+  void run(lane, std::function<void()> item, caf::actor receiver, task callback) override {
+    items_.push_back({std::move(item), std::move(receiver), std::move(callback)});
   }
-  std::size_t pending_count() const { return jobs_.size(); }
-  /// Runs the oldest job and sends the job's callback to the receiver.
+  std::size_t pending_count() const { return items_.size(); }
+  /// Runs the oldest work item and sends the work item's callback to the receiver.
   void run_one();
-  void drop_jobs() { jobs_.clear(); }
+  void drop_items() { items_.clear(); }
 
  private:
   struct entry {
-    std::function<void()> job;
+    std::function<void()> item;
     caf::actor receiver;
     task callback;
   };
-  std::deque<entry> jobs_;
+  std::deque<entry> items_;
 };
 
 class manual_node {

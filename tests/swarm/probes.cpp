@@ -289,7 +289,7 @@ std::size_t count_jobs(const entities::hosted_service& service) {
     for (const auto& name : service.index.with(
              i, [](const auto& work) { return work.timers.due(INT64_MAX, SIZE_MAX); }))
       for (const auto* kind : {"table/", "cancel/", "close/", "resume/"})
-        count += name.starts_with(entities::scheduled_name(entities::section::job, kind));
+        count += name.starts_with(entities::scheduled_name(entities::section::procedure, kind));
   return count;
 }
 

@@ -156,12 +156,12 @@ void write_timeline(document::Builder out, const std::deque<timeline_phase>& pha
   for (unsigned i = 0; auto each : out.initTimeline(count_of(phases))) {
     const auto& phase = phases[i++];
     each.setStartMillis(phase.start_ms);
-    for (unsigned position = 0; auto node : each.initNodes(count_of(phase.lanes))) {
-      const auto& lane = phase.lanes[position++];
-      node.setName(lane.node);
-      node.setReachable(lane.is_reachable);
-      node.setLeads(lane.leads);
-      node.setHolds(lane.holds);
+    for (unsigned position = 0; auto node : each.initNodes(count_of(phase.tracks))) {
+      const auto& track = phase.tracks[position++];
+      node.setName(track.node);
+      node.setReachable(track.is_reachable);
+      node.setLeads(track.leads);
+      node.setHolds(track.holds);
     }
   }
 }

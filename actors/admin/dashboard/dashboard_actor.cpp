@@ -63,9 +63,9 @@ class report_provider {
     last_view_at_ = self_.now();
     if (std::exchange(is_writing_, true)) return;
     const auto reports = std::make_shared<std::map<node_id, frame>>();
-    const auto job = [reports, view, node = self_.shared_node(), settings = settings_,
-                      requests = std::exchange(requests_, {}),
-                      outages = log_.outages(self_.node().ports.clock->wall_ms())] {
+    const auto item = [reports, view, node = self_.shared_node(), settings = settings_,
+                       requests = std::exchange(requests_, {}),
+                       outages = log_.outages(self_.node().ports.clock->wall_ms())] {
       for (const auto& each : requests) {
         const auto fill = [&](message::NodeReport::Builder report) {
           write_report_status(report, *node, *view, settings->layout);
@@ -80,7 +80,7 @@ class report_provider {
             {0, {node->id, dashboard_key()}, each.second.reply_key, {}}, fill, 2048);
       }
     };
-    self_.node().ports.executor->run_blocking(job, self_.handle(), task{[this, reports] {
+    self_.node().ports.executor->run_blocking(item, self_.handle(), task{[this, reports] {
                                                 for (const auto& [to, report] : *reports)
                                                   send(to, report);
                                                 is_writing_ = false;

@@ -215,12 +215,12 @@ outage_log::tracked_outage* outage_log::newest_outage(std::size_t service) {
 void outage_log::extend_timeline(std::int64_t now_ms) {
   timeline_phase next{now_ms};
   for (const auto& [id, node] : nodes_)
-    next.lanes.push_back(node.is_alive
-                             ? timeline_phase::lane{node.name, true, leads_[id], holds_[id]}
-                             : timeline_phase::lane{node.name});
-  if (!timeline_.empty() && timeline_.back().lanes == next.lanes) return;
+    next.tracks.push_back(node.is_alive
+                              ? timeline_phase::track{node.name, true, leads_[id], holds_[id]}
+                              : timeline_phase::track{node.name});
+  if (!timeline_.empty() && timeline_.back().tracks == next.tracks) return;
   if (!timeline_.empty() && now_ms - timeline_.back().start_ms < phase_ms_min) {
-    timeline_.back().lanes = std::move(next.lanes);
+    timeline_.back().tracks = std::move(next.tracks);
     return;
   }
   if (timeline_.size() == phases_max) timeline_.pop_front();

@@ -28,17 +28,17 @@ struct outage {
 
 /// A period in which no node failed, returned, or changed its number of leaderships.
 struct timeline_phase {
-  struct lane {
+  struct track {
     std::string node;
     bool is_reachable = false;
     std::uint32_t leads = 0;  ///< Counts only the partitions of leader-follower services.
     std::uint32_t holds = 0;  ///< Counts the singletons and the groups of virtual addresses.
 
-    friend bool operator==(const lane&, const lane&) = default;
+    friend bool operator==(const track&, const track&) = default;
   };
 
   std::int64_t start_ms = 0;
-  std::vector<lane> lanes = {};
+  std::vector<track> tracks = {};
 };
 
 /// The failure detector's opinion of one node.

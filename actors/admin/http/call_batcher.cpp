@@ -144,22 +144,22 @@ std::optional<http_response> authorize_keys(const call_target& target, capnp::Me
   return access.authorize(needed, skips_body ? key_set{} : declared_keys(target, body), reply);
 }
 
-/// Returns a flow for each request type, with a lane for each key.
+/// Returns a flow for each request type, with a subflow for each key.
 request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
                      const http_access& access, std::uint64_t caller) {
-  std::uint64_t lane = 0;
+  std::uint64_t subflow = 0;
   if (const auto* entity = std::get_if<entity_target>(&target)) {
-    lane = actor_key_of(entity->key).value;
+    subflow = actor_key_of(entity->key).value;
   } else {
     try {
       const auto declared = declared_keys(target, &body);
-      if (!declared.keys.empty()) lane = actor_key_of(declared.keys.front()).value;
+      if (!declared.keys.empty()) subflow = actor_key_of(declared.keys.front()).value;
     } catch (...) {  // The handler reports the invalid request.
     }
   }
   return {.user = request_flow::user_of(access.user_name()),
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
-          .lane = static_cast<std::uint16_t>(lane),
+          .subflow = static_cast<std::uint16_t>(subflow),
           .caller = caller,
           .sender = access.sender()};
 }

@@ -48,7 +48,7 @@ class call_batcher {
   class batch;
 
   /// Returns the calling thread's batch for `service_name`, which is empty unless a batch still
-  /// accepts requests. The job that submits a batch owns the batch.
+  /// accepts requests. The work item that submits a batch owns the batch.
   std::weak_ptr<batch>& open_batch(const std::string& service_name) const;
 
   const node_ptr node_;

@@ -60,7 +60,7 @@ struct route {
     some_keys = 1u << 0,
     /// Admits a request that names an end user in Understudy-Caller.
     end_users = 1u << 1,
-    /// The handler is quick, and must not wait behind the jobs of the worker thread. Several
+    /// The handler is quick, and must not wait behind the work items of the worker thread. Several
     /// threads may run the handler at the same time.
     socket_thread = 1u << 2,
     /// The handler writes the audit line, because the body has secrets or does not show the change.

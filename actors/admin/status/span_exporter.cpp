@@ -80,7 +80,7 @@ struct span_batch {
 
   void send(http_transport& transport, const std::string& url, const span_attributes& resource,
             std::stop_token stop) try {
-    if (lost) return;  // The simulator repeats jobs.
+    if (lost) return;  // The simulator repeats work items.
     lost = spans.size();
     const auto response = transport.exchange({.method = "POST",
                                               .url = url,

@@ -271,7 +271,7 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
     client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
     return defer(id, now_ms, effect_lease);
   }
-  // The job that abandons the effect is due, but may be late.
+  // The procedure that abandons the effect is due, but may be late.
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
     return defer(id, now_ms, 1s);
   // A clock may have gone back since the failure.

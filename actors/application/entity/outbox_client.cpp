@@ -62,10 +62,10 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
     on_reply(&reply);
   };
   ++pending_count_;
-  // The steps that run handlers have a lane each, so that they hold up no other step.
+  // The steps that run handlers have a subflow each, so that they hold up no other step.
   request_flow flow;
   if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
-    flow.lane = request.which();
+    flow.subflow = request.which();
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
                              std::move(on_outcome), options, std::nullopt, flow});
 }

@@ -29,7 +29,7 @@ constexpr duration relay_retry_delay = 100ms;
 constexpr duration relay_blocked_delay = 1s;
 /// After a failed step, the relay pauses for this many times the step's duration.
 constexpr int relay_pause_factor = 4;
-constexpr std::int64_t congested_job_delay_ms = 20;
+constexpr std::int64_t congested_procedure_delay_ms = 20;
 constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
 constexpr std::uint64_t messages_per_fetch_min = 8;
@@ -320,7 +320,7 @@ class channel_driver : driver_context {
   bool is_acknowledgement_scheduled_ = false;
 };
 
-/// Fires the timers and jobs of one partition.
+/// Fires the timers and procedures of one partition.
 class timer_driver : driver_context {
  public:
   explicit timer_driver(const driver_context& context) : driver_context(context) {}
@@ -341,9 +341,9 @@ class timer_driver : driver_context {
       if ((*next_ms > now_ms && !needs_clock_) || !pacer_.try_start(step_)) return;
       names = work.timers.due(now_ms, timers_per_request_max);
       if (!only_reclaims_) return;
-      const auto jobs =
-          work.timers.queue_heads(scheduled_name(section::job, "table/"), timers_per_request_max);
-      names->insert(names->begin(), jobs.begin(), jobs.end());
+      const auto procedures = work.timers.queue_heads(scheduled_name(section::procedure, "table/"),
+                                                      timers_per_request_max);
+      names->insert(names->begin(), procedures.begin(), procedures.end());
     });
     if (!names) return;
     needs_clock_ = false;
@@ -394,8 +394,9 @@ class timer_driver : driver_context {
       for (const auto waiting : reply.getRecords())
         work.timers.postpone(text_of(waiting),
                              reply.getNowMillis() + static_cast<std::int64_t>(delay / 1ms));
-      for (const auto job : reply.getCongestedJobs())
-        work.timers.postpone(text_of(job), reply.getNowMillis() + congested_job_delay_ms);
+      for (const auto procedure : reply.getCongestedJobs())
+        work.timers.postpone(text_of(procedure),
+                             reply.getNowMillis() + congested_procedure_delay_ms);
     });
   }
 

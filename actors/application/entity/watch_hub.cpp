@@ -31,8 +31,8 @@ constexpr duration entity_pause_per_watcher = 250us;
 constexpr duration entity_pause_per_read = 5us;
 /// The pause of one read for each byte that it has sent, which limits the time spent on encoding.
 constexpr duration read_pause_per_byte = 1us;
-constexpr duration lane_rest_per_byte = 100ns;
-constexpr std::size_t lane_batch_max = 32;
+constexpr duration group_rest_per_byte = 100ns;
+constexpr std::size_t group_batch_max = 32;
 constexpr duration watch_poll_interval = 100ms;
 constexpr duration watch_retry_delay = 250ms;
 constexpr unsigned ticks_per_keep_alive = 5;
@@ -104,14 +104,14 @@ struct watched_record {
   }
 };
 
-struct read_lane {
-  bool is_limited = true;  ///< False if the lane is exempt from the hub's rate limit.
+struct read_group {
+  bool is_limited = true;  ///< False if the group is exempt from the hub's rate limit.
   std::deque<repeated_read*> queue = {};
   std::size_t running = 0;
   time_point started_at = {};
   duration previous_time = {};  ///< The time that the previous batch took.
   duration rest = {};           ///< The rest that the results of the running batch have earned.
-  /// True while the lane waits for its turn, runs a batch or rests. Pins this object.
+  /// True while the group waits for its turn, runs a batch or rests. Pins this object.
   bool is_busy = false;
 };
 
@@ -189,7 +189,7 @@ class watch_hub final : public node_actor {
   /// The service, the key hash and the partition.
   using record_id = std::tuple<std::string, std::uint64_t, std::uint32_t>;
   /// The service, the partition, the user and the request type.
-  using lane_id = std::tuple<std::string, std::uint32_t, std::string, std::uint64_t>;
+  using group_id = std::tuple<std::string, std::uint32_t, std::string, std::uint64_t>;
 
   // -- Watchers
 
@@ -301,20 +301,20 @@ class watch_hub final : public node_actor {
     read.is_busy = true;
     if (!read.watchers.empty()) read.sender = read.watchers.front().target->sender;
     const auto invoke = read.invoke();
-    auto& lane = lanes_[{read.record->owner->name(), read.record->partition,
-                         invoke.getCaller().getUser().cStr(), invoke.getType()}];
-    lane.is_limited = read.kind != read_kind::late_reply;
-    lane.queue.push_back(&read);
-    if (!std::exchange(lane.is_busy, true)) request_turn(lane);
+    auto& group = groups_[{read.record->owner->name(), read.record->partition,
+                           invoke.getCaller().getUser().cStr(), invoke.getType()}];
+    group.is_limited = read.kind != read_kind::late_reply;
+    group.queue.push_back(&read);
+    if (!std::exchange(group.is_busy, true)) request_turn(group);
   }
 
-  void request_turn(read_lane& lane) {
-    if (!lane.is_limited) return defer([this, &lane] { start_batch(lane); });
-    turns_.push_back(&lane);
+  void request_turn(read_group& group) {
+    if (!group.is_limited) return defer([this, &group] { start_batch(group); });
+    turns_.push_back(&group);
     if (turns_.size() == 1) defer([this] { grant_turns(); });
   }
 
-  /// Starts the batches of the waiting lanes as fast as the rate limit allows.
+  /// Starts the batches of the waiting groups as fast as the rate limit allows.
   void grant_turns() {
     for (; !turns_.empty(); turns_.pop_front()) {
       if (const auto excess = busy_until_ - now() - hub_burst; excess > 0s)
@@ -326,27 +326,27 @@ class watch_hub final : public node_actor {
 
   void charge(duration cost) { busy_until_ = std::max(busy_until_, now()) + cost; }
 
-  void start_batch(read_lane& lane) {
-    lane.started_at = now();
-    for (; !lane.queue.empty() && lane.running < lane_batch_max; lane.queue.pop_front()) {
-      ++lane.running;
-      start_read(lane, *lane.queue.front());
+  void start_batch(read_group& group) {
+    group.started_at = now();
+    for (; !group.queue.empty() && group.running < group_batch_max; group.queue.pop_front()) {
+      ++group.running;
+      start_read(group, *group.queue.front());
     }
   }
 
   /// Only the shorter of the last two batches counts, so that a failover causes no rest.
-  void finish_batch(read_lane& lane, bool has_run_handlers) {
-    const duration taken = now() - lane.started_at;
-    const auto usual = std::min(taken, std::exchange(lane.previous_time, taken));
-    after_or_next(std::exchange(lane.rest, {}) + (has_run_handlers ? usual : 0s), [this, &lane] {
-      lane.is_busy = !lane.queue.empty();
-      if (lane.is_busy) request_turn(lane);
+  void finish_batch(read_group& group, bool has_run_handlers) {
+    const duration taken = now() - group.started_at;
+    const auto usual = std::min(taken, std::exchange(group.previous_time, taken));
+    after_or_next(std::exchange(group.rest, {}) + (has_run_handlers ? usual : 0s), [this, &group] {
+      group.is_busy = !group.queue.empty();
+      if (group.is_busy) request_turn(group);
     });
   }
 
   // -- Reading
 
-  void start_read(read_lane& lane, repeated_read& read) {
+  void start_read(read_group& group, repeated_read& read) {
     const auto& owner = *read.record->owner;
     read.is_dirty = false;
     ++read.reads_started;
@@ -362,15 +362,15 @@ class watch_hub final : public node_actor {
     flow.sender = read.sender;
     if (read.handler != nullptr)
       flow.user = request_flow::user_of(read.invoke().getCaller().getUser().cStr());
-    const auto callback = [this, &lane, &read](call_outcome result) {
-      on_read(lane, read, std::move(result));
-      if (--lane.running == 0) finish_batch(lane, read.handler != nullptr);
+    const auto callback = [this, &group, &read](call_outcome result) {
+      on_read(group, read, std::move(result));
+      if (--group.running == 0) finish_batch(group, read.handler != nullptr);
     };
     gateways_.submit(owner.name(), {capnp::typeId<message::Invoke>(), std::move(invoke), callback,
                                     options, std::nullopt, flow});
   }
 
-  void on_read(read_lane& lane, repeated_read& read, call_outcome result) {
+  void on_read(read_group& group, repeated_read& read, call_outcome result) {
     auto& record = *read.record;
     ++read.reads_finished;
     // The count of local reads includes those of other watches. If the local replica has begun to
@@ -389,11 +389,11 @@ class watch_hub final : public node_actor {
     read.is_remote = record.local_read_count() == read.local_reads;
     const bool is_polling = !is_done || read.is_remote || needs_confirmation;
     read.is_dirty |= is_polling;
-    if (lane.is_limited)
+    if (group.is_limited)
       charge(times(hub_cost_per_step, notified) + times(hub_cost_per_byte, bytes));
     else if (is_polling)
-      lane.rest += hub_cost_per_step;
-    if (read.handler != nullptr) lane.rest += times(lane_rest_per_byte, bytes);
+      group.rest += hub_cost_per_step;
+    if (read.handler != nullptr) group.rest += times(group_rest_per_byte, bytes);
     record.paused_until =
         std::max(record.paused_until, now()) + times(entity_pause_per_watcher, notified);
 
@@ -520,15 +520,15 @@ class watch_hub final : public node_actor {
     std::erase_if(records_, [](const auto& each) {
       return each.second.reads.empty() && !each.second.is_scheduled;
     });
-    std::erase_if(lanes_, [](const auto& each) { return !each.second.is_busy; });
+    std::erase_if(groups_, [](const auto& each) { return !each.second.is_busy; });
     watchers_gauge_.set(static_cast<double>(count));
     after(1s, [this] { tick(); });
   }
 
   gateway_client gateways_{*this};
   std::map<record_id, watched_record> records_;
-  std::map<lane_id, read_lane> lanes_;
-  std::deque<read_lane*> turns_;  ///< The lanes that wait for the rate limit.
+  std::map<group_id, read_group> groups_;
+  std::deque<read_group*> turns_;  ///< The groups that wait for the rate limit.
   /// The time at which the hub's past reads and notifications are paid for.
   time_point busy_until_{};
   std::uint64_t tick_count_ = 0;

@@ -22,9 +22,10 @@
 /// - The hub sends at most 4,000 notifications per second for one entity, and makes about 5,000
 ///   reads and notifications in total, so watchers cannot take the CPU from writes. Waits for a
 ///   reply are exempt, because they read only about twice for each call.
-/// - The reads of one user, partition and request type form a *lane*, which runs one batch at a
-///   time. Lanes take turns. After a batch of queries, a lane rests for as long as the batch took,
-///   and longer for large replies, so that expensive queries mostly delay their own lane.
+/// - The reads of one user, partition and request type form a *read group*, which runs one batch at
+/// a
+///   time. Groups take turns. After a batch of queries, a group rests for as long as the batch
+///   took, and longer for large replies, so that expensive queries mostly delay their own group.
 ///
 /// Receives: start_watch and resume_watch (actors/client/subscription.hpp), entities_changed.
 

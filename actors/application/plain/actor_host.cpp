@@ -263,10 +263,10 @@ void actor_host::admit(const std::shared_ptr<actor_request>& request) {
     if (may_run()) handle_request(request);  // One turn runs several handlers.
   };
   ++queued_count_;
-  // The calls of actors share one lane, and are never refused, so they keep their order.
-  const lane_id lane{user, key().value ^ (user == 0 ? 0 : request->type())};
+  // The calls of actors share one subflow, and are never refused, so they keep their order.
+  const subflow_id subflow{user, key().value ^ (user == 0 ? 0 : request->type())};
   const auto deadline = user == 0 ? time_point::max() : request->wait_limit(now());
-  queue_.submit(*this, {run, lane, deadline, request->frame_bytes()});
+  queue_.submit(*this, {run, subflow, deadline, request->frame_bytes()});
 }
 
 void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {

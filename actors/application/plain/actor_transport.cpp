@@ -197,33 +197,33 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 void actor_transport::submit(detail::call_request&& request, outcome_handler callback) {
   using message::Reason;
   const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
-  const auto reject = [&](std::uint64_t lane, Reason reason, const char* text) {
+  const auto reject = [&](std::uint64_t sequence, Reason reason, const char* text) {
     keep_until_outcome(room, callback);
-    reject_later(lane, std::move(callback), {outcome_kind::rejected, reason, text});
+    reject_later(sequence, std::move(callback), {outcome_kind::rejected, reason, text});
   };
   if (port_ && !room)
-    return reject(lane_of(request), Reason::OVERLOADED,
+    return reject(sequence_of(request), Reason::OVERLOADED,
                   "too many calls of this port's connections wait for an outcome");
-  const auto lane = failed_lanes_.empty() ? 0 : lane_of(request);
-  if (lane != 0 && failed_lanes_.contains(lane))
+  const auto sequence = failed_sequences_.empty() ? 0 : sequence_of(request);
+  if (sequence != 0 && failed_sequences_.contains(sequence))
     return reject(0, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   try {
     route(request, callback, room);
   } catch (const rejected& e) {
-    reject(lane_of(request), Reason::MALFORMED, e.what());
+    reject(sequence_of(request), Reason::MALFORMED, e.what());
   }
 }
 
 /// A callback never runs inside the function that made the call. Until it has run, the further
-/// calls of `lane` fail too.
-void actor_transport::reject_later(std::uint64_t lane, outcome_handler callback,
+/// calls of `sequence` fail too.
+void actor_transport::reject_later(std::uint64_t sequence, outcome_handler callback,
                                    call_outcome rejection) {
-  failed_lanes_.insert(lane);
+  failed_sequences_.insert(sequence);
   host_.defer(
-      [this, callback = std::move(callback), lane, rejection = std::move(rejection)]() mutable {
-        // send_or_drop_queued() may have forgotten the lane meanwhile.
-        if (const auto failed = failed_lanes_.find(lane); failed != failed_lanes_.end())
-          failed_lanes_.erase(failed);
+      [this, callback = std::move(callback), sequence, rejection = std::move(rejection)]() mutable {
+        // send_or_drop_queued() may have forgotten the sequence meanwhile.
+        if (const auto failed = failed_sequences_.find(sequence); failed != failed_sequences_.end())
+          failed_sequences_.erase(failed);
         callback(std::move(rejection));
       });
 }
@@ -235,11 +235,11 @@ void actor_transport::count_calls_in(std::shared_ptr<detail::port_calls> port,
 }
 
 std::size_t actor_transport::send_or_drop_queued() {
-  const auto unreported_rejections = std::exchange(failed_lanes_, {}).size();
+  const auto unreported_rejections = std::exchange(failed_sequences_, {}).size();
   return gateways_->send_or_drop_queued() + unreported_rejections;
 }
 
-std::uint64_t actor_transport::lane_of(const detail::call_request& request) const {
+std::uint64_t actor_transport::sequence_of(const detail::call_request& request) const {
   const auto& [to, key] = request.to;
   if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
   if (is_any_instance(host_.node(), request.to)) return 0;
@@ -282,7 +282,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
   }
   if (request.resume) detail::check_request_id(*request.resume);
-  const auto lane = lane_of(request);
+  const auto sequence = sequence_of(request);
   const auto caller = take_caller(request.options);
   const auto* handler = to.info->find(type);
   const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
@@ -293,7 +293,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
   call.is_query = is_query;
-  call.order = lane;
+  call.order = sequence;
   keep_until_outcome(room, call.callback);
   gateways_->submit(to.service->name(), std::move(call));
 }

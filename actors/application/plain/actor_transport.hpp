@@ -46,11 +46,11 @@ class actor_transport final : public detail::call_transport {
  private:
   using ticket = detail::port_calls::ticket;
 
-  void reject_later(std::uint64_t lane, outcome_handler callback, call_outcome rejection);
+  void reject_later(std::uint64_t sequence, outcome_handler callback, call_outcome rejection);
   /// Takes `callback`, unless it throws `rejected`.
   void route(detail::call_request& request, outcome_handler& callback, const ticket& room);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
-  std::uint64_t lane_of(const detail::call_request& request) const;
+  std::uint64_t sequence_of(const detail::call_request& request) const;
 
   node_actor& host_;
   std::uint64_t order_;                       ///< See execute_request::order.
@@ -59,7 +59,8 @@ class actor_transport final : public detail::call_transport {
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
   std::shared_ptr<held_watches> watches_;
-  std::multiset<std::uint64_t> failed_lanes_;  ///< Of the invalid calls that have no outcome yet.
+  std::multiset<std::uint64_t>
+      failed_sequences_;  ///< Of the invalid calls that have no outcome yet.
 };
 
 }  // namespace understudy

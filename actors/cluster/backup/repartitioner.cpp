@@ -2,7 +2,7 @@
 
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
@@ -18,7 +18,7 @@ namespace {
 using entities::section;
 using entities::stored_message;
 using entities::stored_position;
-using job_kind = message::Job::Kind;
+using procedure_kind = message::Job::Kind;
 
 bool is_hidden(const service& owner, std::string_view key) {
   const auto kind = owner.kinds().parse_key(key).kind_name;
@@ -105,9 +105,9 @@ struct repartitioner::hidden_record {
     for (std::uint32_t i = 0; outcome && i < factor(); ++i)
       outcome = write(sink, first_part() + i, key.name,
                       entities::edited_copy(*stored_message{value}, [&](auto copy) {
-                        auto job = copy.getJob();
-                        job.setRatePerSecond(job.getRatePerSecond() / factor());
-                        if (i > 0) job.setSent(0);
+                        auto procedure = copy.getJob();
+                        procedure.setRatePerSecond(procedure.getRatePerSecond() / factor());
+                        if (i > 0) procedure.setSent(0);
                       }));
     return outcome;
   }
@@ -181,13 +181,14 @@ status repartitioner::survey_record(const hidden_record& record) {
         homes.deadlines.emplace_back(key_hash(record.key.name),
                                      record.home_of(effect->getSender()));
       break;
-    case section::job: {
+    case section::procedure: {
       // A fan-out may outlive its table's entry in the summary.
-      const stored_message job{record.value};
-      if (job->getJob().getKind() == job_kind::FAN_OUT)
-        homes.tables.emplace_back(job->getJob().getTable(), record.home_of(job->getSender()));
-      if (static_cast<unsigned>(job->getJob().getKind()) >=
-          capnp::Schema::from<job_kind>().getEnumerants().size())
+      const stored_message procedure{record.value};
+      if (procedure->getJob().getKind() == procedure_kind::FAN_OUT)
+        homes.tables.emplace_back(procedure->getJob().getTable(),
+                                  record.home_of(procedure->getSender()));
+      if (static_cast<unsigned>(procedure->getJob().getKind()) >=
+          capnp::Schema::from<procedure_kind>().getEnumerants().size())
         return unknown_record_error(record.service, record.key.stored());
       break;
     }
@@ -264,7 +265,7 @@ status repartitioner::rewrite_record(const hidden_record& record, const record_s
     case section::pause:
     case section::log: return done{};
     case section::message: return rewrite_message(record, sink);
-    case section::job: return rewrite_job(record, sink);
+    case section::procedure: return rewrite_procedure(record, sink);
     case section::park: return record.copy_to_all_parts(sink);
     case section::summary: return record.move(sink, record.home_of(name));
     case section::reply:
@@ -306,32 +307,35 @@ status repartitioner::rewrite_message(const hidden_record& record, const record_
                       }));
 }
 
-status repartitioner::rewrite_job(const hidden_record& record, const record_sink& sink) const {
+status repartitioner::rewrite_procedure(const hidden_record& record,
+                                        const record_sink& sink) const {
   const auto name = record.key.name;
   const auto after = [&](const std::string& prefix) {
     return name.substr(std::min(prefix.size(), name.size()));
   };
-  const stored_message job{record.value};
-  switch (job->getJob().getKind()) {
-    case job_kind::SWEEP_TABLE:
-    case job_kind::FAN_OUT:
-      return record.move(sink,
-                         find_home(record, &partition_survey::tables, job->getJob().getTable()));
-    case job_kind::BROADCAST:
-      if (name.starts_with(entities::broadcast_job_name(""))) return record.split_broadcast(sink);
+  const stored_message procedure{record.value};
+  switch (procedure->getJob().getKind()) {
+    case procedure_kind::SWEEP_TABLE:
+    case procedure_kind::FAN_OUT:
+      return record.move(
+          sink, find_home(record, &partition_survey::tables, procedure->getJob().getTable()));
+    case procedure_kind::BROADCAST:
+      if (name.starts_with(entities::broadcast_procedure_name("")))
+        return record.split_broadcast(sink);
       // The memory of a message to one entity, or else of a cancelled broadcast.
-      return job->hasReceiver() ? record.move(sink, record.home_of(job->getReceiver()))
-                                : record.copy_to_all_parts(sink);
-    case job_kind::END_EFFECT:
+      return procedure->hasReceiver() ? record.move(sink, record.home_of(procedure->getReceiver()))
+                                      : record.copy_to_all_parts(sink);
+    case procedure_kind::END_EFFECT:
       return record.move(sink, find_home(record, &partition_survey::deadlines,
-                                         key_hash(after(entities::deadline_job_name("")))));
-    case job_kind::PARK_EFFECTS: return record.copy_to_all_parts(sink);
-    case job_kind::CANCEL_SENDS:
-    case job_kind::CANCEL_EFFECTS:
-    case job_kind::ABANDON_SENDS:
-    case job_kind::CLOSE_REQUESTS: return record.move(sink, record.home_of(job->getSender()));
-    case job_kind::RESUME_ENTITY:
-      return record.move(sink, record.home_of(after(entities::resume_job_name(""))));
+                                         key_hash(after(entities::deadline_procedure_name("")))));
+    case procedure_kind::PARK_EFFECTS: return record.copy_to_all_parts(sink);
+    case procedure_kind::CANCEL_SENDS:
+    case procedure_kind::CANCEL_EFFECTS:
+    case procedure_kind::ABANDON_SENDS:
+    case procedure_kind::CLOSE_REQUESTS:
+      return record.move(sink, record.home_of(procedure->getSender()));
+    case procedure_kind::RESUME_ENTITY:
+      return record.move(sink, record.home_of(after(entities::resume_procedure_name(""))));
   }
   return unknown_record_error(record.service, record.key.stored());
 }

@@ -10,8 +10,8 @@
 /// | summary, timer, request, reply, ticket, awaited  | that of the entity                        |
 /// | effect, sent, and the effect's deadline          | that of the sending entity                |
 /// | aside, dead                                      | that of the entity that handles the work  |
-/// | row, and the jobs of a table                     | that of the entity that has the table     |
-/// | park, and the jobs of a whole partition          | all parts of the old partition            |
+/// | row, and the procedures of a table               | that of the entity that has the table     |
+/// | park, and the procedures of a whole partition    | all parts of the old partition            |
 /// | message, tail, head, inbox                       | see channel_plan.hpp                      |
 /// | serial                                           | all, with the service's highest value     |
 ///
@@ -81,7 +81,7 @@ class repartitioner {
   void survey_message(const hidden_record& record);
   status rewrite_record(const hidden_record& record, const record_sink& sink) const;
   status rewrite_message(const hidden_record& record, const record_sink& sink) const;
-  status rewrite_job(const hidden_record& record, const record_sink& sink) const;
+  status rewrite_procedure(const hidden_record& record, const record_sink& sink) const;
   std::uint32_t find_home(const hidden_record& record, home_list partition_survey::*list,
                           std::uint64_t id) const;
 

@@ -35,7 +35,7 @@ struct founding_vote {
   cluster_id proposed_id;
 };
 
-/// The coordinator's state.
+/// The initiator's state.
 struct founding_attempt {
   std::uint64_t round = 0;
   cluster_id id = {};  ///< None in the first phase.
@@ -43,7 +43,7 @@ struct founding_attempt {
 };
 
 /// Returns the id that a node has already, or else the id of an interrupted attempt, or else
-/// `fresh`. The coordinator may have committed that attempt, and then lost its disk.
+/// `fresh`. The initiator may have committed that attempt, and then lost its disk.
 cluster_id choose_cluster_id(const std::map<node_id, founding_vote>& votes, cluster_id fresh) {
   for (const auto field : {&founding_vote::id, &founding_vote::proposed_id})
     for (const auto& [node, vote] : votes)
@@ -85,10 +85,10 @@ class founder final : public node_actor {
   using from_type = const understudy::sender&;
 
   bool is_waiting() const { return node().view()->is_provisional; }
-  bool is_coordinator() const { return names_.front() == node().name; }
+  bool is_initiator() const { return names_.front() == node().name; }
   bool is_requested() const { return now() < requested_until_; }
   bool is_founding() const {
-    return is_waiting() && is_coordinator() && (auto_init_ || is_requested());
+    return is_waiting() && is_initiator() && (auto_init_ || is_requested());
   }
 
   void tick() {
@@ -158,7 +158,7 @@ class founder final : public node_actor {
         });
   }
 
-  // -- The coordinator
+  // -- The initiator
 
   void on_init_request(message::InitRequest::Reader request, from_type from) {
     const bool was_requested = is_requested();
@@ -166,9 +166,9 @@ class founder final : public node_actor {
         std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
     requested_until_ = std::max(requested_until_, now() + left);
     if (!was_requested && is_founding()) return poll();
-    const auto obstacle = !is_waiting()      ? describe_member()
-                          : is_coordinator() ? find_obstacle()
-                                             : describe_other_file(node().name_of(from.node));
+    const auto obstacle = !is_waiting()    ? describe_member()
+                          : is_initiator() ? find_obstacle()
+                                           : describe_other_file(node().name_of(from.node));
     (void)send_frame<message::InitReply>(from.reply_address(), {},
                                          [&](auto reply) { reply.setObstacle(obstacle); });
   }
@@ -234,7 +234,7 @@ class founder final : public node_actor {
       return reply(refusal, proposed_id);
     if (std::exchange(is_storing_, true)) return;
     // The view agent stores the first view in the same lane, and so reads the final proposal.
-    run_job(
+    run_on_lane(
         lane::sync,
         [disk = node().ports.disk, identity = node().identity,
          next = directory_origin{wanted, names_}] { return store_origin(*disk, *identity, next); },
@@ -246,29 +246,29 @@ class founder final : public node_actor {
   }
 
   std::string find_refusal(message::FoundingRequest::Reader request, const directory_origin& origin,
-                           const std::string& coordinator) const {
+                           const std::string& initiator) const {
     const auto own = node().identity->id();
     const cluster_id wanted{request.getProposedId()};
-    const bool is_storing_view = own != first_id_ && !is_coordinator();
+    const bool is_storing_view = own != first_id_ && !is_initiator();
     // A member that has lost only its view needs the command if no other node has a view.
     const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
     if (!is_waiting() || is_storing_view || was_member ||
         (!own.is_none() && !wanted.is_none() && own != wanted))
       return describe_member();
-    if (read_names(request.getNodes()) != names_ || coordinator != names_.front())
-      return describe_other_file(coordinator);
+    if (read_names(request.getNodes()) != names_ || initiator != names_.front())
+      return describe_other_file(initiator);
     if (const auto differences =
             compare_settings(request.getSettings(), node().view()->settings.text);
         !differences.empty())
-      return "the files of " + coordinator + " and " + node().name + " differ in " +
+      return "the files of " + initiator + " and " + node().name + " differ in " +
              differences.front().key + "; correct the wrong file, and restart its node";
     if (const auto& users = node().view()->users.text;
         request.hasUsers() && request.getUsers().cStr() != users)
-      return "the users files of " + coordinator + " and " + node().name + " differ in " +
+      return "the users files of " + initiator + " and " + node().name + " differ in " +
              describe_first_difference(request.getUsers(), users) +
              "; copy the right file to the other node, and restart that node";
     if (const auto& bound = origin.proposed_nodes;
-        !bound.empty() && bound.front() != coordinator && bound.front() != node().name)
+        !bound.empty() && bound.front() != initiator && bound.front() != node().name)
       return node().name + " has taken part in an interrupted init of " + join_names(bound) +
              "; list these nodes in its file again, or empty its data directory";
     if (!auto_init_ && !request.getIsRequested()) return "auto_init is off on " + node().name;
@@ -298,8 +298,8 @@ class founder final : public node_actor {
   const time_point logs_from_ = now() + (auto_init_ ? auto_init_log_delay : duration{0});
   std::string logged_;
   std::deque<init_command> commands_;
-  std::string obstacle_;        ///< The coordinator's last reply to `commands_`.
-  time_point requested_until_;  ///< Until then, a command at some node waits for this coordinator.
+  std::string obstacle_;        ///< The initiator's last reply to `commands_`.
+  time_point requested_until_;  ///< Until then, a command at some node waits for this initiator.
   founding_attempt attempt_;
   bool is_storing_ = false;
 };

@@ -201,7 +201,7 @@ class node_announcer final : public node_actor {
     audit(users_repair_action_, audit_record::outcome::failed);
     audit(settings_repair_action_, audit_record::outcome::failed);
     report("has dropped its offline repair, which the cluster refuses: " + reason);
-    run_job(
+    run_on_lane(
         lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
         [this](const status& removed) {
           if (removed && node().access.settings->start_again)
@@ -222,7 +222,7 @@ class node_announcer final : public node_actor {
                ? "has passed its offline repair to the cluster"
                : "has dropped its offline repair, because the cluster has newer settings or users; "
                  "stop the node and repeat the command if necessary");
-    run_job(
+    run_on_lane(
         lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
         [](const status&) {});
   }
@@ -408,7 +408,7 @@ class node_announcer final : public node_actor {
   void load_signing_request() {
     if (now() < next_key_read_at_) return;
     next_key_read_at_ = now() + announcement_pause;
-    run_job(
+    run_on_lane(
         lane::bulk,
         [path = local_.tls + "/tls.key"] {
           const auto key = read_pem_file(path);
@@ -430,7 +430,7 @@ class node_announcer final : public node_actor {
           "has no certificate for {}, because the cluster has not checked these hosts; add them to "
           "http_hosts, or replace the node with a token from `nodes token --host`",
           fmt::join(hosts, ", ")));
-    run_job(
+    run_on_lane(
         lane::bulk,
         [directory = local_.tls, text] { return install_renewed_certificate(directory, text); },
         [this](const status& written) {

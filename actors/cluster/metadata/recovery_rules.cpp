@@ -104,7 +104,7 @@ recovery_order read_order(message::ClusterCommand::Recovery::Reader from) {
   return order;
 }
 
-node_id recovery_coordinator(const cluster_view& view, const recovery_order& order) {
+node_id recovery_driver(const cluster_view& view, const recovery_order& order) {
   for (const auto& each : view.nodes)
     if (std::ranges::count(order.lost, each.name) == 0) return each.id;
   return {};

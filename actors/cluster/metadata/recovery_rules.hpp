@@ -9,7 +9,7 @@
 ///   recovery continues by itself after any interruption.
 ///
 /// The controller commits that view like any other. If the metadata group is among the groups,
-/// there is no controller. The *recovery coordinator* then stores the view itself, and the view
+/// there is no controller. The *recovery driver* then stores the view itself, and the view
 /// starts a new *generation*, the upper bits of its version. The next version number would not do:
 /// the survivors may have version 10 while the lost nodes have committed 11 and 12, and a returning
 /// node would ignore the recovered view.
@@ -53,7 +53,7 @@ recovery_order read_order(message::ClusterCommand::Recovery::Reader from);
 
 /// Returns the only node that may store a view of a new generation: the first survivor by name. Two
 /// such nodes could produce different views with the same version.
-node_id recovery_coordinator(const cluster_view& view, const recovery_order& order);
+node_id recovery_driver(const cluster_view& view, const recovery_order& order);
 
 /// Carries out `order` on `view`, which already has its new version. Rejects the order if a lost
 /// node is not absent, or if an assignment has changed since the plan.

@@ -196,13 +196,13 @@ class view_agent final : public node_actor {
       return;
     }
     is_storing_ = true;
-    const auto job = [view, disk = node().ports.disk, identity = node().identity,
-                      distrusted = node().observed->distrusted,
-                      is_first = node().view()->is_provisional] {
+    const auto item = [view, disk = node().ports.disk, identity = node().identity,
+                       distrusted = node().observed->distrusted,
+                       is_first = node().view()->is_provisional] {
       if (auto followed = distrusted->follow(*disk, *view); !followed) return followed;
       return is_first ? store_first_view(*disk, *identity, *view) : store_view(*disk, *view);
     };
-    run_job(lane::sync, job, [this, view](const status& stored) { on_stored(*view, stored); });
+    run_on_lane(lane::sync, item, [this, view](const status& stored) { on_stored(*view, stored); });
   }
 
   void on_stored(const cluster_view& view, const status& stored) {
@@ -318,7 +318,7 @@ class view_agent final : public node_actor {
     }
     schema_state_ = *next == view.schemas.get() ? schema_state::covered : schema_state::missing;
     if (schema_state_ == schema_state::covered && versions_->size() > 1)
-      run_job(
+      run_on_lane(
           lane::bulk, [disk = node().ports.disk] { return remove_pending_versions(*disk); },
           [](const status&) {});
     announce_schemas();
@@ -342,7 +342,7 @@ class view_agent final : public node_actor {
     const auto command = opened.body<message::ControllerRequest>().getCommand();
     const auto order = command.isRecover() ? read_order(command.getRecover()) : recovery_order{};
     if (!order.includes_metadata_group()) return post(controller_, f);
-    if (recovery_coordinator(*node().view(), order) != node().id) return;
+    if (recovery_driver(*node().view(), order) != node().id) return;
     const auto rejection = begin_generation(order);
     // The sender repeats its request until the new view is stored.
     if (rejection.empty() && node().view()->version == order.view_version) return;
@@ -395,26 +395,24 @@ class view_agent final : public node_actor {
           command->finish((*reply).body);
         });
     const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};
-    repeat(
-        request, command,
-        order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{},
-        node().view()->is_provisional ? std::optional{node().access.users->withdrawal_count()}
-                                      : std::nullopt);
+    repeat(request, command,
+           order.includes_metadata_group() ? recovery_driver(*node().view(), order) : node_id{},
+           node().view()->is_provisional ? std::optional{node().access.users->withdrawal_count()}
+                                         : std::nullopt);
   }
 
-  /// Sends `request` to `coordinator` or, if that is none, to the metadata group.
+  /// Sends `request` to `driver` or, if that is none, to the metadata group.
   ///
   /// `withdrawals` is set if the node had no committed view when it accepted the command. The right
   /// to send the command then came from the node's file, which the cluster may overrule.
-  void repeat(const frame& request, const std::weak_ptr<pending_command>& command,
-              node_id coordinator, std::optional<std::uint64_t> withdrawals) {
+  void repeat(const frame& request, const std::weak_ptr<pending_command>& command, node_id driver,
+              std::optional<std::uint64_t> withdrawals) {
     if (command.expired()) return;
     if (withdrawals && *withdrawals != node().access.users->withdrawal_count())
       return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
-    coordinator.is_none() ? send_to_metadata_group(request)
-                          : (void)node().send(coordinator, request);
-    after(interval(), [this, request, command, coordinator, withdrawals] {
-      repeat(request, command, coordinator, withdrawals);
+    driver.is_none() ? send_to_metadata_group(request) : (void)node().send(driver, request);
+    after(interval(), [this, request, command, driver, withdrawals] {
+      repeat(request, command, driver, withdrawals);
     });
   }
 

@@ -50,11 +50,11 @@ struct managed_partition {
   partition_id id;
   replication_pattern pattern = replication_pattern::leader_follower;
   std::string directory = {};
-  /// Unset while a job works on the directory, and after a disk error.
+  /// Unset while a work item works on the directory, and after a disk error.
   std::optional<directory_state> stored = {};
-  bool is_job_pending = false;
-  bool is_deleting = false;  ///< True if the latest job, with its retries, deletes the files.
-  unsigned failed_jobs = 0;  ///< The number of jobs that have failed in a row.
+  bool is_work_pending = false;
+  bool is_deleting = false;  ///< True if the latest work item, with its retries, deletes the files.
+  unsigned failed_attempts = 0;  ///< The number of work items that have failed in a row.
   std::optional<partition_actor> started = {};  ///< The actor that was started last.
   std::weak_ptr<const void> holder = {};        ///< See hold_replica.
 
@@ -289,20 +289,21 @@ class partition_manager final : public supervisor {
     return {assigned->involves(node().id) ? assigned->since(node().id) : 0, assigned->version};
   }
 
-  /// Starts a job that brings the directory up to date, unless a replica still uses the directory.
+  /// Starts a work item that brings the directory up to date, unless a replica still uses the
+  /// directory.
   void update_directory(std::size_t index) {
     auto& partition = partitions_[index];
-    if (partition.runs_replica() || partition.is_job_pending) return;
+    if (partition.runs_replica() || partition.is_work_pending) return;
     const auto target = target_of(partition);
     if (partition.stored && is_up_to_date(*partition.stored, target)) return;
     if (partition.stored) partition.is_deleting = needs_deletion(*partition.stored, target);
     partition.stored.reset();
-    partition.is_job_pending = true;
+    partition.is_work_pending = true;
     const auto journal_losses =
-        make_loss_journal_job(node(), *environment_, *partition.definition, partition.id,
-                              partition.failed_jobs >= loss_journal_attempts_max);
-    const auto job = [storage = node().ports.disk, target, partition, journal_losses,
-                      service = partition.definition->name()]() -> result<directory_state> {
+        make_loss_journal_work(node(), *environment_, *partition.definition, partition.id,
+                               partition.failed_attempts >= loss_journal_attempts_max);
+    const auto item = [storage = node().ports.disk, target, partition, journal_losses,
+                       service = partition.definition->name()]() -> result<directory_state> {
       // A Raft replica refuses to start if its directory is older than the partition count.
       if (target.since > 1 && partition.pattern == replication_pattern::leader_follower)
         if (auto counted = ensure_partition_count(*storage, service, partition.id.count); !counted)
@@ -310,10 +311,10 @@ class partition_manager final : public supervisor {
       return update_replica_directory(storage, partition.directory, target, journal_losses);
     };
     // Pass through the log lane first, where a killed replica may still be opening its files.
-    run_job(
+    run_on_lane(
         lane::log, [] { return understudy::done{}; },
-        [this, index, job](understudy::done) {
-          run_job(lane::bulk, job, [this, index](const result<directory_state>& state) {
+        [this, index, item](understudy::done) {
+          run_on_lane(lane::bulk, item, [this, index](const result<directory_state>& state) {
             on_directory_updated(index, state);
           });
         });
@@ -326,7 +327,7 @@ class partition_manager final : public supervisor {
     if (error.code != errc::io_failed) return false;
     if (wanted_actor(partition).type != kind::awaits_directory) return false;
     const auto journal_attempts = partition.is_deleting ? loss_journal_attempts_max : 0;
-    return partition.failed_jobs >= journal_attempts + directory_attempts_max;
+    return partition.failed_attempts >= journal_attempts + directory_attempts_max;
   }
 
   void on_directory_updated(std::size_t index, const result<directory_state>& state) {
@@ -338,12 +339,12 @@ class partition_manager final : public supervisor {
       node().ports.log->write(severity::info, "replica_deleted",
                               {{"directory", partition.directory}});
     if (state) partition.stored = *state;
-    partition.failed_jobs = state ? 0 : partition.failed_jobs + 1;
+    partition.failed_attempts = state ? 0 : partition.failed_attempts + 1;
     if (!state && has_dead_disk(partition, state.error()))
       return stop_all(permanent_failure("the disk of " + node().name +
                                         " keeps failing: " + state.error().text));
     after(state ? duration{0} : directory_retry_delay, [this, index] {
-      partitions_[index].is_job_pending = false;
+      partitions_[index].is_work_pending = false;
       (void)reconcile(index);
     });
   }

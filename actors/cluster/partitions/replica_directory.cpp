@@ -56,7 +56,7 @@ status remove_log(disk& storage, const std::string& directory,
 status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory,
                             const std::function<status()>& journal_losses) {
   if (auto marked = create_mark(*storage, directory, deletion_mark); !marked) return marked;
-  // Fence the background jobs that the stopped replica has left behind.
+  // Fence the background work items that the stopped replica has left behind.
   for (const auto* name : {"/log", "/snapshots"})
     (void)acquire_directory(storage, directory + name);
   if (auto finished = finish_quarantine(*storage, directory); !finished) return finished;

@@ -195,16 +195,17 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   return {};
 }
 
-std::function<status()> make_loss_journal_job(const node_context& node,
-                                              const replica_environment& environment,
-                                              const service& definition,
-                                              const partition_id& partition, bool is_last_attempt) {
+std::function<status()> make_loss_journal_work(const node_context& node,
+                                               const replica_environment& environment,
+                                               const service& definition,
+                                               const partition_id& partition,
+                                               bool is_last_attempt) {
   const auto settings = settings_of(*environment.config, definition.name());
   if (settings.replication != replication_pattern::leader_follower) return {};
   auto limits = limits_of(*environment.config, settings);
   limits.log.redo = environment.redo;
-  return raft::make_deletion_journal_job(node, definition.name(), partition, limits,
-                                         is_last_attempt);
+  return raft::make_deletion_journal_work(node, definition.name(), partition, limits,
+                                          is_last_attempt);
 }
 
 }  // namespace understudy

@@ -56,13 +56,13 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const replica_environment& environment, const service& definition,
                            const partition_id& partition, std::uint64_t since);
 
-/// Returns the job that must run before the log of the stopped replica of `partition` is deleted.
-/// The job journals the acknowledged writes that only this log may hold. Returns null for a
-/// multi-writer replica, which hands its writes over before it stops. If `is_last_attempt` is true,
-/// the job reports a failure as an event, and succeeds.
-std::function<status()> make_loss_journal_job(const node_context& node,
-                                              const replica_environment& environment,
-                                              const service& definition,
-                                              const partition_id& partition, bool is_last_attempt);
+/// Returns the work item that must run before the log of the stopped replica of `partition` is
+/// deleted. The work item journals the acknowledged writes that only this log may hold. Returns
+/// null for a multi-writer replica, which hands its writes over before it stops. If
+/// `is_last_attempt` is true, the work item reports a failure as an event, and succeeds.
+std::function<status()> make_loss_journal_work(const node_context& node,
+                                               const replica_environment& environment,
+                                               const service& definition,
+                                               const partition_id& partition, bool is_last_attempt);
 
 }  // namespace understudy

@@ -173,7 +173,7 @@ void role_supervisor::probe_disk() {
 }
 
 void role_supervisor::load_lease_file() {
-  run_job(
+  run_on_lane(
       lane::log,
       [disk = node().ports.disk, directory = group_->directory] {
         return load_lease_record(*disk, directory);

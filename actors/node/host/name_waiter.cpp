@@ -40,8 +40,7 @@ std::optional<std::string> loopback_warning(const std::string& key, const endpoi
 }
 
 name_waiter::name_waiter(const cluster_config& config, const node_config& node,
-                         const log_style& style, live_system& system,
-                         shutdown_coordinator& shutdown)
+                         const log_style& style, live_system& system, shutdown_manager& shutdown)
     : config_(config),
       node_(node),
       style_(style),

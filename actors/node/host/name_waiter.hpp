@@ -5,7 +5,7 @@
 /// to the IP address of the previous container. Meanwhile, the waiter serves the admin port:
 /// /healthz succeeds, and every other path responds with status 503 and the reason.
 
-#include "actors/node/host/shutdown_coordinator.hpp"
+#include "actors/node/host/shutdown_manager.hpp"
 #include "runtime/core/transport/socket.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/net/http/http_server.hpp"
@@ -34,7 +34,7 @@ class name_waiter {
 
   /// Creates a waiter for `node`. The references must outlive the waiter.
   name_waiter(const cluster_config& config, const node_config& node, const log_style& style,
-              live_system& system, shutdown_coordinator& shutdown);
+              live_system& system, shutdown_manager& shutdown);
 
   /// Blocks until each of the node's own names resolves to an address of this machine, and each
   /// name in `peers` resolves. `uses_links` is false if the node does not listen for other nodes.
@@ -58,7 +58,7 @@ class name_waiter {
   const node_config& node_;
   const log_style style_;
   live_system& system_;
-  shutdown_coordinator& shutdown_;
+  shutdown_manager& shutdown_;
   const std::chrono::steady_clock::time_point deadline_;
   std::shared_ptr<log_sink> log_;
   mutable std::mutex mutex_;

@@ -6,7 +6,7 @@
 #include "actors/cluster/metadata/metadata_group.hpp"
 #include "actors/node/host/name_waiter.hpp"
 #include "actors/node/host/node_configuration.hpp"
-#include "actors/node/host/shutdown_coordinator.hpp"
+#include "actors/node/host/shutdown_manager.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "runtime/config_file/command_line.hpp"
@@ -267,7 +267,7 @@ class node_runner {
 
   const cluster_config& config_;
   const run_options& options_;
-  shutdown_coordinator shutdown_;
+  shutdown_manager shutdown_;
   std::shared_ptr<log_sink> log_;  ///< Of the last started node. Outlives the system.
   live_system system_;
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();

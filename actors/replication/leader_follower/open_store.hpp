@@ -18,8 +18,8 @@ namespace understudy::raft {
 enum class peer_replicas : unsigned char { some, none };
 
 /// Opens the store whose change log is in `directory`. Blocks on disk I/O, so call this function
-/// from an executor job. Errors: corrupted if the store cannot be opened even after quarantine,
-/// newer_format, and disk errors.
+/// from an executor work item. Errors: corrupted if the store cannot be opened even after
+/// quarantine, newer_format, and disk errors.
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const std::string& directory,
                                                   const group_limits& limits = {},

@@ -87,13 +87,13 @@ caf::behavior role_supervisor::make_behavior() {
                     }});
 }
 
-void role_supervisor::start_opening(lane job_lane) {
+void role_supervisor::start_opening(lane target_lane) {
   node().registry->add(loading_key(group_->replica), handle());
   const auto peers = group_->assignment_or_all_nodes().involved_nodes().size() > 1
                          ? peer_replicas::some
                          : peer_replicas::none;
-  run_job(
-      job_lane,
+  run_on_lane(
+      target_lane,
       [ports = node().ports, spec = group_, peers]() -> result<std::unique_ptr<replica_store>> {
         try {
           auto checked =
@@ -115,7 +115,7 @@ void role_supervisor::reopen(role_ended ended) {
   const auto records = std::make_shared<std::unique_ptr<understudy::state>>(
       std::exchange((*ended.store)->state, make_memory_state()));
   ended.store->reset();
-  run_job(
+  run_on_lane(
       lane::bulk,
       [records] {
         records->reset();
@@ -209,7 +209,7 @@ void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
   log.store_vote(log.vote(), [this] {
     auto closed = closing_store_->recovery;
     closed.boot_id = 0;
-    run_job(
+    run_on_lane(
         lane::bulk,
         [closed, storage = node().ports.disk, path = closing_store_->recovery_path] {
           return store_recovery_state(*storage, path, closed);

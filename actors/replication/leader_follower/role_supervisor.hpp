@@ -42,7 +42,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::behavior make_behavior() override;
 
  private:
-  void start_opening(lane job_lane);
+  void start_opening(lane target_lane);
   void reopen(role_ended ended);
   void on_store_opened(result<std::unique_ptr<replica_store>> store);
   caf::actor spawn_role(role_ended previous) override;

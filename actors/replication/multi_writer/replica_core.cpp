@@ -104,7 +104,7 @@ void replica_core::enter(replica_phase next) {
 // -- Opening
 
 void replica_core::open(bool quarantine) {
-  self_.run_job(
+  self_.run_on_lane(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
        replica_group = group_]() -> result<std::unique_ptr<store>> {

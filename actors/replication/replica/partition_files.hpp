@@ -27,7 +27,7 @@ result<std::vector<std::string>> loss_directories(disk& storage, const std::stri
 
 /// Persists the partition count if the service has no data yet, and otherwise checks `count`
 /// against the stored count. `directory` defaults to the service name. Blocks on disk I/O, so call
-/// this function from an executor job or during startup.
+/// this function from an executor work item or during startup.
 status ensure_partition_count(disk& storage, const std::string& service, std::uint32_t count,
                               const std::string& directory = {});
 

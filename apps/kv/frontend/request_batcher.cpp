@@ -29,12 +29,12 @@ understudy::submit_options submit_options_for(const session& client, bool read_o
   return options;
 }
 
-/// Returns a flow for each command, with a lane for each connection.
+/// Returns a flow for each command, with a subflow for each connection.
 understudy::request_flow flow_of(client_id id, const session& client,
                                  understudy::request_series command) {
   return {.user = understudy::request_flow::user_of(client.login.user),
           .flow = static_cast<std::uint32_t>(command.value),
-          .lane = static_cast<std::uint16_t>(id),
+          .subflow = static_cast<std::uint16_t>(id),
           .caller = id,
           .sender = client.sender()};
 }

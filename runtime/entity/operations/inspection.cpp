@@ -3,7 +3,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/entity/node_environment.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/service/key_scan.hpp"
 
 #include <fmt/format.h>
@@ -130,16 +130,16 @@ class operator_step {
       out.setOldestMillis(total.oldest_ms);
     }
     reply_.setRules(stored_park_rules(records_.get(section::park, ""))->getRules());
-    const auto prefix = broadcast_job_name("");
-    const auto names = records_.names(section::job, prefix, "", operator_results_max);
+    const auto prefix = broadcast_procedure_name("");
+    const auto names = records_.names(section::procedure, prefix, "", operator_results_max);
     for (auto name = names.begin();
          auto out : reply_.initBroadcasts(static_cast<unsigned>(names.size()))) {
-      const stored_message job{records_.get(section::job, *name)};
+      const stored_message procedure{records_.get(section::procedure, *name)};
       out.setId(name++->substr(prefix.size()));
-      out.setEntity(job->getReceiver().getName());
-      out.setType(job->getType());
-      out.setSent(job->getJob().getSent());
-      out.setIsFinished(job->getJob().getIsFinished());
+      out.setEntity(procedure->getReceiver().getName());
+      out.setType(procedure->getType());
+      out.setSent(procedure->getJob().getSent());
+      out.setIsFinished(procedure->getJob().getIsFinished());
     }
   }
 

@@ -1,6 +1,6 @@
 #include "runtime/entity/operations/park_rules.hpp"
 
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
 namespace understudy::entities {

@@ -17,8 +17,8 @@ bool matches(message::ParkRule::Reader rule, message::StoredMessage::Reader work
 std::optional<message::ParkRule::Reader> find_rule(message::ParkRules::Reader rules,
                                                    message::StoredMessage::Reader work);
 
-/// Adds `rule`, or replaces the rule that selects the same work. Starts the job that applies the
-/// rules to the pending effects. Throws `rejected` if the partition has too many rules.
+/// Adds `rule`, or replaces the rule that selects the same work. Starts the procedure that applies
+/// the rules to the pending effects. Throws `rejected` if the partition has too many rules.
 void set_park_rule(outbox& records, message::ParkRule::Reader rule);
 /// Removes the rule that selects the same work as `rule`. Returns false if there is none.
 bool remove_park_rule(outbox& records, message::ParkRule::Reader rule);

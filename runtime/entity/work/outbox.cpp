@@ -2,7 +2,7 @@
 
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/state/records_digest.hpp"
@@ -212,7 +212,7 @@ void outbox::count_started_attempt(std::string_view name, message::StoredMessage
 
 void outbox::erase_effect(std::string_view name, message::StoredMessage::Reader pending) {
   erase(section::sent, sent_name(name, pending));
-  if (pending.getDueMillis() != 0) erase(section::job, deadline_job_name(name));
+  if (pending.getDueMillis() != 0) erase(section::procedure, deadline_procedure_name(name));
   erase(section::effect, name);
 }
 

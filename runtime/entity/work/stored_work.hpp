@@ -18,13 +18,13 @@
 /// | open request | request        | those of the message or call, and request, replyType,        |
 /// |              |                | isCancelled, childFlow                                       |
 /// | kept reply   | reply          | type, request, answer, replyType, errorCode                  |
-/// | job          | job            | job, dueMillis, and what its Job::Kind needs                 |
+/// | procedure    | procedure      | job, dueMillis, and what its Job::Kind needs                 |
 /// | dead letter  | dead           | those of the failed work, and failure, failedMillis          |
 /// | note         | awaited        | envelope without body, marks, isCancelled, effectId          |
 ///
 /// The framework's own messages have a `purpose`. A continuation counts its functions in
-/// `attempts`. An abandonment, and a job that an operator has caused, have the operator's reason in
-/// `failure`.
+/// `attempts`. An abandonment, and a procedure that an operator has caused, have the operator's
+/// reason in `failure`.
 
 #include "runtime/entity/work/work_tally.hpp"
 
@@ -97,9 +97,10 @@ inline bool has_failed_before(message::StoredMessage::Reader effect) {
   return effect.hasFailure();
 }
 
-/// Returns true if an operator has run `entities fail` on the entity of the resumeEntity job `job`.
-inline bool is_failed_by_operator(message::StoredMessage::Reader job) {
-  return job.hasFailure();
+/// Returns true if an operator has run `entities fail` on the entity of the resumeEntity procedure
+/// `procedure`.
+inline bool is_failed_by_operator(message::StoredMessage::Reader procedure) {
+  return procedure.hasFailure();
 }
 
 /// Returns the process that has put `sent` into its channel (inbox.hpp), or 0 if that is unknown.

@@ -245,7 +245,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       update_tally(work.tally, key, value);
       return false;
     case section::timer: update_tally(work.tally, key, value); [[fallthrough]];
-    case section::job:
+    case section::procedure:
       update_timer(work, scheduled_name(key.section, key.name), value);
       return value.has_value();
     case section::reply:

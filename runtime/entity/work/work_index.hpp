@@ -1,7 +1,7 @@
 #pragma once
 /// An in-memory index of the background work in one service's local replicas: non-empty channels,
-/// timers, jobs, pending effects, dead letters and unfinished flows. Records are stored by hash, so
-/// without this index a new leader would have to scan all records to find the next timer.
+/// timers, procedures, pending effects, dead letters and unfinished flows. Records are stored by
+/// hash, so without this index a new leader would have to scan all records to find the next timer.
 ///
 /// Every replica maintains the index from its commit hook. After a reset, the relay rebuilds a
 /// partition's index by scanning the local replica in chunks. Both happen on the event loop, in
@@ -96,7 +96,7 @@ struct partition_work {
   bool keeps_messages = false;
   /// Copies of some of the channels' message records, by channel and number.
   std::map<std::string, std::map<std::uint64_t, std::string>, std::less<>> kept_messages = {};
-  schedule timers = {};            ///< Also the jobs and the kept replies, by scheduled_name().
+  schedule timers = {};  ///< Also the procedures and the kept replies, by scheduled_name().
   std::uint64_t kept_replies = 0;  ///< Only these items of `timers` have a size.
   std::map<std::string, effect_queue, std::less<>> effects = {};  ///< By `SERVICE/EFFECT`.
   std::set<std::string, std::less<>> dead_letters = {};

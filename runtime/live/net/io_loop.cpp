@@ -60,7 +60,7 @@ io_thread::~io_thread() noexcept {
   thread_.join();
 }
 
-void io_thread::start(job work) {
+void io_thread::start(item work) {
   const std::lock_guard lock{mutex_};
   queue_.push_back(std::move(work));
   if (wakeup_.get() != nullptr) wakeup_->fulfill();

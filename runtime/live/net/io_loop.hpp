@@ -79,25 +79,25 @@ auto run_with_io_loop(const Body& body) {
   return run.get_future().get();
 }
 
-/// A thread whose loop runs the jobs of other threads concurrently. It takes no signals.
+/// A thread whose loop runs the work items of other threads concurrently. It takes no signals.
 class io_thread {
  public:
-  using job = std::function<kj::Promise<void>(io_loop&)>;
+  using item = std::function<kj::Promise<void>(io_loop&)>;
 
   /// Throws std::system_error if the process is out of threads or file descriptors.
   io_thread();
-  /// Cancels the running jobs, and waits for the thread.
+  /// Cancels the running work items, and waits for the thread.
   ~io_thread() noexcept;
 
   /// Queues `work`, which must neither block nor fail. The function object lives as long as its
   /// promise, which may therefore refer to the captures. Thread-safe.
-  void start(job work);
+  void start(item work);
 
  private:
   void run(io_loop& io);
 
   std::mutex mutex_;  ///< Guards the next three members.
-  std::vector<job> queue_;
+  std::vector<item> queue_;
   bool is_stopping_ = false;
   kj::Own<kj::PromiseFulfiller<void>> wakeup_;
   std::thread thread_;

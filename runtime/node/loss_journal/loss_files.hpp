@@ -1,6 +1,6 @@
 #pragma once
 /// The file format and file I/O of the loss journal, which records discarded writes. All functions
-/// block, so call them only from executor jobs, during startup or from CLI commands.
+/// block, so call them only from executor work items, during startup or from CLI commands.
 ///
 /// The replica writes files named "<number>.losses". A separate process that replays (re-executes)
 /// lost writes creates files named "<number>.replays". Each writer instance starts a new file, so
@@ -58,7 +58,8 @@ result<loss_files_summary> read_loss_files(disk& storage, const std::string& dir
 status read_replays(disk& storage, const std::string& directory,
                     const std::function<void(const loss_update&)>& visit);
 
-/// Appends records to a loss journal. Not thread-safe: only one job at a time may use the writer.
+/// Appends records to a loss journal. Not thread-safe: only one work item at a time may use the
+/// writer.
 class loss_writer {
  public:
   loss_writer(std::shared_ptr<disk> storage, std::string directory, loss_file_kind kind,

@@ -45,7 +45,7 @@ void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
   on_changed_ = std::move(on_changed);
   notify_changed();
   if (!pending_appends_.empty())
-    submit(std::make_shared<append_job>(), [last = pending_appends_.back()](loss_journal& self) {
+    submit(std::make_shared<append_work>(), [last = pending_appends_.back()](loss_journal& self) {
       self.complete_appends(last);
       self.notify_changed();
     });
@@ -54,17 +54,17 @@ void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
   schedule_replay_poll();
 }
 
-void loss_journal::submit(std::shared_ptr<append_job> job,
+void loss_journal::submit(std::shared_ptr<append_work> item,
                           std::function<void(loss_journal&)> callback) {
   executor_->run(
       lane::log,
-      [job, writer = writer_] {
-        if (!job->entries.empty()) job->outcome = writer->append(job->entries);
-        job->dropped = writer->dropped();
+      [item, writer = writer_] {
+        if (!item->entries.empty()) item->outcome = writer->append(item->entries);
+        item->dropped = writer->dropped();
       },
-      attachment_->owner, task{[attached = attachment_, job, callback = std::move(callback)] {
+      attachment_->owner, task{[attached = attachment_, item, callback = std::move(callback)] {
         if (attached->self == nullptr) return;
-        attached->self->dropped_ = std::max(attached->self->dropped_, job->dropped);
+        attached->self->dropped_ = std::max(attached->self->dropped_, item->dropped);
         callback(*attached->self);
       }});
 }
@@ -72,15 +72,15 @@ void loss_journal::submit(std::shared_ptr<append_job> job,
 void loss_journal::add(std::vector<loss> losses,
                        std::function<void(result<std::vector<loss>>)> callback) {
   std::erase_if(losses, [this](const loss& record) { return contains(record.key); });
-  auto job = std::make_shared<append_job>();
+  auto item = std::make_shared<append_work>();
   for (const auto& record : losses) {
     if (!track(record, false)) continue;  // An earlier add() is already writing this loss.
-    job->losses.push_back(record.key);
-    job->entries.push_back(encode(record));
+    item->losses.push_back(record.key);
+    item->entries.push_back(encode(record));
   }
-  pending_appends_.push_back(job);
-  submit(job, [dependencies = pending_appends_, losses = std::move(losses),
-               callback = std::move(callback)](auto& self) {
+  pending_appends_.push_back(item);
+  submit(item, [dependencies = pending_appends_, losses = std::move(losses),
+                callback = std::move(callback)](auto& self) {
     self.complete_appends(dependencies.back());
     self.notify_changed();
     for (const auto& each : dependencies)
@@ -89,14 +89,14 @@ void loss_journal::add(std::vector<loss> losses,
   });
 }
 
-void loss_journal::complete_appends(const std::shared_ptr<append_job>& last) {
+void loss_journal::complete_appends(const std::shared_ptr<append_work>& last) {
   if (std::find(pending_appends_.begin(), pending_appends_.end(), last) == pending_appends_.end())
     return;
   for (bool more = true; more; pending_appends_.pop_front()) {
-    const auto& job = pending_appends_.front();
-    more = job != last;
-    for (const auto& key : job->losses) {
-      if (job->outcome)
+    const auto& item = pending_appends_.front();
+    more = item != last;
+    for (const auto& key : item->losses) {
+      if (item->outcome)
         losses_.at(key).durable = true;
       else
         untrack(key);
@@ -229,15 +229,15 @@ void loss_journal::notify_changed() const {
 void loss_journal::write_updates() {
   if (pending_updates_.empty() || writing_updates_ || !attachment_) return;
   writing_updates_ = true;
-  auto job = std::make_shared<append_job>();
-  for (const auto& update : pending_updates_) job->entries.push_back(encode(update));
-  submit(job, [job](loss_journal& self) {
+  auto item = std::make_shared<append_work>();
+  for (const auto& update : pending_updates_) item->entries.push_back(encode(update));
+  submit(item, [item](loss_journal& self) {
     self.writing_updates_ = false;
-    if (!job->outcome) return self.schedule_update_retry();
+    if (!item->outcome) return self.schedule_update_retry();
     self.update_backoff_ = duration{0};
     self.pending_updates_.erase(
         self.pending_updates_.begin(),
-        self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(job->entries.size()));
+        self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(item->entries.size()));
     self.write_updates();
   });
 }

@@ -32,8 +32,8 @@ namespace understudy {
 
 class loss_journal {
  public:
-  /// Loads the journal from `directory`. Blocks, so call this function only from an executor job or
-  /// during startup.
+  /// Loads the journal from `directory`. Blocks, so call this function only from an executor work
+  /// item or during startup.
   static result<std::unique_ptr<loss_journal>> open(const ports& node_ports, std::string directory,
                                                     std::uint64_t bytes_max);
   ~loss_journal();
@@ -84,7 +84,7 @@ class loss_journal {
     loss_journal* self;
     caf::actor owner;
   };
-  struct append_job {
+  struct append_work {
     std::vector<std::string> entries;
     /// Keys of the discarded writes that `entries` records. Empty if `entries` holds only state
     /// updates of earlier losses.
@@ -105,9 +105,10 @@ class loss_journal {
   /// holds the write, whether or not its journal record is durable yet.
   bool track(const loss& record, bool durable);
   void untrack(const loss_key& key);
-  /// Marks the losses of the pending append jobs as durable or, after a disk error, forgets those
-  /// losses. Handles the jobs up to and including `last`, which the executor has finished.
-  void complete_appends(const std::shared_ptr<append_job>& last);
+  /// Marks the losses of the pending append work items as durable or, after a disk error, forgets
+  /// those losses. Handles the work items up to and including `last`, which the executor has
+  /// finished.
+  void complete_appends(const std::shared_ptr<append_work>& last);
   void record_update(const loss_key& key, loss_state state);
   void set_state(const loss_key& key, loss_state state);
   void update_counts(const loss_key& key, const tracked_loss& tracked, bool lost);
@@ -117,7 +118,7 @@ class loss_journal {
   void schedule_replay_poll();
   void poll_replays();
   void notify_changed() const;
-  void submit(std::shared_ptr<append_job> job, std::function<void(loss_journal&)> callback);
+  void submit(std::shared_ptr<append_work> item, std::function<void(loss_journal&)> callback);
 
   std::shared_ptr<disk> disk_;
   std::string directory_;
@@ -135,8 +136,9 @@ class loss_journal {
   std::size_t lost_count_ = 0;
   std::size_t lost_acknowledged_ = 0;
   std::uint64_t dropped_ = 0;
-  /// Running jobs that append newly discarded writes to the journal files, in submission order.
-  std::deque<std::shared_ptr<append_job>> pending_appends_;
+  /// Running work items that append newly discarded writes to the journal files, in submission
+  /// order.
+  std::deque<std::shared_ptr<append_work>> pending_appends_;
   /// Changes to the state of journaled writes that are not yet durable.
   std::vector<loss_update> pending_updates_;
   bool writing_updates_ = false;

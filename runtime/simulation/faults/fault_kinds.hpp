@@ -57,8 +57,8 @@ enum class fault_kind : std::uint8_t {
   duplicate,     ///< Each frame is delivered twice with probability `amount`.
   corrupt,       ///< Each frame has bits flipped with probability `amount`.
   // -- Disk faults, applied to each of `nodes`.
-  slow_disk,    ///< Disk jobs take `amount` times as long.
-  hang_disk,    ///< No disk job completes.
+  slow_disk,    ///< Disk work items take `amount` times as long.
+  hang_disk,    ///< No disk work item completes.
   full_disk,    ///< The disk has only `amount` bytes of free space.
   fail_writes,  ///< Each write fails partway with probability `amount`.
   fail_syncs,   ///< Each sync fails with probability `amount`, and the unsynced writes may be lost.

@@ -53,7 +53,7 @@ class file_port final : public understudy::file {
   status sync() override {
     auto* disk = access_->begin_operation();
     if (disk == nullptr) return dead_disk_error();
-    // The executor lets the time pass. This is the mean length of its jobs on lane::log.
+    // The executor lets the time pass. This is the mean length of its work items on lane::log.
     constexpr double sync_ns = 200'000;
     ++access_->syncs;
     access_->sync_time +=

@@ -67,11 +67,11 @@ class disk_image {
   /// Makes each read return one flipped bit with the given probability. The stored data is
   /// unchanged.
   void flip_bits_on_read(double probability = 1) { flip_bits_ = probability; }
-  /// Simulates a slow disk by multiplying the duration of each disk job by `factor`.
+  /// Simulates a slow disk by multiplying the duration of each disk work item by `factor`.
   void set_slowdown(double factor) { slowdown_ = factor; }
-  /// Simulates a hung disk: no disk job completes until unhang() or heal().
+  /// Simulates a hung disk: no disk work item completes until unhang() or heal().
   void hang() { hanging_ = true; }
-  /// Lets disk jobs complete again after hang(). All other injected disk faults stay active.
+  /// Lets disk work items complete again after hang(). All other injected disk faults stay active.
   void unhang();
   /// Disables all injected faults.
   void heal();
@@ -86,7 +86,8 @@ class disk_image {
   /// Returns a number that identifies the current boot of the simulated machine. The number changes
   /// after every power loss.
   std::uint64_t boot_id() const { return boot_id_; }
-  /// Returns the factor by which set_slowdown() lengthens each disk job. 1 is the normal speed.
+  /// Returns the factor by which set_slowdown() lengthens each disk work item. 1 is the normal
+  /// speed.
   double slowdown() const { return slowdown_; }
   /// Returns true between hang() and the next unhang() or heal().
   bool hanging() const { return hanging_; }

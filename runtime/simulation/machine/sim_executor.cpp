@@ -17,8 +17,8 @@ struct service_time {
   duration min;
   duration max;
 };
-// The range of job durations for each lane. On the reference disk, a synced append takes 150 to 200
-// us, and one append in fifty takes much longer.
+// The range of work item durations for each lane. On the reference disk, a synced append takes 150
+// to 200 us, and one append in fifty takes much longer.
 constexpr service_time service_times[lane_count] = {{microseconds{120}, microseconds{280}},
                                                     {microseconds{120}, microseconds{280}},
                                                     {microseconds{100}, microseconds{1500}},
@@ -26,8 +26,8 @@ constexpr service_time service_times[lane_count] = {{microseconds{120}, microsec
 constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
-/// Returns the number of disk operations that an interrupted job completes before a crash. Small
-/// numbers are favored, so that crashes also interrupt short jobs.
+/// Returns the number of disk operations that an interrupted work item completes before a crash.
+/// Small numbers are favored, so that crashes also interrupt short work items.
 std::uint64_t operations_before_crash(random_stream& random) {
   constexpr std::uint64_t bounds[] = {1, 2, 4, 16};
   return random.between(0, bounds[random.between(0, 3)]);
@@ -69,15 +69,16 @@ void executor_port::run(understudy::lane target_lane, std::function<void()> work
                         caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
   auto index = static_cast<std::size_t>(target_lane);
-  auto& jobs = lanes_[index].jobs;
-  jobs.push_back({std::move(work), std::move(receiver), std::move(callback)});
-  if (jobs.size() == 1) start_job(index);
+  auto& items = lanes_[index].items;
+  items.push_back({std::move(work), std::move(receiver), std::move(callback)});
+  if (items.size() == 1) start_item(index);
 }
 
 void executor_port::try_run_inline(understudy::lane target_lane, std::function<void()> work,
                                    caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
-  const bool idle = lanes_[static_cast<std::size_t>(target_lane)].jobs.empty() && !image_.hanging();
+  const bool idle =
+      lanes_[static_cast<std::size_t>(target_lane)].items.empty() && !image_.hanging();
   if (!idle || random_.bernoulli(0.5))
     return run(target_lane, std::move(work), std::move(receiver), std::move(callback));
   work();
@@ -94,22 +95,22 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
     std::optional<duration> length;  ///< What the last run passed to simulate_work().
     bool has_ended = false;
   };
-  const auto job = std::make_shared<progress>();
-  const task run{[process = incarnation_.get(), job, work = std::move(work)] {
-    if (job->has_ended) return;
-    process->blocking_time = &job->length.emplace();
+  const auto item = std::make_shared<progress>();
+  const task run{[process = incarnation_.get(), item, work = std::move(work)] {
+    if (item->has_ended) return;
+    process->blocking_time = &item->length.emplace();
     work();
     process->blocking_time = nullptr;
   }};
   auto elapsed = delay();
   schedule(elapsed, run);
   if (random_.bernoulli(0.25)) schedule(elapsed += delay(), run);
-  schedule(elapsed + delay(),
-           task{[process = incarnation_.get(), job, run, receiver, callback = std::move(callback)] {
-             if (!job->length) run();  // The timers of a busy process can overtake each other.
-             job->has_ended = true;
-             if (*job->length == duration{}) return callback();
-             process->sim->schedule_timer(*process, *job->length, receiver, callback);
+  schedule(elapsed + delay(), task{[process = incarnation_.get(), item, run, receiver,
+                                    callback = std::move(callback)] {
+             if (!item->length) run();  // The timers of a busy process can overtake each other.
+             item->has_ended = true;
+             if (*item->length == duration{}) return callback();
+             process->sim->schedule_timer(*process, *item->length, receiver, callback);
            }});
 }
 
@@ -126,65 +127,65 @@ void executor_port::run_job(application_job submitted, caf::actor receiver, task
   started->on_stop.emplace(submitted.stop, [self = started.get()] { self->run_after({}); });
 }
 
-std::vector<duration> executor_port::run_parallel(const parallel_jobs& jobs) {
-  std::vector<duration> lengths(jobs.count);
-  for (std::size_t first = 0; first < jobs.count; first += threads()) {
+std::vector<duration> executor_port::run_parallel(const parallel_work& items) {
+  std::vector<duration> lengths(items.count);
+  for (std::size_t first = 0; first < items.count; first += threads()) {
     std::vector<std::size_t> round;
-    for (auto job = first; job < std::min(first + threads(), jobs.count); ++job)
-      round.insert(round.begin() + static_cast<int>(random_.between(0, round.size())), job);
-    for (const auto job : round) {
-      incarnation_->blocking_time = &lengths[job];
-      jobs.run(job);
+    for (auto item = first; item < std::min(first + threads(), items.count); ++item)
+      round.insert(round.begin() + static_cast<int>(random_.between(0, round.size())), item);
+    for (const auto item : round) {
+      incarnation_->blocking_time = &lengths[item];
+      items.run(item);
       incarnation_->blocking_time = nullptr;
     }
-    for (duration elapsed{}; const auto job : round) {
-      jobs.supervise(job, [&] { simulate_work(std::max(lengths[job] - elapsed, duration{})); });
-      elapsed = std::max(elapsed, lengths[job]);
+    for (duration elapsed{}; const auto item : round) {
+      items.supervise(item, [&] { simulate_work(std::max(lengths[item] - elapsed, duration{})); });
+      elapsed = std::max(elapsed, lengths[item]);
     }
   }
   return lengths;
 }
 
-void executor_port::start_job(std::size_t lane_index) {
+void executor_port::start_item(std::size_t lane_index) {
   auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
   if (random_.bernoulli(slow_probability)) length *= slow_factor;
   auto slowed = static_cast<double>(length.count()) * image_.slowdown();
-  incarnation_->sim->schedule_disk_job(*incarnation_, lane_index,
-                                       duration{static_cast<std::int64_t>(slowed)});
+  incarnation_->sim->schedule_disk_item(*incarnation_, lane_index,
+                                        duration{static_cast<std::int64_t>(slowed)});
 }
 
-void executor_port::finish_job(std::size_t lane_index) {
+void executor_port::finish_item(std::size_t lane_index) {
   auto& lane = lanes_[lane_index];
   if (image_.hanging()) {
     lane.parked = true;
     return;
   }
-  auto finished = std::move(lane.jobs.front());
-  lane.jobs.pop_front();
+  auto finished = std::move(lane.items.front());
+  lane.items.pop_front();
   finished.work();
   post(finished.receiver, finished.callback);
-  if (!lane.jobs.empty()) start_job(lane_index);
+  if (!lane.items.empty()) start_item(lane_index);
 }
 
 void executor_port::resume_parked() {
   for (std::size_t i = 0; i < lanes_.size(); ++i)
     if (std::exchange(lanes_[i].parked, false))
-      incarnation_->sim->schedule_disk_job(*incarnation_, i, duration{0});
+      incarnation_->sim->schedule_disk_item(*incarnation_, i, duration{0});
 }
 
 void executor_port::crash() {
   for (auto& lane : lanes_) {
-    if (lane.jobs.empty()) continue;
+    if (lane.items.empty()) continue;
     incarnation_->disk->fail_after(operations_before_crash(random_));
-    lane.jobs.front().work();
+    lane.items.front().work();
   }
-  for (auto& lane : lanes_) lane.jobs.clear();
+  for (auto& lane : lanes_) lane.items.clear();
 }
 
 void executor_port::drain() {
   for (auto& lane : lanes_) {
-    for (auto& job : lane.jobs) job.work();
-    lane.jobs.clear();
+    for (auto& item : lane.items) item.work();
+    lane.items.clear();
   }
 }
 

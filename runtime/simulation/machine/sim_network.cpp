@@ -3,7 +3,7 @@
 #include "messages/wire.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "runtime/simulation/machine/link_lanes.hpp"
+#include "runtime/simulation/machine/link_queues.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <fmt/ranges.h>
@@ -43,7 +43,7 @@ struct sim_network::link {
   random_stream random;
   link_rules rules;
   link_stats stats;
-  link_lanes lanes;
+  link_queues queues;
   duration cut_until{0};
   duration clogged_until{0};
   std::uint64_t inflight_bytes = 0;
@@ -204,7 +204,7 @@ void sim_network::heal() {
   // overtake the held frames.
   for (auto& each : links_) {
     each->cut_until = each->clogged_until = duration{0};
-    each->lanes = {};
+    each->queues = {};
   }
   bursts_ = {};
   world_.log_event("heal the network");
@@ -283,11 +283,11 @@ void sim_network::notify_observer(std::size_t from, std::size_t to, const frame&
       {from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result, f.head().to});
 }
 
-duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_t bytes) const {
+duration sim_network::queueing_delay(const link& l, frame_queue& queue, std::size_t bytes) const {
   const auto now = world_.now();
   const auto departure_at_rate = [&](double rate) {
     const auto seconds = static_cast<double>(bytes) / rate;
-    return std::max({now, l.lanes.small_lane().busy_until, lane.busy_until}) +
+    return std::max({now, l.queues.small_queue().busy_until, queue.busy_until}) +
            duration{static_cast<std::int64_t>(seconds * 1e9)};
   };
   auto departure = now;
@@ -297,7 +297,7 @@ duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_
     const auto burst_end = bursts_[static_cast<std::size_t>(fault_kind::throttle)].until;
     departure = std::max(departure, std::min(departure_at_rate(rate), burst_end));
   }
-  if (departure > now) lane.busy_until = departure;
+  if (departure > now) queue.busy_until = departure;
   return departure - now;
 }
 
@@ -319,20 +319,20 @@ duration sim_network::propagation_delay(link& l) const {
 duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto now = world_.now();
   const auto hold_threshold = burst_amount(fault_kind::hold_large);
-  auto& lane = l.lanes.lane_for(
+  auto& queue = l.queues.queue_for(
       f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
-  const auto departure = now + queueing_delay(l, lane, f.size());
+  const auto departure = now + queueing_delay(l, queue, f.size());
   // A reordered frame takes up to four times the usual delay, so that later frames can overtake the
   // frame.
   const auto factor = in_order ? 1 : static_cast<int>(l.random.between(1, 4));
   const auto delay = propagation_delay(l) * factor;
   auto arrival = std::max(departure + delay, l.clogged_until);
-  if (l.lanes.is_large(lane)) {
+  if (l.queues.is_large(queue)) {
     const auto& hold = bursts_[static_cast<std::size_t>(fault_kind::hold_large)];
-    arrival = std::max({arrival, hold.until, l.lanes.small_lane().last_arrival});
+    arrival = std::max({arrival, hold.until, l.queues.small_queue().last_arrival});
   }
-  if (in_order) arrival = lane.last_arrival = std::max(arrival, lane.last_arrival);
-  l.lanes.record_sent(lane, f, arrival);
+  if (in_order) arrival = queue.last_arrival = std::max(arrival, queue.last_arrival);
+  l.queues.record_sent(queue, f, arrival);
   return arrival - now;
 }
 
@@ -355,7 +355,7 @@ void sim_network::on_dropped(std::size_t from, std::size_t to, const frame& f, b
   auto& l = link_at(from, to);
   l.inflight_bytes -= f.size();
   ++(is_unsent ? l.stats.lost : l.stats.receiver_down);
-  if (is_unsent) l.lanes = {};  // The frame must not delay those of the sender's next process.
+  if (is_unsent) l.queues = {};  // The frame must not delay those of the sender's next process.
 }
 
 void sim_network::deliver_damaged(link& l, node& receiver, const frame& f) {

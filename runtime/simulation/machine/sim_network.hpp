@@ -34,7 +34,7 @@ class frame;
 
 namespace understudy::sim {
 
-struct frame_lane;
+struct frame_queue;
 class node;
 class world;
 
@@ -196,7 +196,7 @@ class sim_network {
   void notify_observer(std::size_t from, std::size_t to, const frame& f, duration latency,
                        frame_event::outcome result) const;
   duration travel_time(link& l, const frame& f, bool in_order);
-  duration queueing_delay(const link& l, frame_lane& lane, std::size_t bytes) const;
+  duration queueing_delay(const link& l, frame_queue& queue, std::size_t bytes) const;
   duration propagation_delay(link& l) const;
   void deliver_damaged(link& l, node& receiver, const frame& f);
   void deliver_frame(link& l, node& receiver, frame f);

@@ -194,10 +194,10 @@ class change_log {
 /// the tail are corrupted. All recovered records are durable on return.
 ///
 /// First fences any earlier log instance with the same directory and disk object: waits for that
-/// instance's running jobs, and makes the queued jobs fail with `wrong_owner`. Then completes the
-/// segments with the writes in the redo log (flush_redo_log()).
+/// instance's running work items, and makes the queued work items fail with `wrong_owner`. Then
+/// completes the segments with the writes in the redo log (flush_redo_log()).
 result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> storage,
-                                                       std::shared_ptr<executor> jobs,
+                                                       std::shared_ptr<executor> items,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options);
 

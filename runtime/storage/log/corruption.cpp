@@ -1,6 +1,6 @@
 #include "runtime/storage/log/corruption.hpp"
 
-#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/log_work.hpp"
 #include "runtime/storage/log/recovery.hpp"
 
 namespace understudy {

@@ -1,11 +1,12 @@
 #pragma once
-/// The state that all background I/O jobs of one write-ahead log share: the disk, the directory and
-/// the gates. A gate is a mutex that can be closed permanently. A job holds a gate while the job
-/// modifies files.
+/// The state that all background I/O work items of one write-ahead log share: the disk, the
+/// directory and the mutexes. These mutexes can be closed permanently. A work item holds a mutex
+/// while the work item modifies files.
 ///
-/// The gates keep old jobs from modifying the files after the log is reopened. The new log instance
-/// first closes the gates of the previous instance. Closing a gate waits for the running job and
-/// makes all queued jobs fail. The new instance then has exclusive access to the directory.
+/// The mutexes keep old work items from modifying the files after the log is reopened. The new log
+/// instance first closes the mutexes of the previous instance. Closing a mutex waits for the
+/// running work item and makes all queued work items fail. The new instance then has exclusive
+/// access to the directory.
 
 #include <understudy/error.hpp>
 
@@ -19,21 +20,22 @@
 
 namespace understudy {
 
-/// A mutex that can be closed permanently, to fence the jobs of a log instance that was replaced.
-class job_gate {
+/// A mutex that can be closed permanently, to fence the work items of a log instance that was
+/// replaced.
+class closable_mutex {
  public:
-  /// Runs `job` under the gate's lock. Fails with `wrong_owner` if the gate is closed.
-  template <class Job>
-  status enter(const Job& job) {
+  /// Runs `item` under the mutex's lock. Fails with `wrong_owner` if the mutex is closed.
+  template <class Work>
+  status enter(const Work& item) {
     std::lock_guard lock{mutex_};
     if (closed_) return failure{errc::wrong_owner, "the log was reopened by another owner"};
-    return job();
+    return item();
   }
-  /// Runs `job` under the gate's lock, even if the gate is closed.
-  template <class Job>
-  status enter_even_if_closed(const Job& job) {
+  /// Runs `item` under the mutex's lock, even if the mutex is closed.
+  template <class Work>
+  status enter_even_if_closed(const Work& item) {
     std::lock_guard lock{mutex_};
-    return job();
+    return item();
   }
   void close() {
     std::lock_guard lock{mutex_};
@@ -45,28 +47,29 @@ class job_gate {
   bool closed_ = false;
 };
 
-/// The state that all jobs of one open log share.
+/// The state that all work items of one open log share.
 struct log_files {
   std::shared_ptr<disk> storage;
   std::string directory;
-  job_gate write_gate;
-  /// Serializes syncs, and blocks them once the log is reopened. May be entered while write_gate is
-  /// held.
-  job_gate sync_gate;
-  job_gate allocation_gate;
-  std::optional<failure> sync_error;  ///< The error of the first failed sync. Guarded by sync_gate.
+  closable_mutex write_mutex;
+  /// Serializes syncs, and blocks them once the log is reopened. May be entered while write_mutex
+  /// is held.
+  closable_mutex sync_mutex;
+  closable_mutex allocation_mutex;
+  std::optional<failure>
+      sync_error;  ///< The error of the first failed sync. Guarded by sync_mutex.
   std::atomic<bool> is_closed = false;  ///< True once the redo log knows that the log is gone.
 
   /// Syncs `target`. After one sync has failed, all later syncs fail too, because the data of a
   /// failed sync may never reach the disk even if a later sync succeeds. Syncs are serialized,
   /// because the kernel may report an error to only one of two concurrent syncs.
   status sync(file& target) {
-    return sync_gate.enter([&] { return sync_unless_failed(target); });
+    return sync_mutex.enter([&] { return sync_unless_failed(target); });
   }
   /// Syncs `target` like sync(), but also after the log was fenced. The next instance of the log
   /// waits for the checkpoint of the redo log before the instance uses any file.
   status sync_for_checkpoint(file& target) {
-    return sync_gate.enter_even_if_closed([&] { return sync_unless_failed(target); });
+    return sync_mutex.enter_even_if_closed([&] { return sync_unless_failed(target); });
   }
 
  private:
@@ -78,8 +81,8 @@ struct log_files {
   }
 };
 
-/// Gives the caller exclusive use of a log directory within this process, by fencing the jobs of
-/// the directory's previous user.
+/// Gives the caller exclusive use of a log directory within this process, by fencing the work items
+/// of the directory's previous user.
 std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std::string directory);
 
 }  // namespace understudy

@@ -43,7 +43,7 @@ result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail
 
 result<opened_log> recover_and_open(const ports& used, std::string directory,
                                     const log_options& options, on_damage policy) {
-  // Fence the jobs of any earlier log instance in this directory.
+  // Fence the work items of any earlier log instance in this directory.
   auto files = acquire_directory(used.disk, std::move(directory));
   if (auto flushed = flush_redo_log(*files->storage, options.redo.get(), files->directory);
       !flushed)
@@ -64,12 +64,12 @@ result<opened_log> recover_and_open(const ports& used, std::string directory,
 }  // namespace
 
 result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> storage,
-                                                       std::shared_ptr<executor> jobs,
+                                                       std::shared_ptr<executor> items,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options) {
   ports used;
   used.disk = std::move(storage);
-  used.executor = std::move(jobs);
+  used.executor = std::move(items);
   used.clock = std::move(time);
   auto opened = recover_and_open(used, std::move(directory), options, on_damage::fail);
   if (!opened) return opened.error();

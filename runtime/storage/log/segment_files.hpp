@@ -3,8 +3,8 @@
 ///
 /// A new segment is normally filled with zeros and synced. Later writes then find their space
 /// reserved and change no file system metadata, which yields a third more synced writes per second
-/// than appending. The I/O functions block, so call them only on background threads (executor jobs)
-/// or while opening the log. Errors of the disk interface are passed on to the caller. After
+/// than appending. The I/O functions block, so call them only on background threads (executor work
+/// items) or while opening the log. Errors of the disk interface are passed on to the caller. After
 /// `disk_full`, no partly created file remains.
 
 #include "runtime/ports/disk.hpp"

@@ -2,12 +2,12 @@
 /// Notices that a segment to which a log appends has been deleted, cut or zeroed. A write to such a
 /// file succeeds, so the replica would otherwise run with a broken log until its next start.
 ///
-/// The watch checks each written segment once within a second of the write (check_job, on
+/// The watch checks each written segment once within a second of the write (check_work, on
 /// lane::bulk), and thus adds no work to a write. An idle log repeats its last check every few
 /// seconds, so that it notices the damage before its next write. Disk errors are ignored, because
 /// the next write reports them if they last.
 
-#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/log_work.hpp"
 
 #include <optional>
 #include <utility>
@@ -19,11 +19,11 @@ class segment_watch {
   /// Receives a damaged segment, which compaction may have deleted since the write.
   using damage_handler = std::function<void(const segment_name&, const failure&)>;
 
-  segment_watch(std::shared_ptr<executor> jobs, std::shared_ptr<clock> time)
-      : executor_(std::move(jobs)), clock_(std::move(time)) {}
+  segment_watch(std::shared_ptr<executor> items, std::shared_ptr<clock> time)
+      : executor_(std::move(items)), clock_(std::move(time)) {}
 
   /// Sets the check of a record at the end of the log that recovery has found.
-  void start_at(check_job newest) {
+  void start_at(check_work newest) {
     last_record_offset_ = newest.segment.record_offset;
     newest_ = std::move(newest);
   }
@@ -37,7 +37,7 @@ class segment_watch {
   }
 
   /// Notes a group that has been written.
-  void on_written(const write_job& group) {
+  void on_written(const write_work& group) {
     if (unchecked_.empty()) schedule_check();
     if (unchecked_.empty() || group.header)
       unchecked_.push_back(
@@ -74,14 +74,14 @@ class segment_watch {
   void check() {
     if (!unchecked_.empty()) newest_ = unchecked_.back();
     for (auto& each : std::exchange(unchecked_, {})) {
-      const auto job = std::make_shared<check_job>(std::move(each));
-      running_ = job;
+      const auto item = std::make_shared<check_work>(std::move(each));
+      running_ = item;
       executor_->run(
-          lane::bulk, [job] { job->run(); }, owner_,
-          task{[job, attached = std::weak_ptr{on_damage_}] {
+          lane::bulk, [item] { item->run(); }, owner_,
+          task{[item, attached = std::weak_ptr{on_damage_}] {
             const auto on_damage = attached.lock();
-            if (on_damage && !job->outcome && job->outcome.error().code == errc::corrupted)
-              (*on_damage)(job->segment.name, job->outcome.error());
+            if (on_damage && !item->outcome && item->outcome.error().code == errc::corrupted)
+              (*on_damage)(item->segment.name, item->outcome.error());
           }});
     }
   }
@@ -91,9 +91,9 @@ class segment_watch {
   caf::actor owner_;
   /// The tasks for an earlier owner, or for a destroyed watch, find this pointer expired.
   std::shared_ptr<damage_handler> on_damage_;
-  std::vector<check_job> unchecked_;  ///< One for each segment written since the last check.
-  std::optional<check_job> newest_;   ///< The check that an idle log repeats.
-  std::weak_ptr<check_job> running_;
+  std::vector<check_work> unchecked_;  ///< One for each segment written since the last check.
+  std::optional<check_work> newest_;   ///< The check that an idle log repeats.
+  std::weak_ptr<check_work> running_;
   std::uint64_t last_record_offset_ = 0;
 };
 

@@ -79,23 +79,23 @@ std::uint64_t make_salt(const clock& time, std::uint64_t number) {
 
 }  // namespace
 
-segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> jobs,
+segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> items,
                              std::shared_ptr<clock> time, const log_options& options)
     : files_(std::move(files)),
-      executor_(std::move(jobs)),
+      executor_(std::move(items)),
       clock_(std::move(time)),
       options_(options),
       cache_(options.cache_bytes),
-      write_job_(std::make_shared<write_job>()),
-      sync_job_(std::make_shared<sync_job>()),
-      preallocate_job_(std::make_shared<preallocate_job>()),
-      remove_job_(std::make_shared<remove_job>()) {
-  write_job_->files = files_;
-  sync_job_->files = files_;
-  preallocate_job_->files = files_;
-  preallocate_job_->mode =
+      write_work_(std::make_shared<write_work>()),
+      sync_work_(std::make_shared<sync_work>()),
+      preallocate_work_(std::make_shared<preallocate_work>()),
+      remove_work_(std::make_shared<remove_work>()) {
+  write_work_->files = files_;
+  sync_work_->files = files_;
+  preallocate_work_->files = files_;
+  preallocate_work_->mode =
       options_.sync_interval > duration{0} ? preallocation::reserved : preallocation::zeroed;
-  remove_job_->files = files_;
+  remove_work_->files = files_;
 }
 
 segmented_log::~segmented_log() {
@@ -116,7 +116,7 @@ status segmented_log::start(recovered_log recovered) {
   }
   obsolete_ = std::move(recovered.skipped_segments);
   const bool is_trusted = recovered.trust == log_trust::intact;
-  write_job_->marks = sync_job_->marks =
+  write_work_->marks = sync_work_->marks =
       std::make_shared<watermark_writer>(*files_->storage, watermark_path(files_->directory),
                                          is_trusted ? recovered.mark : watermark{});
   if (recovered.segments.empty()) return done{};
@@ -128,8 +128,8 @@ status segmented_log::start(recovered_log recovered) {
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
   watch_.start_at(
-      {files_, write_job_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
-  if (is_trusted) write_job_->marks->advance({newest.name, current_end_, newest.size});
+      {files_, write_work_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
+  if (is_trusted) write_work_->marks->advance({newest.name, current_end_, newest.size});
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy. A new segment also
   // leaves the remains of lost records untouched.
@@ -151,8 +151,8 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
     if (has_segment(name)) fail(damage);
   });
   if (has_unsynced_data_) schedule_sync();
-  // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
-  // empty job on the same lane reports each completion to the new owner.
+  // The executor sends the completions of running work items to the previous owner. Lanes are FIFO,
+  // so an empty work item on the same lane reports each completion to the new owner.
   if (writing_) {
     executor_->run(
         lane::log, [] {}, attachment_->owner, write_done_task_);
@@ -236,7 +236,7 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   auto compacted_through = epochs_.first().previous();
   // Until the header of a new segment is durable, only the previous segment holds the vote and the
   // last index.
-  const std::size_t segments_min = writing_ && write_job_->offset == 0 ? 2 : 1;
+  const std::size_t segments_min = writing_ && write_work_->offset == 0 ? 2 : 1;
   while (segments_.size() > segments_min) {
     const auto& oldest = segments_.front();
     const auto end = locations_.first_after_segment(oldest.name.number).previous();
@@ -279,31 +279,31 @@ std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t b
 void segmented_log::read(log_index first, std::size_t bytes_max,
                          std::function<void(read_result)> callback) {
   ensure(attachment_ != nullptr, first.value);
-  auto job = std::make_shared<read_job>();
-  job->files = files_;
+  auto item = std::make_shared<read_work>();
+  item->files = files_;
   std::function<void()> work = [] {};
   if (first < epochs_.first() || first > epochs_.last()) {
-    job->outcome = failure{errc::not_found, "entry " + to_string(first) + " is not in the log"};
+    item->outcome = failure{errc::not_found, "entry " + to_string(first) + " is not in the log"};
   } else if (cache_.contains(first)) {
-    job->outcome = cache_.read(first, bytes_max);
+    item->outcome = cache_.read(first, bytes_max);
   } else {
     // An uncached entry is durable, so the entry's location is indexed.
     auto location = locations_.at(first);
-    job->segment = segments_[location.segment - segments_.front().name.number].name;
-    job->first = first;
-    job->offsets = locations_.segment_offsets(first, bytes_max);
+    item->segment = segments_[location.segment - segments_.front().name.number].name;
+    item->first = first;
+    item->offsets = locations_.segment_offsets(first, bytes_max);
     // Read only durable entries: later entries may be in the group that is being written.
     const auto durable = std::max(durable_, first).value - first.value + 1;
-    if (job->offsets.size() > durable) job->offsets.resize(static_cast<std::size_t>(durable));
-    job->bytes_max = bytes_max;
-    work = [job] { job->run(); };
+    if (item->offsets.size() > durable) item->offsets.resize(static_cast<std::size_t>(durable));
+    item->bytes_max = bytes_max;
+    work = [item] { item->run(); };
   }
   executor_->run(lane::bulk, std::move(work), attachment_->owner,
-                 bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
-                   if (!job->outcome && job->outcome.error().code == errc::not_found &&
-                       log.has_segment(job->segment))
-                     job->outcome = failure{errc::corrupted, job->outcome.error().text};
-                   callback(drop_truncated(std::move(job->outcome), log.epochs_));
+                 bind_to_owner([item, callback = std::move(callback)](segmented_log& log) {
+                   if (!item->outcome && item->outcome.error().code == errc::not_found &&
+                       log.has_segment(item->segment))
+                     item->outcome = failure{errc::corrupted, item->outcome.error().text};
+                   callback(drop_truncated(std::move(item->outcome), log.epochs_));
                  }));
 }
 
@@ -345,14 +345,14 @@ void segmented_log::write_next_group() {
     roll_segment();
   }
   form_group();
-  auto job = [job = write_job_] { job->run(); };
+  auto item = [item = write_work_] { item->run(); };
   if (uses_redo()) {
-    options_.redo->submit(write_job_, attachment_->owner, write_done_task_);
-  } else if (write_job_->sync || write_job_->previous_segment ||
-             write_job_->bytes > inline_write_bytes_max) {
-    executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
+    options_.redo->submit(write_work_, attachment_->owner, write_done_task_);
+  } else if (write_work_->sync || write_work_->previous_segment ||
+             write_work_->bytes > inline_write_bytes_max) {
+    executor_->run(lane::log, std::move(item), attachment_->owner, write_done_task_);
   } else {
-    executor_->try_run_inline(lane::log, std::move(job), attachment_->owner, write_done_task_);
+    executor_->try_run_inline(lane::log, std::move(item), attachment_->owner, write_done_task_);
   }
   if (!next_segment_) preallocate_segment();
 }
@@ -373,28 +373,28 @@ bool segmented_log::has_room(std::uint64_t bytes) const {
 void segmented_log::roll_segment() {
   if (current_) {
     if (has_unsynced_data_ || syncing_ || uses_redo())
-      write_job_->previous_segment = current_->handle;
+      write_work_->previous_segment = current_->handle;
     sealed_bytes_ += segments_.back().bytes;
     segments_.back().filled_at = clock_->now();
   }
   segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
-  write_job_->header = segment_header{next_segment_->name.number, current_end_, grouped_vote_.epoch,
-                                      grouped_vote_.candidate};
+  write_work_->header = segment_header{next_segment_->name.number, current_end_,
+                                       grouped_vote_.epoch, grouped_vote_.candidate};
   current_ = std::move(*next_segment_);
   next_segment_.reset();
   current_end_ = 0;
 }
 
 void segmented_log::form_group() {
-  write_job_->target = current_->handle;
-  write_job_->segment = current_->name;
-  write_job_->capacity = segments_.back().bytes;
-  write_job_->seed = current_->seed;
-  write_job_->offset = current_end_;
-  write_job_->records.clear();
+  write_work_->target = current_->handle;
+  write_work_->segment = current_->name;
+  write_work_->capacity = segments_.back().bytes;
+  write_work_->seed = current_->seed;
+  write_work_->offset = current_end_;
+  write_work_->records.clear();
   take_pending_records();
-  write_job_->bytes = current_end_ - write_job_->offset;
-  write_job_->sync = must_sync();
+  write_work_->bytes = current_end_ - write_work_->offset;
+  write_work_->sync = must_sync();
   writing_up_to_ =
       std::max(last_index_surviving(pending_, locations_.last()), epochs_.first().previous());
   writing_ = true;
@@ -403,8 +403,8 @@ void segmented_log::form_group() {
 void segmented_log::take_pending_records() {
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
-    write_job_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
-                                   grouped_commit_, nullptr, 0});
+    write_work_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
+                                    grouped_commit_, nullptr, 0});
     end += segment_header_bytes;
   }
   while (!pending_.empty()) {
@@ -416,7 +416,7 @@ void segmented_log::take_pending_records() {
     index_record(queued, end);
     end += bytes;
     operations_grouped_ = queued.operation;
-    write_job_->records.push_back(std::move(queued));
+    write_work_->records.push_back(std::move(queued));
     pending_.pop_front();
   }
   current_end_ = end;
@@ -428,7 +428,7 @@ void segmented_log::take_pending_records() {
 bool segmented_log::must_sync() const {
   if (options_.sync_interval == duration{0}) return true;
   return std::any_of(
-      write_job_->records.begin(), write_job_->records.end(),
+      write_work_->records.begin(), write_work_->records.end(),
       [](const auto& record) { return record.kind != record_kind::entry || record.needs_sync; });
 }
 
@@ -448,17 +448,17 @@ void segmented_log::sync_if_due() {
   sync_due_ = has_unsynced_data_ = false;
   syncing_ = true;
   syncing_up_to_ = durable_;
-  sync_job_->target = current_->handle;
-  sync_job_->end_mark = {current_->name, current_end_, segments_.back().bytes};
+  sync_work_->target = current_->handle;
+  sync_work_->end_mark = {current_->name, current_end_, segments_.back().bytes};
   executor_->run(
-      lane::sync, [job = sync_job_] { job->run(); }, attachment_->owner,
+      lane::sync, [item = sync_work_] { item->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
 }
 
 void segmented_log::on_sync_done() {
   if (!std::exchange(syncing_, false)) return;
-  sync_job_->target.reset();
-  if (!sync_job_->outcome) return fail(sync_job_->outcome.error());
+  sync_work_->target.reset();
+  if (!sync_work_->outcome) return fail(sync_work_->outcome.error());
   synced_ = std::max(synced_, syncing_up_to_);
   sync_if_due();
   auto attached = attachment_;
@@ -489,14 +489,14 @@ void segmented_log::index_record(const pending_record& record, std::uint64_t off
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
-  if (write_job_->outcome) watch_.on_written(*write_job_);
-  write_job_->records.clear();
-  write_job_->header.reset();
-  write_job_->previous_segment.reset();
+  if (write_work_->outcome) watch_.on_written(*write_work_);
+  write_work_->records.clear();
+  write_work_->header.reset();
+  write_work_->previous_segment.reset();
   if (failure_) return;
-  if (!write_job_->outcome) return fail(write_job_->outcome.error());
+  if (!write_work_->outcome) return fail(write_work_->outcome.error());
   durable_ = writing_up_to_;
-  has_unsynced_data_ = !write_job_->sync;
+  has_unsynced_data_ = !write_work_->sync;
   if (has_unsynced_data_) {
     schedule_sync();
   } else {
@@ -532,30 +532,30 @@ std::uint64_t segmented_log::next_segment_bytes() const {
 void segmented_log::preallocate_segment() {
   if (failure_ || preallocating_ || retry_scheduled_ || !attachment_) return;
   preallocating_ = true;
-  preallocate_job_->bytes = next_segment_bytes();
+  preallocate_work_->bytes = next_segment_bytes();
   if (next_segment_) {
-    preallocate_job_->segment = std::move(*next_segment_);
+    preallocate_work_->segment = std::move(*next_segment_);
     next_segment_.reset();
   } else {
     auto number = current_ ? current_->name.number + 1 : 1;
-    preallocate_job_->segment = segment_file{{number, make_salt(*clock_, number)}, nullptr, 0};
+    preallocate_work_->segment = segment_file{{number, make_salt(*clock_, number)}, nullptr, 0};
   }
   executor_->run(
-      lane::bulk, [job = preallocate_job_] { job->run(); }, attachment_->owner,
+      lane::bulk, [item = preallocate_work_] { item->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
 }
 
 void segmented_log::on_prepare_done() {
   if (!preallocating_) return;
   preallocating_ = false;
-  if (preallocate_job_->segment.handle) next_segment_ = std::move(preallocate_job_->segment);
-  preallocate_job_->segment = {};
-  if (preallocate_job_->outcome) {
+  if (preallocate_work_->segment.handle) next_segment_ = std::move(preallocate_work_->segment);
+  preallocate_work_->segment = {};
+  if (preallocate_work_->outcome) {
     full_ = false;
     return write_next_group();
   }
-  if (preallocate_job_->outcome.error().code != errc::disk_full)
-    return fail(preallocate_job_->outcome.error());
+  if (preallocate_work_->outcome.error().code != errc::disk_full)
+    return fail(preallocate_work_->outcome.error());
   full_ = true;
   schedule_preallocation_retry();
 }
@@ -571,16 +571,16 @@ void segmented_log::schedule_preallocation_retry() {
 void segmented_log::remove_obsolete_segments() {
   if (removing_ || obsolete_.empty() || !attachment_) return;
   removing_ = true;
-  remove_job_->names = std::exchange(obsolete_, {});
+  remove_work_->names = std::exchange(obsolete_, {});
   executor_->run(
-      lane::bulk, [job = remove_job_] { job->run(); }, attachment_->owner,
+      lane::bulk, [item = remove_work_] { item->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
 }
 
 /// Handles the completion of a removal. The next compaction retries the segments that remain.
 void segmented_log::on_remove_done() {
   if (!std::exchange(removing_, false)) return;
-  auto& remaining = remove_job_->names;
+  auto& remaining = remove_work_->names;
   obsolete_.insert(obsolete_.begin(), remaining.begin(), remaining.end());
   remaining.clear();
 }

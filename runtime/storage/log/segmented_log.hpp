@@ -12,9 +12,9 @@
 /// then still has space for votes and for entries that were already accepted. Preallocation on a
 /// full disk is retried every 500 ms.
 ///
-/// Callbacks go to the actor that called attach() last. The executor reports a job's completion to
-/// the actor that started the job, which may be a previous owner. attach() therefore asks the
-/// executor to report the unfinished jobs to the new owner.
+/// Callbacks go to the actor that called attach() last. The executor reports a work item's
+/// completion to the actor that started the work item, which may be a previous owner. attach()
+/// therefore asks the executor to report the unfinished work items to the new owner.
 ///
 /// If log_options::sync_interval is set, a group of entries is written without a sync. A timer
 /// starts the sync (lane::sync), and later groups are written concurrently. The synced records
@@ -33,7 +33,7 @@
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/entry_cache.hpp"
 #include "runtime/storage/log/entry_index.hpp"
-#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/log_work.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_watch.hpp"
 
@@ -44,7 +44,7 @@ namespace understudy {
 
 class segmented_log final : public change_log {
  public:
-  segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> jobs,
+  segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<executor> items,
                 std::shared_ptr<clock> time, const log_options& options);
   ~segmented_log() override;
   segmented_log(const segmented_log&) = delete;
@@ -192,10 +192,10 @@ class segmented_log final : public change_log {
   /// The last log index that the running write covers. Becomes durable_ when the write completes.
   log_index writing_up_to_;
   segment_watch watch_{executor_, clock_};
-  std::shared_ptr<write_job> write_job_;
-  std::shared_ptr<sync_job> sync_job_;
-  std::shared_ptr<preallocate_job> preallocate_job_;
-  std::shared_ptr<remove_job> remove_job_;
+  std::shared_ptr<write_work> write_work_;
+  std::shared_ptr<sync_work> sync_work_;
+  std::shared_ptr<preallocate_work> preallocate_work_;
+  std::shared_ptr<remove_work> remove_work_;
   std::vector<segment_name> obsolete_;  ///< compacted segments to delete, oldest first
   bool removing_ = false;
 };

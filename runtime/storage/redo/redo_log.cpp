@@ -29,13 +29,13 @@ redo_log::redo_log(const ports& node_ports, const redo_options& options)
 
 // -- Writing
 
-void redo_log::submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done) {
+void redo_log::submit(std::shared_ptr<write_work> item, caf::actor owner, task on_done) {
   const std::lock_guard lock{batch_mutex_};
   if (const auto open = open_batch_.lock())
-    return open->push_back({std::move(job), std::move(owner), std::move(on_done)});
+    return open->push_back({std::move(item), std::move(owner), std::move(on_done)});
   // The executor notifies the owner of the first write, and run_batch() notifies the other owners.
   auto batch = std::make_shared<write_batch>();
-  batch->push_back({std::move(job), {}, {}});
+  batch->push_back({std::move(item), {}, {}});
   open_batch_ = batch;
   executor_->run(
       lane::log, [self = shared_from_this(), batch = std::move(batch)] { self->run_batch(*batch); },
@@ -51,7 +51,7 @@ void redo_log::run_batch(write_batch& batch) {
     write_together(batch);
   } catch (const std::bad_alloc&) {
     for (const auto& write : batch)
-      write.job->outcome = failure{errc::io_failed, "out of memory for the redo log"};
+      write.item->outcome = failure{errc::io_failed, "out of memory for the redo log"};
   }
   batch.erase(batch.begin());
   if (!batch.empty()) notify_owners(std::move(batch));
@@ -59,20 +59,20 @@ void redo_log::run_batch(write_batch& batch) {
 
 void redo_log::write_together(const write_batch& batch) {
   const std::lock_guard lock{write_mutex_};
-  std::vector<write_job*> shared;
+  std::vector<write_work*> shared;
   std::uint64_t batch_bytes = 0;
-  const auto write_alone = [this](write_job& job) {
-    job.run();
-    forget_previous_segment(job);
+  const auto write_alone = [this](write_work& item) {
+    item.run();
+    forget_previous_segment(item);
   };
   for (const auto& write : batch) {
-    auto& job = *write.job;
-    const auto bytes = redo_bytes(job.files->directory, job.bytes);
-    if (batch.size() == 1 || job.bytes > redo_write_bytes_max ||
-        batch_bytes + bytes > file_bytes_ / 2 || job.files->is_closed) {
-      write_alone(job);
+    auto& item = *write.item;
+    const auto bytes = redo_bytes(item.files->directory, item.bytes);
+    if (batch.size() == 1 || item.bytes > redo_write_bytes_max ||
+        batch_bytes + bytes > file_bytes_ / 2 || item.files->is_closed) {
+      write_alone(item);
     } else {
-      shared.push_back(&job);
+      shared.push_back(&item);
       batch_bytes += bytes;
     }
   }
@@ -80,7 +80,7 @@ void redo_log::write_together(const write_batch& batch) {
     if (auto* target = select_half(batch_bytes)) return append(*target, shared);
     count_saved_syncs(shared.size() - 1);
   }
-  for (auto* job : shared) write_alone(*job);
+  for (auto* item : shared) write_alone(*item);
 }
 
 /// Returns the file for the next batch, or null if no file has space. Starts the checkpoint of a
@@ -97,44 +97,45 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
   return nullptr;
 }
 
-/// Performs `jobs` without syncing their segments, and makes the writes durable in `target`.
-void redo_log::append(half& target, const std::vector<write_job*>& jobs) {
+/// Performs `items` without syncing their segments, and makes the writes durable in `target`.
+void redo_log::append(half& target, const std::vector<write_work*>& items) {
   payload_.clear();
-  for (auto* job : jobs) {
-    const auto data = job->run_without_sync();
-    if (!job->outcome) continue;
-    forget_previous_segment(*job);
-    target.logs[job->files->directory] = {job->files, job->target, job->marks, job->end_mark()};
-    add_to_batch(payload_, {job->files->directory, job->segment, job->offset, data});
+  for (auto* item : items) {
+    const auto data = item->run_without_sync();
+    if (!item->outcome) continue;
+    forget_previous_segment(*item);
+    target.logs[item->files->directory] = {item->files, item->target, item->marks,
+                                           item->end_mark()};
+    add_to_batch(payload_, {item->files->directory, item->segment, item->offset, data});
   }
   if (payload_.empty()) return;
   const auto appended = target.file.append(payload_);
   if (!appended) fail(appended.error());
-  for (auto* job : jobs) {
-    if (!appended) job->outcome = appended;
+  for (auto* item : items) {
+    if (!appended) item->outcome = appended;
     // Replay restores the writes to a segment, but not the segment. The watermark must therefore
     // name a new segment at once, while its offset can wait for the checkpoint.
-    if (job->outcome && job->header)
-      (void)job->files->write_gate.enter([job]() -> status {
-        job->marks->advance(job->end_mark());
+    if (item->outcome && item->header)
+      (void)item->files->write_mutex.enter([item]() -> status {
+        item->marks->advance(item->end_mark());
         return done{};
       });
   }
 }
 
-/// Closes the redo log's handles of a full segment that `job` has synced. The handles would keep
+/// Closes the redo log's handles of a full segment that `item` has synced. The handles would keep
 /// the segment's disk space in use after compaction.
-void redo_log::forget_previous_segment(const write_job& job) {
-  if (!job.previous_segment || !job.outcome) return;
+void redo_log::forget_previous_segment(const write_work& item) {
+  if (!item.previous_segment || !item.outcome) return;
   for (auto& each : halves_)
-    if (const auto log = each.logs.find(job.files->directory); log != each.logs.end())
+    if (const auto log = each.logs.find(item.files->directory); log != each.logs.end())
       log->second.unsynced_segment.reset();
 }
 
 /// Wakes the event loop once for all owners. The owners then run in the same iteration of the loop,
 /// and their frames to one peer leave with one system call.
 void redo_log::notify_owners(write_batch finished) const {
-  for (auto& write : finished) write.job.reset();
+  for (auto& write : finished) write.item.reset();
   auto notify = [time = clock_, writes = std::move(finished)] {
     for (const auto& write : writes) time->after(duration{0}, write.owner, write.on_done);
   };

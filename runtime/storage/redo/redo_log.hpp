@@ -2,10 +2,10 @@
 /// Group commit across the change logs of one node: one sync makes the waiting writes of all logs
 /// durable.
 ///
-/// A job on lane::log takes all waiting writes. The job performs each write in the write's segment
-/// without a sync, appends a copy of the writes to the redo log, and syncs only the redo log. A
-/// write that waits alone, or a large write, syncs its own segment instead. Logs read only their
-/// segments. The redo log is read only by replay (redo_replay.hpp).
+/// A work item on lane::log takes all waiting writes. The work item performs each write in the
+/// write's segment without a sync, appends a copy of the writes to the redo log, and syncs only the
+/// redo log. A write that waits alone, or a large write, syncs its own segment instead. Logs read
+/// only their segments. The redo log is read only by replay (redo_replay.hpp).
 ///
 /// The redo log consists of two files. When one file is full, appends continue in the other file,
 /// and a *checkpoint* on lane::sync syncs the segments that the full file refers to and empties the
@@ -23,7 +23,7 @@
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/ports/ports.hpp"
-#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/log_work.hpp"
 #include "runtime/storage/redo/redo_file.hpp"
 
 #include <atomic>
@@ -44,9 +44,9 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   /// Creates the redo log object of a node. Does not access the disk.
   redo_log(const ports& node_ports, const redo_options& options);
 
-  /// Performs and syncs `job` on lane::log, and then runs `on_done` in the context of `owner`. The
-  /// job has finished before any job starts that is added to lane::log later.
-  void submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done);
+  /// Performs and syncs `item` on lane::log, and then runs `on_done` in the context of `owner`. The
+  /// work item has finished before any work item starts that is added to lane::log later.
+  void submit(std::shared_ptr<write_work> item, caf::actor owner, task on_done);
   /// Moves the logged writes of the log in `directory` durably into the log's segments. The
   /// first call replays the redo log that the previous process left. Blocks. Fails with
   /// `newer_format` or a disk error.
@@ -58,7 +58,7 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   enum class phase : unsigned char { needs_replay, without_files, creating_files, appending };
 
   struct waiting_write {
-    std::shared_ptr<write_job> job;
+    std::shared_ptr<write_work> item;
     caf::actor owner;
     task on_done;
   };
@@ -80,8 +80,8 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   void run_batch(write_batch& batch);
   void write_together(const write_batch& batch);
   half* select_half(std::uint64_t batch_bytes);
-  void append(half& target, const std::vector<write_job*>& jobs);
-  void forget_previous_segment(const write_job& job);
+  void append(half& target, const std::vector<write_work*>& items);
+  void forget_previous_segment(const write_work& item);
   void notify_owners(write_batch finished) const;
 
   void count_saved_syncs(std::uint64_t count);
@@ -104,8 +104,8 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
 
   /// Guards open_batch_ and that batch's elements. Never held during I/O.
   std::mutex batch_mutex_;
-  /// The writes whose job has not started. The job owns the writes, so that a dropped job releases
-  /// the owners.
+  /// The writes whose work item has not started. The work item owns the writes, so that a dropped
+  /// work item releases the owners.
   std::weak_ptr<write_batch> open_batch_;
 
   /// Serializes the creation of the files, checkpoints and replays. Locked before write_mutex_.

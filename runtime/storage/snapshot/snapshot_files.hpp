@@ -1,6 +1,6 @@
 #pragma once
 /// Naming, reading and verification of a replica's snapshot files. The I/O functions block, so call
-/// them only from executor jobs or during startup.
+/// them only from executor work items or during startup.
 ///
 /// A snapshot file is named "<index>-<salt>" with one of four suffixes:
 /// - ".snapshot" is a complete snapshot that this replica created.

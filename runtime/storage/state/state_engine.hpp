@@ -6,7 +6,7 @@
 /// the state's number. A new state is first filled with records. The state becomes valid when a
 /// snapshot file names that state (see store_name). If a crash interrupts the filling, no snapshot
 /// names the incomplete state, and the next startup deletes that state. The I/O functions block, so
-/// call them only from executor jobs or during startup.
+/// call them only from executor work items or during startup.
 
 #include "runtime/ports/disk.hpp"
 #include "runtime/storage/state/persistent_state.hpp"

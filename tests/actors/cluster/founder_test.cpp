@@ -168,7 +168,7 @@ struct InterruptedInit : testing::Test {
   simulated_cluster cluster{manual(), record_counter_service};
 };
 
-TEST_F(InterruptedInit, KeepsItsIdAlthoughTheCoordinatorLosesItsDisk) {
+TEST_F(InterruptedInit, KeepsItsIdAlthoughTheInitiatorLosesItsDisk) {
   const auto proposed = proposal();
   cluster.node("a").restart_empty();
   ASSERT_EQ(obstacle_of(cluster.init("c")), "");
@@ -200,7 +200,7 @@ TEST(ConcurrentInit, GivesOneClusterDespiteFaults) {
     for (int step = 0; step < 40; ++step) {
       const auto name = cluster.nodes()[random.next() % 3];
       const auto action = random.next() % 8;
-      // A node loses its disk only while the coordinator has not committed.
+      // A node loses its disk only while the initiator has not committed.
       if (action == 0 && ids.empty()) cluster.node(name).restart_empty();
       if (action == 1 || action == 2) cluster.node(name).restart();
       if (action > 2) start_init(cluster, name);

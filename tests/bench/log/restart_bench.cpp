@@ -60,7 +60,7 @@ class bench {
     auto opened = live_disk::open_directory(directory);
     if (!opened) throw std::runtime_error{opened.error().text};
     ports_.disk = *opened;
-    ports_.executor = jobs_;
+    ports_.executor = items_;
     ports_.clock = time_;
     ports_.random = std::make_shared<counted>();
     ports_.log = std::make_shared<no_log>();
@@ -93,12 +93,12 @@ class bench {
         content.changes.push_back({change_kind::put, key, value_of(i)});
       }
       store->append(encode_entry(store->log->last_index().next(), {1}, content));
-      if (store->log->last_index().value % 100 == 0) jobs_->run_all();
+      if (store->log->last_index().value % 100 == 0) items_->run_all();
       store->commit_up_to(store->log->last_index());
     }
     // Persists the commit index.
     store->append(encode_entry(store->log->last_index().next(), {1}, {}));
-    jobs_->run_all();
+    items_->run_all();
   }
   void take_snapshot() {
     auto store = open();
@@ -108,11 +108,11 @@ class bench {
     const auto began = std::chrono::steady_clock::now();
     store->snapshots->advance();
     while (store->snapshots->is_in_progress()) {
-      jobs_->run_all();
+      items_->run_all();
       time_->advance(std::chrono::seconds{1});
       store->snapshots->advance();
     }
-    jobs_->run_all();
+    items_->run_all();
     std::printf("taking a snapshot: %.2f s without pauses\n", since(began));
   }
   void start(const char* from) {
@@ -138,7 +138,7 @@ class bench {
   std::string directory_;
   std::uint64_t keys_;
   engine_ptr engine_;
-  std::shared_ptr<test::manual_executor> jobs_ = std::make_shared<test::manual_executor>();
+  std::shared_ptr<test::manual_executor> items_ = std::make_shared<test::manual_executor>();
   std::shared_ptr<test::log_clock> time_ = std::make_shared<test::log_clock>();
   understudy::ports ports_;
   raft::group_limits limits_;

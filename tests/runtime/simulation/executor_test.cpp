@@ -1,5 +1,5 @@
-/// Tests the simulated executor. Jobs take virtual time and run sequentially within a lane, and a
-/// crash can interrupt a running job.
+/// Tests the simulated executor. Work items take virtual time and run sequentially within a lane,
+/// and a crash can interrupt a running work item.
 
 #include "runtime/simulation/gtest.hpp"
 #include "tests/runtime/simulation/toy.hpp"
@@ -14,12 +14,12 @@ struct SimulatedExecutor : testing::Test {
 
   node_ptr a() { return sim.node("a").context(); }
   void run(
-      lane where, std::function<void()> job, std::function<void()> then = [] {}) {
-    a()->ports.executor->run(where, std::move(job), sim.node("a").root(), task{std::move(then)});
+      lane where, std::function<void()> item, std::function<void()> then = [] {}) {
+    a()->ports.executor->run(where, std::move(item), sim.node("a").root(), task{std::move(then)});
   }
 };
 
-TEST_F(SimulatedExecutor, RunsJobsOfALaneInOrderAndInVirtualTime) {
+TEST_F(SimulatedExecutor, RunsWorkItemsOfALaneInOrderAndInVirtualTime) {
   std::vector<int> order;
   std::vector<duration> ends;
   for (int i = 0; i < 20; ++i)
@@ -63,7 +63,7 @@ TEST_F(SimulatedExecutor, IsDelayedByASlowDiskAndBlockedByAHungDisk) {
   EXPECT_TRUE(done);
 }
 
-TEST_F(SimulatedExecutor, RunsSomeJobsInlineUnlessTheLaneIsBusyOrTheDiskHangs) {
+TEST_F(SimulatedExecutor, RunsSomeWorkItemsInlineUnlessTheLaneIsBusyOrTheDiskHangs) {
   auto answered = 0;
   const auto ends_at_once = [&] {
     auto ran = std::make_shared<bool>(false);
@@ -86,7 +86,7 @@ TEST_F(SimulatedExecutor, RunsSomeJobsInlineUnlessTheLaneIsBusyOrTheDiskHangs) {
   for (int i = 0; i < 20; ++i) EXPECT_FALSE(ends_at_once());
 }
 
-TEST_F(SimulatedExecutor, CrashInterruptsARunningJob) {
+TEST_F(SimulatedExecutor, CrashInterruptsARunningWorkItem) {
   std::map<int, int> operations_done;
   auto completed = 0;
   for (int round = 0; round < 200; ++round) {
@@ -110,7 +110,7 @@ TEST_F(SimulatedExecutor, CrashInterruptsARunningJob) {
   EXPECT_GT(operations_done.size(), 4u);
 }
 
-TEST_F(SimulatedExecutor, CrashDiscardsQueuedJobs) {
+TEST_F(SimulatedExecutor, CrashDiscardsQueuedWorkItems) {
   auto ran = 0;
   for (int i = 0; i < 5; ++i) run(lane::bulk, [&] { ++ran; });
   sim.node("a").crash();
@@ -118,7 +118,7 @@ TEST_F(SimulatedExecutor, CrashDiscardsQueuedJobs) {
   EXPECT_LE(ran, 1);
 }
 
-// Bytes that were reported as synced stay in the file, regardless of which jobs the crashes
+// Bytes that were reported as synced stay in the file, regardless of which work items the crashes
 // interrupt.
 TEST(ExecutorAndDisk, KeepSyncedDataAcrossManyCrashes) {
   for_each_seed(1, 20, [](std::uint64_t seed) {

@@ -94,11 +94,11 @@ class heartbeat_actor final : public node_actor {
     const auto at = written_;
     written_ += sizeof sequence;
     auto worked = std::make_shared<bool>(false);
-    auto job = [log = log_, at, sequence, worked] {
+    auto item = [log = log_, at, sequence, worked] {
       const auto* bytes = reinterpret_cast<const std::byte*>(&sequence);
       *worked = log->write_at(at, {bytes, sizeof sequence}) && log->sync();
     };
-    node().ports.executor->run(lane::log, job, handle(), task{[this, worked, end = written_] {
+    node().ports.executor->run(lane::log, item, handle(), task{[this, worked, end = written_] {
                                  if (*worked) seen_->synced[node().name] = end;
                                }});
   }

@@ -4,7 +4,7 @@
 ///
 /// The file has room for two records, which are overwritten alternately, so a torn write leaves the
 /// previous record intact. Loading and saving block, so call both functions only at startup or from
-/// an executor job.
+/// an executor work item.
 ///
 /// A file that was restored from a backup may lack the latest grant. Loading such a copy therefore
 /// keeps only the epoch and the maintenance flag. The node then grants the lease to nobody for

@@ -152,7 +152,7 @@ void lease_granter::write(lease_record next, std::optional<earlier_leases> adopt
 
 void lease_granter::attempt_write(const lease_record& record,
                                   std::optional<earlier_leases> adoption) {
-  host_.run_job(
+  host_.run_on_lane(
       lane::log,
       [record, disk = host_.node().ports.disk, directory = group_->directory] {
         return save_lease_record(*disk, directory, record);

@@ -12,8 +12,8 @@ namespace understudy::raft {
 
 namespace {
 
-/// Holds no node_context, whose last owner must not be a job.
-struct deletion_journal_job {
+/// Holds no node_context, whose last owner must not be a work item.
+struct deletion_journal_work {
   ports node_ports;
   std::shared_ptr<metrics> registry;
   node_id self;
@@ -101,23 +101,23 @@ struct deletion_journal_job {
 
 }  // namespace
 
-std::function<status()> make_deletion_journal_job(const node_context& node,
-                                                  const std::string& service,
-                                                  const partition_id& partition,
-                                                  const group_limits& limits,
-                                                  bool is_last_attempt) {
-  deletion_journal_job job{node.ports,
-                           node.metrics,
-                           node.id,
-                           {},
-                           log_directory_of(service, partition),
-                           partition_limits(limits, partition.count),
-                           is_last_attempt};
-  job.common.service = service;
-  job.common.partition = partition;
-  job.common.origin_node = job.common.node = node.name;
-  job.common.reason = "the replica moved away before it saw the commit";
-  return job;
+std::function<status()> make_deletion_journal_work(const node_context& node,
+                                                   const std::string& service,
+                                                   const partition_id& partition,
+                                                   const group_limits& limits,
+                                                   bool is_last_attempt) {
+  deletion_journal_work item{node.ports,
+                             node.metrics,
+                             node.id,
+                             {},
+                             log_directory_of(service, partition),
+                             partition_limits(limits, partition.count),
+                             is_last_attempt};
+  item.common.service = service;
+  item.common.partition = partition;
+  item.common.origin_node = item.common.node = node.name;
+  item.common.reason = "the replica moved away before it saw the commit";
+  return item;
 }
 
 }  // namespace understudy::raft

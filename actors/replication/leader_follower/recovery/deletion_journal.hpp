@@ -17,16 +17,17 @@
 
 namespace understudy::raft {
 
-/// Returns the job that completes the loss journal of the replica of `partition`. `limits` are the
-/// limits of the whole service. The job also marks the earlier losses as `uncertain`, because the
-/// replica will not see whether a client's retry is executed.
+/// Returns the work item that completes the loss journal of the replica of `partition`. `limits`
+/// are the limits of the whole service. The work item also marks the earlier losses as `uncertain`,
+/// because the replica will not see whether a client's retry is executed.
 ///
-/// The job requires that the replica has stopped. It blocks, is safe to repeat, and fails with
-/// `newer_format` or a disk error. If the log is corrupted or `is_last_attempt` is true, the job
-/// reports the failure as an event instead, so that the deletion can proceed.
-std::function<status()> make_deletion_journal_job(const node_context& node,
-                                                  const std::string& service,
-                                                  const partition_id& partition,
-                                                  const group_limits& limits, bool is_last_attempt);
+/// The work item requires that the replica has stopped. It blocks, is safe to repeat, and fails
+/// with `newer_format` or a disk error. If the log is corrupted or `is_last_attempt` is true, the
+/// work item reports the failure as an event instead, so that the deletion can proceed.
+std::function<status()> make_deletion_journal_work(const node_context& node,
+                                                   const std::string& service,
+                                                   const partition_id& partition,
+                                                   const group_limits& limits,
+                                                   bool is_last_attempt);
 
 }  // namespace understudy::raft

@@ -82,7 +82,7 @@ void store_conclusion(role_base& self, const held_quarantine& held) {
                               to_string(held.last_entry.index) +
                               ". Delete these directories once you no longer need them";
   // After an error, the next start examines the files again.
-  self.run_job(
+  self.run_on_lane(
       lane::bulk,
       [storage = self.node().ports.disk, files = held.files] {
         return conclude_quarantine(*storage, files, files.state);

@@ -83,7 +83,7 @@ void persist_recovery_state(role_base* self, recovery_state next, std::function<
   self->log().store_vote(self->log().vote(), [self, next, on_done = std::move(on_done)] {
     if (self->is_ending()) return;
     self->hold_store();
-    self->run_job(
+    self->run_on_lane(
         lane::bulk,
         [next, storage = self->node().ports.disk, path = self->store().recovery_path] {
           return store_recovery_state(*storage, path, next);

@@ -1,6 +1,6 @@
 #pragma once
 /// Loads a snapshot file that a Raft follower has received from the leader. Each step processes one
-/// block of the file. A step waits for disk I/O, so it must run as a background job on the
+/// block of the file. A step waits for disk I/O, so it must run as a background work item on the
 /// executor.
 ///
 /// The installer verifies the whole file, builds a new state next to the live state and then gives

@@ -39,8 +39,8 @@ status remove_abandoned(const log_files& files, const std::string& except) {
 
 }  // namespace
 
-/// The state shared with the executor job that writes a snapshot: the next chunk and the result of
-/// the write.
+/// The state shared with the executor work item that writes a snapshot: the next chunk and the
+/// result of the write.
 struct snapshot_manager::chunk_writer {
   std::shared_ptr<log_files> files;
   std::string path;
@@ -50,14 +50,14 @@ struct snapshot_manager::chunk_writer {
   std::uint64_t records = 0;  ///< Number of records encoded so far.
   bool is_last = false;
   status outcome = done{};
-  /// The engine cursor from which the job reads records if `bytes` is empty, or null if the role
-  /// actor fills all chunks.
+  /// The engine cursor from which the work item reads records if `bytes` is empty, or null if the
+  /// role actor fills all chunks.
   std::shared_ptr<record_cursor> cursor = {};
   snapshot_info info = {};    ///< Used only with `cursor`.
   std::size_t bytes_max = 0;  ///< The chunk size. Used only with `cursor`.
 
   void run() noexcept {
-    outcome = files->allocation_gate.enter([this]() -> status {
+    outcome = files->allocation_mutex.enter([this]() -> status {
       if (bytes.empty())
         if (auto filled = fill_chunk(); !filled) return filled;
       if (!handle) {
@@ -274,7 +274,7 @@ void snapshot_manager::start_periodic() {
   await_state_flush();
 }
 
-/// Starts a full snapshot of a disk-based state. The executor jobs read the records through a
+/// Starts a full snapshot of a disk-based state. The executor work items read the records through a
 /// point-in-time cursor.
 void snapshot_manager::start_full() {
   prepare({});
@@ -320,7 +320,7 @@ void snapshot_manager::fill_chunk() {
 void snapshot_manager::write_chunk() {
   chunk_started_at_ = ports_.clock->now();
   ports_.executor->run(
-      lane::bulk, [job = writer_] { job->run(); }, owner_,
+      lane::bulk, [item = writer_] { item->run(); }, owner_,
       owner_task([](snapshot_manager& self) { self.on_chunk_written(); }));
 }
 
@@ -349,16 +349,16 @@ void snapshot_manager::on_chunk_written() {
 
 void snapshot_manager::finalize() {
   phase_ = phase::renaming;
-  auto job = [files = files_, writer = writer_,
-              to = path_in(files_->directory, name_of(current_, snapshot_kind::local))] {
-    writer->outcome = files->allocation_gate.enter([&]() -> status {
+  auto item = [files = files_, writer = writer_,
+               to = path_in(files_->directory, name_of(current_, snapshot_kind::local))] {
+    writer->outcome = files->allocation_mutex.enter([&]() -> status {
       writer->handle.reset();
       writer->cursor.reset();
       if (auto renamed = files->storage->rename(writer->path, to); !renamed) return renamed;
       return files->storage->sync_directory(files->directory);
     });
   };
-  ports_.executor->run(lane::bulk, std::move(job), owner_,
+  ports_.executor->run(lane::bulk, std::move(item), owner_,
                        owner_task([](snapshot_manager& self) { self.on_finalized(); }));
 }
 
@@ -392,7 +392,7 @@ void snapshot_manager::abort(failure error) {
   ports_.executor->run(
       lane::bulk,
       [files = files_] {
-        (void)files->allocation_gate.enter([&] { return remove_abandoned(*files, {}); });
+        (void)files->allocation_mutex.enter([&] { return remove_abandoned(*files, {}); });
       },
       owner_, task{});
 }
@@ -433,7 +433,7 @@ void snapshot_manager::discard(const snapshot_id& id) {
   ports_.executor->run(
       lane::bulk,
       [files = files_, path] {
-        (void)files->allocation_gate.enter(
+        (void)files->allocation_mutex.enter(
             [&] { return files->storage->rename(path, path + ".damaged"); });
       },
       owner_, task{});
@@ -468,7 +468,7 @@ void snapshot_manager::compact() {
       lane::bulk,
       [files = files_, obsolete = std::move(obsolete)] {
         // Files that cannot be removed now are deleted at the next start.
-        (void)files->allocation_gate.enter([&]() -> status {
+        (void)files->allocation_mutex.enter([&]() -> status {
           for (const auto& path : obsolete) (void)files->storage->remove(path);
           return files->storage->sync_directory(files->directory);
         });

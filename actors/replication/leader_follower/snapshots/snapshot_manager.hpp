@@ -5,10 +5,10 @@
 ///
 /// An in-memory state is saved as a fuzzy snapshot: the manager scans the records in chunks while
 /// entries continue to be applied (snapshot_format.hpp explains why this is correct). A background
-/// job writes and syncs each chunk before the next chunk is built, at up to `snapshot_rate` bytes
-/// per second. This pacing bounds the delay for the event loop and for log syncs, and keeps only
-/// one chunk in memory. Loading such a snapshot requires the log entries applied during the scan.
-/// The file therefore gets its final name only once those entries are synced.
+/// work item writes and syncs each chunk before the next chunk is built, at up to `snapshot_rate`
+/// bytes per second. This pacing bounds the delay for the event loop and for log syncs, and keeps
+/// only one chunk in memory. Loading such a snapshot requires the log entries applied during the
+/// scan. The file therefore gets its final name only once those entries are synced.
 ///
 /// The idempotency keys precede the records, and are written in chunks too. The snapshot gets those
 /// keys of its log index that have not expired by the time of their chunk.

@@ -36,7 +36,7 @@ void finish(leader_actor* self, outgoing_snapshot& transfer) {
 result<snapshot_upload::chunk> read_file_chunk(log_files& files, const snapshot_info& info,
                                                std::uint64_t offset, std::size_t bytes_max) {
   std::string bytes(std::min<std::uint64_t>(bytes_max, info.bytes - offset), '\0');
-  auto outcome = files.allocation_gate.enter([&]() -> status {
+  auto outcome = files.allocation_mutex.enter([&]() -> status {
     auto opened = files.storage->open(snapshot_manager::path_of(files, info), open_mode::read);
     if (!opened) return opened.error();
     auto bytes_read = read_fully(**opened, offset, std::as_writable_bytes(std::span{bytes}));
@@ -55,7 +55,7 @@ snapshot_upload::source file_source(leader_actor* self, const snapshot_info& inf
   return
       [self, info, files = manager.files(), bytes_max = self->group().limits.snapshot_chunk_bytes](
           std::uint64_t offset, snapshot_upload::chunk_callback callback) {
-        self->run_job(
+        self->run_on_lane(
             lane::bulk,
             [files, info, offset, bytes_max] {
               return read_file_chunk(*files, info, offset, bytes_max);
@@ -111,7 +111,7 @@ void discard_if_corrupted(leader_actor* self, const snapshot_id& id) {
   auto& manager = *self->store().snapshots;
   const auto* info = manager.request_sendable();
   if (info == nullptr || info->id != id) return;
-  self->run_job(
+  self->run_on_lane(
       lane::bulk,
       [files = manager.files(), path = snapshot_manager::path_of(*manager.files(), *info)] {
         const auto read = retry_if_corrupted([&] {

@@ -72,7 +72,7 @@ void log_salvage::tick() {
   if (phase_ == phase::waiting && !final_pass_) return;
   phase_ = phase::reading;
   after_pass_ = phase::finished;
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, directory = parent_of(group_.directory)] {
         return list_quarantines(*disk, directory);
@@ -105,7 +105,7 @@ bool log_salvage::has_all_peer_entries() const {
 }
 
 void log_salvage::read_segment(std::size_t file) {
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, log = logs_.front().path("log"), file,
        known = store_.records().applied()] {
@@ -189,7 +189,7 @@ void log_salvage::conclude(quarantine_state outcome, const crdt::version_vector&
   if (!store_.log().durable_vector().covers(applied))
     return self_.after(self_.node().timing.leader_heartbeat,
                        [this, outcome, applied] { conclude(outcome, applied); });
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, files = logs_.front(), outcome] {
         return conclude_quarantine(*disk, files, outcome);

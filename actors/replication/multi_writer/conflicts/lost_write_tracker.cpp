@@ -400,7 +400,7 @@ void lost_write_tracker::save_conflict_list() {
                        return unresolved_.contains(key);
                      })};
   if (!resolved_vector_.empty()) resolved_vector_.encode(list.resolved_vector);
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, directory = group_.losses_directory(),
        list = std::move(list)] { return write_conflict_list(*disk, directory, list); },
@@ -408,7 +408,7 @@ void lost_write_tracker::save_conflict_list() {
 }
 
 void lost_write_tracker::load_checkpoint() {
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, path = checkpoint_path(group_)] {
         return read_whole_file(*disk, path, checkpoint_bytes_max);
@@ -461,7 +461,7 @@ void lost_write_tracker::save_checkpoint() {
   const std::chrono::milliseconds pause{body.size() / checkpoint_bytes_per_ms};
   checkpoint_.not_before = time_point::max();
   checkpoint_exists_ = true;
-  self_.run_job(
+  self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, directory = group_.losses_directory(),
        path = checkpoint_path(group_),

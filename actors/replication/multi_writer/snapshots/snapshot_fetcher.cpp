@@ -26,7 +26,7 @@ status check_space_for_copy(disk& storage, const std::string& path, std::uint64_
 
 }  // namespace
 
-/// Reads the log records of a snapshot file, one block at a time. Used by one job at a time.
+/// Reads the log records of a snapshot file, one block at a time. Used by one work item at a time.
 struct snapshot_fetcher::block_source {
   block_source(std::shared_ptr<disk> files, const std::string& path)
       : storage(std::move(files)),
@@ -161,7 +161,7 @@ void snapshot_fetcher::merge_next_block() {
     return end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
   waits_for_log_ = !backlog_.is_short();
   if (waits_for_log_) return;
-  download_.run_job(
+  download_.run_on_lane(
       [blocks = blocks_](const log_files&) -> status {
         blocks->read_block();
         return done{};

@@ -29,8 +29,8 @@ namespace understudy::multi_writer {
 
 class store {
  public:
-  /// Opens the log and replays it. Blocks, so call this function in a job. `node` is the name of
-  /// the local node. Errors: corrupted (after two attempts), newer_format, and disk errors.
+  /// Opens the log and replays it. Blocks, so call this function in a work item. `node` is the name
+  /// of the local node. Errors: corrupted (after two attempts), newer_format, and disk errors.
   static result<std::unique_ptr<store>> open(const ports& node_ports, const std::string& node,
                                              const group& replica_group);
   /// Starts disk I/O. The callbacks run in the actor `owner`. If `feed` is not null, the store

@@ -43,19 +43,19 @@ void fair_queue::branch::pop() {
   }
 }
 
-bool fair_queue::branch::peek_lanes(const run_predicate& is_preferred,
-                                    const run_predicate& visit) const {
+bool fair_queue::branch::peek_subflows(const run_predicate& is_preferred,
+                                       const run_predicate& visit) const {
   if (!was_served && !is_preferred(children.front().runs.front())) return false;
   bool has_skipped = false;
   for (int round = 0, rounds = 1; round < rounds; ++round)
-    for (const auto& lane : children) {
-      if (!is_preferred(lane.runs.front())) {
+    for (const auto& subflow : children) {
+      if (!is_preferred(subflow.runs.front())) {
         has_skipped = true;
         continue;
       }
-      const auto count = static_cast<int>(lane.runs.size());
+      const auto count = static_cast<int>(subflow.runs.size());
       rounds = std::max(rounds, count);
-      if (round < count && !visit(*std::next(lane.runs.begin(), round))) return false;
+      if (round < count && !visit(*std::next(subflow.runs.begin(), round))) return false;
     }
   return !has_skipped;
 }
@@ -78,10 +78,10 @@ void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& mat
       [&](const branch& each) { return each.size == 0 && children_by_id.erase(each.id) > 0; });
 }
 
-void fair_queue::push(lane_id id, request_run run, time_point now) {
+void fair_queue::push(subflow_id id, request_run run, time_point now) {
   const auto count = run.end - run.begin;
   auto* at = &root_;
-  for (const auto child_id : {id.user, id.flow, id.lane}) {
+  for (const auto child_id : {id.user, id.flow, id.subflow}) {
     at->size += count;
     const auto [entry, is_new] = at->children_by_id.try_emplace(child_id);
     if (is_new) entry->second = at->children.insert(at->children.end(), branch{child_id, now, now});
@@ -93,19 +93,19 @@ void fair_queue::push(lane_id id, request_run run, time_point now) {
 
 void fair_queue::prefer(const run_predicate& is_preferred) {
   if (empty()) return;
-  // If a flow could begin its turn with any lane, its first lane might never be served.
+  // If a flow could begin its turn with any subflow, its first subflow might never be served.
   auto& flow = root_.children.front().children.front();
   if (!flow.was_served) return;
-  auto& lanes = flow.children;
+  auto& subflows = flow.children;
   const auto found = std::ranges::find_if(
-      lanes, [&](const branch& lane) { return is_preferred(lane.runs.front()); });
-  if (found != lanes.end()) lanes.splice(lanes.begin(), lanes, found);
+      subflows, [&](const branch& subflow) { return is_preferred(subflow.runs.front()); });
+  if (found != subflows.end()) subflows.splice(subflows.begin(), subflows, found);
 }
 
 void fair_queue::peek(const run_predicate& is_preferred, const run_predicate& visit) const {
   for (const auto& user : root_.children)
     for (const auto& flow : user.children)
-      if (!flow.peek_lanes(is_preferred, visit)) return;
+      if (!flow.peek_subflows(is_preferred, visit)) return;
 }
 
 void fair_queue::end_turn() {
@@ -118,7 +118,7 @@ std::vector<request_run> fair_queue::extract_if(const std::function<bool(request
   return extracted;
 }
 
-wait_estimate fair_queue::estimate(lane_id id, time_point now) {
+wait_estimate fair_queue::estimate(subflow_id id, time_point now) {
   auto* const user = root_.find(id.user);
   auto* const flow = user == nullptr ? nullptr : user->find(id.flow);
   if (flow == nullptr) return {};
@@ -130,10 +130,10 @@ wait_estimate fair_queue::estimate(lane_id id, time_point now) {
     parent.served = flow_rate_window / interval;
     parent.measured_since = now - flow_rate_window;
   }
-  // Each request of the same lane, and the new request, may wait for one turn of every lane.
-  const auto* lane = parent.find(id.lane);
-  const auto in_lane = lane == nullptr ? 0 : lane->size;
-  const auto ahead = std::min(parent.size, (in_lane + 1) * parent.children.size());
+  // Each request of the same subflow, and the new request, may wait for one turn of every subflow.
+  const auto* subflow = parent.find(id.subflow);
+  const auto in_subflow = subflow == nullptr ? 0 : subflow->size;
+  const auto ahead = std::min(parent.size, (in_subflow + 1) * parent.children.size());
   const auto wait = std::min<seconds>(interval * static_cast<double>(ahead), std::chrono::hours{1});
   return {std::chrono::duration_cast<duration>(wait), now - parent.created_at};
 }

@@ -17,7 +17,7 @@ namespace {
 /// counts as one sample, however long the pause is.
 constexpr int samples_per_stall = 10;
 
-/// Is owned by its pending timer or job.
+/// Is owned by its pending timer or work item.
 class progress_watch : public std::enable_shared_from_this<progress_watch> {
  public:
   progress_watch(node_actor& self, actor_key replica, const char* work,
@@ -47,22 +47,23 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
     schedule_check();
   }
 
-  /// Continues once the disk has finished the jobs that are queued now. Lanes are FIFO, so an empty
-  /// job on each lane suffices.
+  /// Continues once the disk has finished the work items that are queued now. Subflows are FIFO, so
+  /// an empty work item on each lane suffices.
   void await_disk(std::size_t position) {
     constexpr std::array lanes{lane::bulk, lane::sync, lane::log};
     if (position == lanes.size()) return schedule_check();
-    self_.run_job(
+    self_.run_on_lane(
         lanes[position], [] { return done{}; },
         [watch = shared_from_this(), position](done) { watch->await_disk(position + 1); });
   }
 
-  /// Only this lane shows a stalled disk, because a bulk job may also take long on a good disk. The
-  /// notice makes the node unready, so it must spare a saturated disk that still answers requests.
+  /// Only this lane shows a stalled disk, because a bulk work item may also take long on a good
+  /// disk. The notice makes the node unready, so it must spare a saturated disk that still answers
+  /// requests.
   void probe_log_lane() {
     disk_awaited_since_ = self_.now();
     report_stalled_disk(*disk_awaited_since_, self_.node().timing.request_timeout);
-    self_.run_job(
+    self_.run_on_lane(
         lane::log, [] { return done{}; },
         [watch = shared_from_this()](done) { watch->disk_awaited_since_.reset(); });
   }

@@ -31,7 +31,7 @@ inline constexpr std::uint64_t background_user = UINT64_MAX;
 struct single_request {
   /// Executes the request if `refusal` is null, and otherwise rejects it.
   std::function<void(const rejection* refusal)> run;
-  lane_id lane = {background_user};
+  subflow_id subflow = {background_user};
   /// When the request of an outside client stops waiting. Without a deadline, it is never refused.
   time_point deadline = time_point::max();
   std::size_t bytes = 0;  ///< The memory that the request holds, unless that is counted elsewhere.

@@ -132,15 +132,16 @@ bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
           a.getCaller() == b.getCaller());
 }
 
-lane_id lane_of(const scheduled_batch& batch, message::Request::Reader request) {
+subflow_id subflow_of(const scheduled_batch& batch, message::Request::Reader request) {
   const auto client = batch.client.node.value ^ batch.client.actor.value;
   if (request.getType() == capnp::typeId<message::OutboxRequest>())
     return {background_user, request.getFlow(), client ^ request.getLane()};
-  // An actor names no lane for its calls. They get one for each partition, because a wave cannot
-  // take a request from the middle of a lane. Named lanes have the lowest 16 bits to themselves.
-  const auto lane_of_partition = batch.encoded.head().to.value << 16;
-  const auto lane = request.getLane() != 0 ? request.getLane() : lane_of_partition;
-  return {request.getUser(), request.getFlow(), client ^ lane};
+  // An actor names no subflow for its calls. They get one for each partition, because a wave cannot
+  // take a request from the middle of a subflow. Named subflows have the lowest 16 bits to
+  // themselves.
+  const auto subflow_of_partition = batch.encoded.head().to.value << 16;
+  const auto subflow = request.getLane() != 0 ? request.getLane() : subflow_of_partition;
+  return {request.getUser(), request.getFlow(), client ^ subflow};
 }
 
 fair_queue::run_predicate belongs_to(const request_queue& owner) {
@@ -206,7 +207,7 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   const bool is_outside = request.deadline != time_point::max();
   const bool fits = !is_outside || has_room(node, request.bytes);
   memory_.add(queued->bytes = request.bytes);
-  admit(request.lane, {queued, 0, 1}, is_outside, fits, now);
+  admit(request.subflow, {queued, 0, 1}, is_outside, fits, now);
   schedule_turn();
 }
 
@@ -256,7 +257,7 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
     request_run run{batch, position, position + 1, first.getCaller()};
     while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
     position = run.end;
-    admit(lane_of(*batch, first), std::move(run), first.getCaller() != 0, fits, now);
+    admit(subflow_of(*batch, first), std::move(run), first.getCaller() != 0, fits, now);
   }
 }
 
@@ -267,11 +268,11 @@ bool request_scheduler::has_room(const node_context& node, std::size_t bytes) co
   return memory_.bytes() < bytes_max + reserve;
 }
 
-void request_scheduler::admit(lane_id lane, request_run run, bool is_outside, bool fits,
+void request_scheduler::admit(subflow_id subflow, request_run run, bool is_outside, bool fits,
                               time_point now) {
   const auto deadline = run.batch->deadline;
   const duration standing_wait_max = run.batch->owner->actor_->node().timing.request_timeout / 10;
-  const auto [wait, backlog_age] = waiting_.estimate(lane, now);
+  const auto [wait, backlog_age] = waiting_.estimate(subflow, now);
   const bool is_standing = is_outside && backlog_age > standing_wait_max;
   if (now >= deadline) {
     refuse(std::move(run), deadline_passed);
@@ -281,7 +282,7 @@ void request_scheduler::admit(lane_id lane, request_run run, bool is_outside, bo
     run.refusal = &wait_too_long;
     delayed_.push_back(std::move(run));
   } else {
-    waiting_.push(lane, std::move(run), now);
+    waiting_.push(subflow, std::move(run), now);
   }
 }
 
@@ -341,7 +342,8 @@ void request_scheduler::run_turn(request_queue& owner) {
 }
 
 /// Adds the requests that `owner` will execute next to `wave`, also those of other batches. Skips
-/// the lanes of other partitions: with eight partitions, the next lane is rarely one of `owner`.
+/// the subflows of other partitions: with eight partitions, the next subflow is rarely one of
+/// `owner`.
 void request_scheduler::look_ahead(const request_queue& owner, entities::speculation& wave) const {
   waiting_.peek(belongs_to(owner), [&, now = owner.actor_->now()](const request_run& run) {
     if (run.batch->owner != &owner || run.batch->work || reason_to_stop_waiting(run, now))

@@ -88,7 +88,7 @@ class request_scheduler {
   void enqueue(const std::shared_ptr<scheduled_batch>& batch, message::SubmitBatch::Reader header,
                unsigned position, time_point now);
   bool has_room(const node_context& node, std::size_t bytes) const;
-  void admit(lane_id lane, request_run run, bool is_outside, bool fits, time_point now);
+  void admit(subflow_id subflow, request_run run, bool is_outside, bool fits, time_point now);
   void refuse(request_run run, const rejection& reason);
 
   // Turns
@@ -107,7 +107,7 @@ class request_scheduler {
   void release(scheduled_batch& batch, std::size_t count, time_point now);
 
   fair_queue waiting_;
-  fair_queue refused_;  ///< The rejections for the next turn, in one lane.
+  fair_queue refused_;  ///< The rejections for the next turn, in one subflow.
   /// The rejections that wait for the next sweep. The delay slows down clients that retry at once,
   /// and whose retries would otherwise take the CPU from the admitted requests.
   std::vector<request_run> delayed_;

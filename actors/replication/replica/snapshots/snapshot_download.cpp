@@ -107,7 +107,7 @@ void snapshot_download::start(const rules::snapshot_chunk& chunk) {
   queued_memory_->set(0);
   token_ = std::make_shared<const done>();
   const auto size = std::make_shared<std::uint64_t>();
-  run_job(
+  run_on_lane(
       [size, id = chunk.id](const log_files& files) -> status {
         const auto prepared = prepare_download(files, id);
         if (!prepared) return prepared.error();
@@ -125,7 +125,7 @@ void snapshot_download::write(const rules::snapshot_chunk& chunk) {
   const auto end = chunk.offset + chunk.bytes.size();
   const auto sync_bytes = chunks_per_sync * chunk.bytes.size();
   const bool needs_sync = end == chunk.total_bytes || end / sync_bytes > chunk.offset / sync_bytes;
-  run_job(
+  run_on_lane(
       [path = path(), offset = chunk.offset, bytes = std::string{chunk.bytes},
        needs_sync](const log_files& files) -> status {
         auto opened = files.storage->open(path, open_mode::read_write);
@@ -170,10 +170,10 @@ void snapshot_download::abandon() {
 
 void snapshot_download::remove_files() {
   if (progress_) return;
-  owner_.run_job(
+  owner_.run_on_lane(
       lane::bulk,
       [files = files_] {
-        return files->allocation_gate.enter([&] { return remove_downloads(*files, {}); });
+        return files->allocation_mutex.enter([&] { return remove_downloads(*files, {}); });
       },
       [](const status&) {});  // After an error, the next download deletes the files.
 }
@@ -193,27 +193,28 @@ void snapshot_download::reply(node_id to, const snapshot_id& id, std::uint64_t o
                            make_frame<message::SnapshotReply>(callbacks_.make_header(), fill, 16));
 }
 
-// -- Background jobs
+// -- Background work items
 
-void snapshot_download::run_job(std::function<status(const log_files&)> job,
-                                std::function<void()> on_done) {
+void snapshot_download::run_on_lane(std::function<status(const log_files&)> item,
+                                    std::function<void()> on_done) {
   const auto outcome = std::make_shared<status>(done{});
   owner_.node().ports.executor->run(
       lane::bulk,
-      [outcome, files = files_, job = std::move(job), token = std::weak_ptr{token_}] {
-        if (!token.expired()) *outcome = files->allocation_gate.enter([&] { return job(*files); });
+      [outcome, files = files_, item = std::move(item), token = std::weak_ptr{token_}] {
+        if (!token.expired())
+          *outcome = files->allocation_mutex.enter([&] { return item(*files); });
       },
       owner_.handle(), make_completion(outcome, std::move(on_done)));
 }
 
-/// Checks the token inside the gate, because the next download may be using the same files.
+/// Checks the token inside the mutex, because the next download may be using the same files.
 void snapshot_download::run_steps(std::function<std::optional<status>(const log_files&)> step,
                                   std::function<void()> on_done) {
   const auto outcome = std::make_shared<status>(done{});
   owner_.node().ports.executor->run_steps(
       [outcome, files = files_, step = std::move(step), token = std::weak_ptr{token_}] {
         bool has_more = false;
-        *outcome = files->allocation_gate.enter([&]() -> status {
+        *outcome = files->allocation_mutex.enter([&]() -> status {
           if (token.expired()) return done{};
           const auto stepped = step(*files);
           has_more = !stepped;

@@ -81,7 +81,8 @@ class snapshot_download {
   void handle_chunk(const rules::snapshot_chunk& chunk, node_id sender);
   /// Tells `sender` that the replica does not need the snapshot of `chunk`.
   void decline(const rules::snapshot_chunk& chunk, node_id sender);
-  /// Ends the download without a reply, and cancels its jobs. Keeps the file for a later resume.
+  /// Ends the download without a reply, and cancels its work items. Keeps the file for a later
+  /// resume.
   void abandon();
   /// Deletes the files of ended downloads. Does nothing while a download is in progress.
   void remove_files();
@@ -96,10 +97,10 @@ class snapshot_download {
   /// Returns the path of the downloaded file.
   std::string path() const;
 
-  /// Calls `job` on the executor's lane for bulk work, and then `on_done` in the owner. Skips both
-  /// if the download ends first. An error of `job` ends the download and goes to `on_failure`.
-  void run_job(std::function<status(const log_files&)> job, std::function<void()> on_done);
-  /// Like run_job(), but calls `step` at low priority until `step` returns a status.
+  /// Calls `item` on the executor's lane for bulk work, and then `on_done` in the owner. Skips both
+  /// if the download ends first. An error of `item` ends the download and goes to `on_failure`.
+  void run_on_lane(std::function<status(const log_files&)> item, std::function<void()> on_done);
+  /// Like run_on_lane(), but calls `step` at low priority until `step` returns a status.
   void run_steps(std::function<std::optional<status>(const log_files&)> step,
                  std::function<void()> on_done);
   /// Ends the download and tells the sender whether the snapshot was installed or `corrupted`.
@@ -121,7 +122,8 @@ class snapshot_download {
   node_id sender_;
   std::uint32_t attempt_ = 0;                    ///< See message::SnapshotReply::attempt.
   std::unique_ptr<memory_claim> queued_memory_;  ///< A pointer keeps the download movable.
-  /// Exists as long as the current download. Jobs hold a weak reference to detect cancellation.
+  /// Exists as long as the current download. Work items hold a weak reference to detect
+  /// cancellation.
   std::shared_ptr<const done> token_;
 };
 

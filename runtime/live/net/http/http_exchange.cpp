@@ -10,11 +10,11 @@ namespace understudy {
 http_mailbox::http_mailbox(std::shared_ptr<http_mailbox> worker)
     : worker_(std::move(worker)), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
-void http_mailbox::post(job next) {
+void http_mailbox::post(item next) {
   std::unique_lock lock{mutex_};
   if (closed_) return;
-  socket_jobs_.push_back(std::move(next));
-  if (socket_jobs_.size() > 1) return;
+  socket_items_.push_back(std::move(next));
+  if (socket_items_.size() > 1) return;
   lock.unlock();
   (void)::eventfd_write(wakeup_.get(), 1);
 }
@@ -22,40 +22,40 @@ void http_mailbox::post(job next) {
 void http_mailbox::run_posted() {
   socket_thread_ = std::this_thread::get_id();
   std::unique_lock lock{mutex_};
-  const auto jobs = std::exchange(socket_jobs_, {});
+  const auto items = std::exchange(socket_items_, {});
   lock.unlock();
-  for (const auto& each : jobs) each();
+  for (const auto& each : items) each();
 }
 
-void http_mailbox::post_to_worker(job next) {
+void http_mailbox::post_to_worker(item next) {
   if (worker_) return worker_->post_to_worker(std::move(next));
   const std::lock_guard lock{mutex_};
   if (closed_) return;
-  worker_jobs_.push_back(std::move(next));
-  worker_has_jobs_.notify_one();
+  worker_items_.push_back(std::move(next));
+  worker_has_items_.notify_one();
 }
 
-void http_mailbox::post_conversion(std::size_t bytes, job next) {
+void http_mailbox::post_conversion(std::size_t bytes, item next) {
   if (worker_) return worker_->post_conversion(bytes, std::move(next));
   const std::lock_guard lock{mutex_};
   if (closed_) return;
   conversions_.emplace(converted_bytes_ + bytes, std::pair{bytes, std::move(next)});
-  worker_has_jobs_.notify_one();
+  worker_has_items_.notify_one();
 }
 
 void http_mailbox::run_worker() {
   for (;;) {
     std::unique_lock lock{mutex_};
-    worker_has_jobs_.wait(
-        lock, [this] { return closed_ || !worker_jobs_.empty() || !conversions_.empty(); });
+    worker_has_items_.wait(
+        lock, [this] { return closed_ || !worker_items_.empty() || !conversions_.empty(); });
     if (closed_) return;
-    if (worker_jobs_.empty()) {
+    if (worker_items_.empty()) {
       auto [bytes, conversion] = std::move(conversions_.extract(conversions_.begin()).mapped());
       converted_bytes_ += bytes / (conversions_.size() + 1);
-      worker_jobs_.push_back(std::move(conversion));
+      worker_items_.push_back(std::move(conversion));
     }
-    const auto next = std::move(worker_jobs_.front());
-    worker_jobs_.pop_front();
+    const auto next = std::move(worker_items_.front());
+    worker_items_.pop_front();
     lock.unlock();
     next();
   }
@@ -69,10 +69,10 @@ void http_mailbox::close() {
   std::unique_lock lock{mutex_};
   closed_ = true;
   socket_thread_ = std::thread::id{};
-  worker_has_jobs_.notify_all();
-  const std::pair dropped{std::exchange(socket_jobs_, {}), std::exchange(worker_jobs_, {})};
+  worker_has_items_.notify_all();
+  const std::pair dropped{std::exchange(socket_items_, {}), std::exchange(worker_items_, {})};
   const auto dropped_conversions = std::exchange(conversions_, {});
-  lock.unlock();  // Destroying a job may destroy a reply, which calls post().
+  lock.unlock();  // Destroying a work item may destroy a reply, which calls post().
 }
 
 /// The state that all copies of one http_reply share.
@@ -173,22 +173,22 @@ void http_reply::finish() const {
   state_->advance(state::phase::streaming, state::phase::finished, [] {});
 }
 
-void http_reply::run_on_worker(std::function<void()> job) const {
-  state_->mailbox->post_to_worker([reply = *this, job = std::move(job)] { reply.run(job); });
+void http_reply::run_on_worker(std::function<void()> item) const {
+  state_->mailbox->post_to_worker([reply = *this, item = std::move(item)] { reply.run(item); });
 }
 
-void http_reply::convert_on_worker(std::size_t bytes, std::function<void()> job) const {
+void http_reply::convert_on_worker(std::size_t bytes, std::function<void()> item) const {
   state_->mailbox->post_conversion(bytes,
-                                   [reply = *this, job = std::move(job)] { reply.run(job); });
+                                   [reply = *this, item = std::move(item)] { reply.run(item); });
 }
 
-void http_reply::run_on_socket_thread(std::function<void()> job) const {
-  state_->mailbox->post([reply = *this, job = std::move(job)] { reply.run(job); });
+void http_reply::run_on_socket_thread(std::function<void()> item) const {
+  state_->mailbox->post([reply = *this, item = std::move(item)] { reply.run(item); });
 }
 
-void http_reply::run(const std::function<void()>& job) const {
+void http_reply::run(const std::function<void()>& item) const {
   try {
-    job();
+    item();
   } catch (...) {
     send(http_error(500, "internal error"));
   }

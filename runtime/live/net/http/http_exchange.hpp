@@ -18,27 +18,29 @@
 
 namespace understudy {
 
-/// Holds two queues of jobs: one for a socket thread and one for the worker thread. After close(),
-/// the queues accept nothing.
+/// Holds two queues of work items: one for a socket thread and one for the worker thread. After
+/// close(), the queues accept nothing.
 class http_mailbox {
  public:
-  using job = std::function<void()>;
+  using item = std::function<void()>;
 
-  /// If `worker` is not null, the jobs for the worker thread go to that mailbox instead.
+  /// If `worker` is not null, the work items for the worker thread go to that mailbox instead.
   explicit http_mailbox(std::shared_ptr<http_mailbox> worker = nullptr);
 
-  /// Queues a job for the socket thread. Only the first job in the queue causes a wake-up.
-  void post(job next);
-  /// Runs the posted jobs. The calling thread counts as the socket thread.
+  /// Queues a work item for the socket thread. Only the first work item in the queue causes a
+  /// wake-up.
+  void post(item next);
+  /// Runs the posted work items. The calling thread counts as the socket thread.
   void run_posted();
   /// Returns a descriptor that reports an edge-triggered read event for each wake-up.
   int wakeup_descriptor() const { return wakeup_.get(); }
   bool is_socket_thread() const { return socket_thread_ == std::this_thread::get_id(); }
 
-  void post_to_worker(job next);
-  /// Queues a job that converts `bytes` bytes. The worker runs such jobs when it has no others.
-  void post_conversion(std::size_t bytes, job next);
-  /// Runs the worker's jobs on the calling thread until close() is called.
+  void post_to_worker(item next);
+  /// Queues a work item that converts `bytes` bytes. The worker runs such work items when it has no
+  /// others.
+  void post_conversion(std::size_t bytes, item next);
+  /// Runs the worker's work items on the calling thread until close() is called.
   void run_worker();
   /// Calls trim_thread_if_due() on the calling thread and on the worker. `node` may be null, and
   /// must otherwise outlive the worker.
@@ -50,13 +52,15 @@ class http_mailbox {
   owned_socket wakeup_;
   std::atomic<std::thread::id> socket_thread_;
   std::mutex mutex_;
-  std::condition_variable worker_has_jobs_;
-  std::vector<job> socket_jobs_;
-  std::deque<job> worker_jobs_;
-  /// Fair queuing: each job is keyed by the value of `converted_bytes_` at which the job would end
-  /// if the worker served all jobs in parallel. Small jobs go first, and large jobs do not starve.
-  std::multimap<std::uint64_t, std::pair<std::size_t, job>> conversions_;
-  std::uint64_t converted_bytes_ = 0;  ///< The sum of a waiting job's equal shares of the work.
+  std::condition_variable worker_has_items_;
+  std::vector<item> socket_items_;
+  std::deque<item> worker_items_;
+  /// Fair queuing: each work item is keyed by the value of `converted_bytes_` at which the work
+  /// item would end if the worker served all work items in parallel. Small work items go first, and
+  /// large work items do not starve.
+  std::multimap<std::uint64_t, std::pair<std::size_t, item>> conversions_;
+  std::uint64_t converted_bytes_ =
+      0;  ///< The sum of a waiting work item's equal shares of the work.
   bool closed_ = false;
 };
 

@@ -589,7 +589,8 @@ class connection_dispatcher {
   std::atomic<std::size_t> in_transit_{0};
 };
 
-/// The event loop of one socket thread. The loop serves its connections and runs the posted jobs.
+/// The event loop of one socket thread. The loop serves its connections and runs the posted work
+/// items.
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
   http_loop(http_shared_state& server, connection_dispatcher& dispatcher, socket_thread& own)
@@ -630,8 +631,9 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
  private:
   using observer = kj::UnixEventPort::FdObserver;
 
-  /// Lets the jobs wait while requests keep arriving, but at most for one tick of KJ's timer. The
-  /// handler then submits larger batches, which cost all threads and nodes less for each request.
+  /// Lets the work items wait while requests keep arriving, but at most for one tick of KJ's timer.
+  /// The handler then submits larger batches, which cost all threads and nodes less for each
+  /// request.
   void serve_ready_sockets() {
     const auto deadline = timer_.now() + kj::MILLISECONDS;
     for (auto seen = events_.arrivals - 1; seen != events_.arrivals && timer_.now() < deadline;) {
@@ -698,7 +700,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
 struct http_server::impl : http_shared_state {
   std::vector<owned_socket> listeners;  ///< Move to `tls`, or to the first socket thread.
-  std::vector<socket_thread> threads;   ///< The first mailbox also has the jobs of `worker`.
+  std::vector<socket_thread> threads;   ///< The first mailbox also has the work items of `worker`.
   std::optional<connection_dispatcher> dispatcher;
   std::optional<tls_acceptor> tls;
   std::thread worker;

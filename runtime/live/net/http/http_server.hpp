@@ -4,8 +4,8 @@
 ///
 /// One or more socket threads take the new connections in turn, and never block. A connection stays
 /// on its thread, so "the socket thread" of a request is the thread of the request's connection.
-/// One further thread, the worker, runs the long jobs of all connections. A request that waits for
-/// the cluster occupies no thread.
+/// One further thread, the worker, runs the long work items of all connections. A request that
+/// waits for the cluster occupies no thread.
 ///
 /// Limits for all threads and both ports together, in addition to http_timeouts and to the parser's
 /// limits:
@@ -107,16 +107,17 @@ class http_reply {
   /// Ends the stream after the accepted chunks.
   void finish() const;
 
-  /// Runs `job` on the calling thread. If `job` throws, the response has status 500.
-  void run(const std::function<void()>& job) const;
-  /// Queues a call of run(job) for the worker thread, which runs jobs in order.
-  void run_on_worker(std::function<void()> job) const;
-  /// Like run_on_worker(), for a job that converts `bytes` of a client's data. Such jobs run after
-  /// all other jobs, and a small job overtakes large jobs.
-  void convert_on_worker(std::size_t bytes, std::function<void()> job) const;
-  /// Queues a call of run(job) for the socket thread. The job must be short. The job runs after the
-  /// sockets that are ready now have been served, so a handler can collect a batch of requests.
-  void run_on_socket_thread(std::function<void()> job) const;
+  /// Runs `item` on the calling thread. If `item` throws, the response has status 500.
+  void run(const std::function<void()>& item) const;
+  /// Queues a call of run(work item) for the worker thread, which runs work items in order.
+  void run_on_worker(std::function<void()> item) const;
+  /// Like run_on_worker(), for a work item that converts `bytes` of a client's data. Such work
+  /// items run after all other work items, and a small work item overtakes large work items.
+  void convert_on_worker(std::size_t bytes, std::function<void()> item) const;
+  /// Queues a call of run(work item) for the socket thread. The work item must be short. The work
+  /// item runs after the sockets that are ready now have been served, so a handler can collect a
+  /// batch of requests.
+  void run_on_socket_thread(std::function<void()> item) const;
 
  private:
   struct state;

@@ -162,7 +162,7 @@ struct local_http_server::loop {
     mailbox->close();
   }
 
-  /// Waits for `time`, or for a job.
+  /// Waits for `time`, or for a work item.
   void sleep_until(time_point time) const {
     const auto rest = std::chrono::ceil<std::chrono::milliseconds>(time - now()).count();
     pollfd wakeup{mailbox->wakeup_descriptor(), POLLIN, 0};
@@ -216,7 +216,7 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
   auto* server = loop_.get();
   const auto id = ++server->last_id;
   auto origin = check_origin(request, server->node.get(), /*uses_tls=*/false);
-  // Only a running loop runs the jobs of the mailbox, so the exchange may outlive the loop.
+  // Only a running loop runs the work items of the mailbox, so the exchange may outlive the loop.
   const auto update = [server, id] { server->update(id); };
   client->connect(std::bind_front(&http_mailbox::post, server->mailbox, update),
                   std::move(origin.cors));
@@ -248,7 +248,7 @@ void local_http_server::drain() {
 void local_http_server::stop() {
   const std::lock_guard lock{loop_->mutex};
   if (std::exchange(loop_->is_stopping, true)) return;
-  // The job follows those of all admitted requests.
+  // The work item follows those of all admitted requests.
   loop_->mailbox->post([server = loop_.get()] {
     server->ends_at = server->now() + std::chrono::seconds{1};
     for (auto& each : server->entries) each.second.wake();

@@ -61,10 +61,10 @@ TEST_F(OutageLog, ListsOneFailoverUntilTheLastPartitionHasALeader) {
   advance_to(10'300, "bc", "a");
   lead(1, "c");
   EXPECT_THAT(outages(), ElementsAre("raft 10000-10300 x2 failover: a became unreachable"));
-  EXPECT_THAT(log.timeline().back().lanes,
-              testing::UnorderedElementsAre(timeline_phase::lane{"a", false, 0},
-                                            timeline_phase::lane{"b", true, 1},
-                                            timeline_phase::lane{"c", true, 1}));
+  EXPECT_THAT(log.timeline().back().tracks,
+              testing::UnorderedElementsAre(timeline_phase::track{"a", false, 0},
+                                            timeline_phase::track{"b", true, 1},
+                                            timeline_phase::track{"c", true, 1}));
 }
 
 TEST_F(OutageLog, CountsTheTimeForWhichALeaderHungBeforeBeingSuspected) {

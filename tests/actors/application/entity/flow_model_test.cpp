@@ -24,7 +24,7 @@ class model_run {
     end_by_operator();
     for (const auto& [key, lines] : shop_.logs) check_flow(key);
     for (const auto part : {section::request, section::ticket, section::awaited, section::aside,
-                            section::timer, section::job, section::sent})
+                            section::timer, section::procedure, section::sent})
       EXPECT_THAT(shop_.names(part), testing::IsEmpty()) << static_cast<int>(part);
   }
   std::string ending() { return shop_.logs["p"].back(); }
@@ -87,7 +87,7 @@ class model_run {
     switch (one_in(rarity_) ? 6 + draw(7) : draw(6)) {
       case 0:
       case 1: shop_.deliver(); break;
-      case 2: shop_.fire(one_in(2) ? section::job : section::timer); break;
+      case 2: shop_.fire(one_in(2) ? section::procedure : section::timer); break;
       case 3:
         shop_.run_effect(one_in(rarity_ / 4) ? static_cast<attempt>(draw(5)) : attempt::done,
                          events_++);

@@ -211,7 +211,7 @@ class world final : public us::entities::dispatch_environment {
                              std::get<us::entities::waits>(result).cause};
     return true;
   }
-  /// Fires the timers or jobs that are due. Returns false if none has run.
+  /// Fires the timers or procedures that are due. Returns false if none has run.
   bool fire(section part) {
     bool has_run = false;
     for (const auto& name : names(part))
@@ -258,7 +258,7 @@ class world final : public us::entities::dispatch_environment {
   }
   /// Runs everything that can run now, with a bank that accepts everything unless it is down.
   void settle(bool is_bank_up = true) {
-    while (deliver() || fire(section::job) || fire(section::timer) ||
+    while (deliver() || fire(section::procedure) || fire(section::timer) ||
            (is_bank_up && run_effect(attempt::done)))
       continue;
   }

@@ -8,7 +8,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/entity/operations/dead_letter_resolver.hpp"
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "tests/actors/application/entity/flows.hpp"
@@ -120,7 +120,7 @@ class one_partition : public testing::Test {
         handlers().handle(work_, *stored_message{bytes});
         has_progress = true;
       }
-      for (const auto part : {section::timer, section::job, section::reply})
+      for (const auto part : {section::timer, section::procedure, section::reply})
         for (const auto& name : names(part))
           has_progress |= us::entities::has_run(handlers().fire(scheduled_name(part, name)));
     }
@@ -361,7 +361,7 @@ TEST_F(LimitedEffect, HasOneAnswerIfItsResultRacesWithTheCancellation) {
   relay();
   EXPECT_EQ(state("starter").getText(), "y done");
   EXPECT_EQ(state("starter").getCount(), 2u);
-  EXPECT_EQ(names(section::sent).size() + names(section::job).size(), 0u);
+  EXPECT_EQ(names(section::sent).size() + names(section::procedure).size(), 0u);
 }
 
 TEST_F(LimitedEffect, KeepsItsAttemptCountAcrossAFailover) {
@@ -738,7 +738,7 @@ TEST_F(Table, OfAnErasedEntityStartsEmptyWhileTheOldRowsAreSwept) {
   call<Fill>({"shelf", "k"}, fill(7, 2));
   relay();
   EXPECT_EQ(names(section::row).size(), 2u);
-  EXPECT_TRUE(names(section::job).empty());
+  EXPECT_TRUE(names(section::procedure).empty());
 }
 
 TEST(FanOut, SeesTheRowsThatItsHandlerClearsAfterwards) {
@@ -776,7 +776,7 @@ TEST_F(Table, QueuesABoundedNumberOfFanOuts) {
   call<Fill>({"shelf", "k"}, fill(0, 1));
   for (int i = 0; i < 1000; ++i) call<Change>({"shelf", "k"}, changes({{op::FAN_OUT}}));
   EXPECT_ANY_THROW(call<Change>({"shelf", "k"}, changes({{op::FAN_OUT}})));
-  EXPECT_EQ(names(section::job).size(), 1000u);
+  EXPECT_EQ(names(section::procedure).size(), 1000u);
 }
 
 TEST(FanOut, WritesNothingWhileItsChannelIsBlocked) {
@@ -806,8 +806,8 @@ TEST(ClearedTable, IsSweptOnAFullNodeWhileAFanOutWaitsForRoom) {
   cluster.advance(1s);
   ASSERT_TRUE(cluster.client().call<Change>(cleared, changes({{op::CLEAR}})).wait().done());
   cluster.advance(2s);
-  const auto count_jobs = [](const auto& work) { return work.timers.size(); };
-  EXPECT_EQ(node->entity_host->find_service("flows")->index.with(0, count_jobs), 1u);
+  const auto count_procedures = [](const auto& work) { return work.timers.size(); };
+  EXPECT_EQ(node->entity_host->find_service("flows")->index.with(0, count_procedures), 1u);
 }
 
 /// Collects the values of the rows in a stream, and takes no page while `is_blocked` is true.

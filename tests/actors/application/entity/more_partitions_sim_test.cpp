@@ -216,7 +216,7 @@ TEST(MorePartitions, MessagesThatAreSetAsideAndDeadLettersFollowTheirEntities) {
   EXPECT_EQ(target.dead_letter_count(), 24u);
 }
 
-// -- Flows, requests, tables and jobs
+// -- Flows, requests, tables and procedures
 
 using late_reply = us::entities::stored_record<us::message::LateReply>;
 
@@ -302,7 +302,7 @@ TEST(MorePartitions, OpenRequestsTimersAndFlowsSurviveTwoMultiplications) {
   ASSERT_EQ(second.restore(frozen_backup_of(first)), "");
   const auto file = frozen_backup_of(second);
   for (const auto part : {section::request, section::reply, section::ticket, section::timer,
-                          section::effect, section::sent, section::awaited, section::job})
+                          section::effect, section::sent, section::awaited, section::procedure})
     EXPECT_GE(count_sections(file)[part], 12) << static_cast<int>(part);
 
   flows_cluster third{8};
@@ -325,7 +325,7 @@ TEST(MorePartitions, OpenRequestsTimersAndFlowsSurviveTwoMultiplications) {
   third.run_liveness_phase();
   auto left = count_sections(frozen_backup_of(third));
   for (const auto part : {section::request, section::ticket, section::timer, section::effect,
-                          section::sent, section::awaited, section::job, section::dead})
+                          section::sent, section::awaited, section::procedure, section::dead})
     EXPECT_EQ(left[part], 0) << static_cast<int>(part);
 }
 
@@ -368,12 +368,13 @@ TEST(MorePartitions, TablesFanOutsAndBroadcastsContinue) {
     in.setFrom(200);
     in.setCount(rows);
   });
-  // The jobs of a table run one after another, so most of these are still queued at the freeze.
+  // The procedures of a table run one after another, so most of these are still queued at the
+  // freeze.
   constexpr std::uint64_t posts = 30;
   for (std::uint64_t i = 0; i < posts; ++i) (void)change("cleared", operation::FAN_OUT, i);
   ASSERT_TRUE(change("cleared", operation::CLEAR).wait().done());
   const auto file = frozen_backup_of(old);
-  EXPECT_GE(count_sections(file)[section::job], 5);
+  EXPECT_GE(count_sections(file)[section::procedure], 5);
 
   flows_cluster target{6};
   ASSERT_EQ(target.restore(file), "");

@@ -300,20 +300,20 @@ class real_threads final : public us::executor, public us::clock {
     ports.threads = std::make_shared<us::live_thread_clocks>();
   }
   explicit real_threads(const us::ports& simulated)
-      : disk_jobs_(simulated.executor), clock_(simulated.clock) {
+      : disk_items_(simulated.executor), clock_(simulated.clock) {
     live_.set_threads(4);
   }
 
   static bool is_running() { return frozen_at_.has_value(); }
   unsigned threads() const override { return live_.threads(); }
-  std::vector<us::duration> run_parallel(const us::parallel_jobs& jobs) override {
+  std::vector<us::duration> run_parallel(const us::parallel_work& items) override {
     frozen_at_ = clock_->now();  // The simulated clock is not thread-safe.
-    live_.run_parallel(jobs);
+    live_.run_parallel(items);
     frozen_at_.reset();
-    return std::vector(jobs.count, handler_time);
+    return std::vector(items.count, handler_time);
   }
-  void run(us::lane lane, std::function<void()> job, caf::actor to, us::task on_done) override {
-    disk_jobs_->run(lane, std::move(job), std::move(to), std::move(on_done));
+  void run(us::lane lane, std::function<void()> item, caf::actor to, us::task on_done) override {
+    disk_items_->run(lane, std::move(item), std::move(to), std::move(on_done));
   }
 
   us::time_point now() const override { return frozen_at_ ? *frozen_at_ : clock_->now(); }
@@ -323,7 +323,7 @@ class real_threads final : public us::executor, public us::clock {
   }
 
  private:
-  std::shared_ptr<us::executor> disk_jobs_;
+  std::shared_ptr<us::executor> disk_items_;
   std::shared_ptr<us::clock> clock_;
   us::live_executor live_;
   static inline std::optional<us::time_point> frozen_at_;

@@ -111,7 +111,7 @@ class Follower : public testing::Test {
             }));
     node_.run();
   }
-  void run_jobs() {
+  void run_work_items() {
     while (node_.executor().pending_count() > 0) {
       node_.executor().run_one();
       node_.run();
@@ -233,14 +233,14 @@ TEST_F(Follower, DiscardsSnapshotOvertakenByEntries) {
   encode_footer({{2}, 0}, whole);
   end_block(id, snapshot_block_kind::end, whole, end, end);
   send_chunk("b", {1}, id, whole, 0, {});
-  run_jobs();
+  run_work_items();
   EXPECT_EQ(chunk_replies(), (std::vector<chunk_reply>{{0, false}}));
   send_chunk("b", {1}, id, whole, 0, whole);
   EXPECT_EQ(node_.executor().pending_count(), 1u);
   for (int entries = 0; entries < 3; ++entries) append("c", {2}, 1, true, epoch{1});
   coverage_counts reached;
   const coverage_scope counting{reached};
-  run_jobs();
+  run_work_items();
   EXPECT_EQ(reached.count(coverage_point::snapshot_obsolete), 1u);
   EXPECT_EQ(chunk_replies(), (std::vector<chunk_reply>{{whole.size(), true}}));
   EXPECT_EQ(log_->last_index(), log_index{3});

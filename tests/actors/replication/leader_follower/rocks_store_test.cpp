@@ -48,7 +48,7 @@ class RocksStore : public testing::Test {
     auto opened = live_disk::open_directory(home_.path());
     if (!opened) throw std::runtime_error{opened.error().text};
     ports_.disk = *opened;
-    ports_.executor = jobs_;
+    ports_.executor = items_;
     ports_.clock = time_;
     ports_.random = std::make_shared<numbers>();
     ports_.log = log_lines_;
@@ -69,9 +69,9 @@ class RocksStore : public testing::Test {
     store_->log->attach(new_owner(), {});
     store_->snapshots->attach(new_owner(), *store_, limits_);
   }
-  /// Simulates a process crash, which discards all pending disk jobs.
+  /// Simulates a process crash, which discards all pending disk work items.
   void crash() {
-    jobs_->drop_all();
+    items_->drop_all();
     store_.reset();
   }
   /// Appends entries up to index `last`. Each entry writes one of 100 keys and opens a session. A
@@ -92,7 +92,7 @@ class RocksStore : public testing::Test {
   void append(const entry_content& content) {
     const auto next = store_->log->last_index().next();
     store_->append(encode_entry(next, {1}, content));
-    jobs_->run_all();
+    items_->run_all();
     store_->commit_up_to(next);
   }
   void take_snapshot() {
@@ -107,13 +107,13 @@ class RocksStore : public testing::Test {
     // RocksDB's background threads run in real time.
     const auto limit = std::chrono::steady_clock::now() + 1min;
     while (store_->snapshots->is_in_progress() && std::chrono::steady_clock::now() < limit) {
-      jobs_->run_all();
+      items_->run_all();
       time_->advance(20ms);
       store_->snapshots->advance();
       std::this_thread::yield();
     }
     ASSERT_FALSE(store_->snapshots->is_in_progress());
-    jobs_->run_all();
+    items_->run_all();
   }
   /// Expects the store to contain all records and the last session that fill() wrote.
   void expect_everything() {
@@ -134,7 +134,7 @@ class RocksStore : public testing::Test {
   std::string path_of_database() const { return home_ / ("lists/records/" + databases().front()); }
 
   const temporary_directory home_;
-  std::shared_ptr<manual_executor> jobs_ = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_executor> items_ = std::make_shared<manual_executor>();
   std::shared_ptr<log_clock> time_ = std::make_shared<log_clock>();
   std::shared_ptr<event_recorder> log_lines_ = std::make_shared<event_recorder>();
   understudy::ports ports_;

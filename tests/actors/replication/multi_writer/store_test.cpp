@@ -1,4 +1,4 @@
-// Tests a replica's store on a simulated disk. The test decides when disk jobs run.
+// Tests a replica's store on a simulated disk. The test decides when disk work items run.
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
 #include "actors/replication/multi_writer/storage/log_compactor.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
@@ -33,7 +33,7 @@ class node {
  public:
   explicit node(const std::string& name) : name_(name) {
     ports_.clock = clock;
-    ports_.executor = jobs;
+    ports_.executor = items;
     ports_.log = std::make_shared<no_log>();
     ports_.random = std::make_shared<seeded_random>(static_cast<std::uint64_t>(name[0]));
     group_.limits.log = {.segment_bytes = 4096, .cache_bytes = 1024};
@@ -45,7 +45,7 @@ class node {
   void open() {
     compactor.reset();
     data.reset();
-    jobs->drop_all();
+    items->drop_all();
     ports_.disk = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
     auto opened = store::open(ports_, name_, group_);
     if (!opened) throw std::runtime_error{opened.error().text};
@@ -60,7 +60,7 @@ class node {
     view.put(key, std::string(200, '.'));
     (void)data->write(view, {});
     data->flush_batch();
-    jobs->run_all();
+    items->run_all();
   }
   void put_many(int count) {
     for (int i = 0; i < count; ++i) put(std::to_string(i));
@@ -69,7 +69,7 @@ class node {
     do {
       (void)compactor->append_chunk();
     } while (compactor->has_work(true));
-    jobs->run_all();
+    items->run_all();
     put("after");  // The next sync deletes the compacted segments.
   }
   std::vector<log_entry> read(log_index first, std::size_t bytes_max = 1) {
@@ -77,7 +77,7 @@ class node {
     data->log().read(first, bytes_max, [&](const auto& read) {
       if (read) found = *read;
     });
-    jobs->run_all();
+    items->run_all();
     return found;
   }
   /// Applies all entries of this node's log to `other`, in log order.
@@ -93,10 +93,10 @@ class node {
       }
       next = some.back().index.next();
     }
-    other.jobs->run_all();
+    other.items->run_all();
   }
 
-  std::shared_ptr<test::manual_executor> jobs = std::make_shared<test::manual_executor>();
+  std::shared_ptr<test::manual_executor> items = std::make_shared<test::manual_executor>();
   std::shared_ptr<test::log_clock> clock = std::make_shared<test::log_clock>();
   std::vector<std::string> failures;
   sim::disk_image image{sim::random_stream{1}};
@@ -138,7 +138,7 @@ TEST(Store, LogsOnlyTheApplicableEntriesOfABatch) {
     std::vector<crdt::conflict> conflicts;
     (void)a.data->apply_remote_batch(batch, conflicts);
     EXPECT_EQ(a.data->changed_at("k"), a.data->log().last_index());
-    a.jobs->run_all();
+    a.items->run_all();
     EXPECT_EQ(a.data->log().durable_vector()[{7}], applied);
     a.open();
     EXPECT_EQ(a.data->records().applied()[{7}], applied);

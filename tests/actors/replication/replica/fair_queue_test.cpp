@@ -1,4 +1,4 @@
-// Tests which lanes of a fair_queue may overtake others. request_scheduler_test.cpp tests the
+// Tests which subflows of a fair_queue may overtake others. request_scheduler_test.cpp tests the
 // turns.
 #include "actors/replication/replica/scheduling/fair_queue.hpp"
 
@@ -16,7 +16,7 @@ class FairQueue : public testing::Test {
 
   static bool is_even(const request_run& run) { return run.caller % 2 == 0; }
 
-  /// Gives each caller a lane of its own.
+  /// Gives each caller a subflow of its own.
   void push(std::uint64_t user, std::uint64_t flow, const callers& added) {
     for (const auto each : added) queue_.push({user, flow, each}, {nullptr, 0, 1, each}, {});
   }
@@ -41,13 +41,13 @@ class FairQueue : public testing::Test {
   fair_queue queue_;
 };
 
-TEST_F(FairQueue, LetsPreferredLanesOvertakeAndKeepsTheOrderOfTheOthers) {
+TEST_F(FairQueue, LetsPreferredSubflowsOvertakeAndKeepsTheOrderOfTheOthers) {
   push(1, 1, {2, 1, 4, 3, 6});
   EXPECT_EQ(peek(), (callers{2, 4, 6}));
   EXPECT_EQ(take(5), (callers{2, 4, 6, 1, 3}));
 }
 
-TEST_F(FairQueue, LetsNoLaneOvertakeAnotherFlowOrUser) {
+TEST_F(FairQueue, LetsNoSubflowOvertakeAnotherFlowOrUser) {
   push(1, 1, {2, 1});
   push(1, 2, {4, 3});
   push(2, 1, {6});
@@ -55,7 +55,7 @@ TEST_F(FairQueue, LetsNoLaneOvertakeAnotherFlowOrUser) {
   EXPECT_EQ(take(5), (callers{2, 1, 4, 3, 6}));
 }
 
-TEST_F(FairQueue, BeginsTheTurnOfAFlowWithTheLaneThatHasWaitedLongest) {
+TEST_F(FairQueue, BeginsTheTurnOfAFlowWithTheSubflowThatHasWaitedLongest) {
   push(1, 1, {2});
   push(1, 2, {4});
   push(1, 3, {1, 6, 3, 8});

@@ -58,7 +58,7 @@ class RequestScheduler : public testing::Test {
     unsigned handler_ms = 0;
     std::uint32_t user = 0;
     std::uint32_t flow = 0;
-    std::uint16_t lane = 0;
+    std::uint16_t subflow = 0;
     std::uint64_t caller = 0;
     std::size_t replica = 0;
   };
@@ -79,7 +79,7 @@ class RequestScheduler : public testing::Test {
         request.setType(shape.handler_ms);
         request.setUser(shape.user);
         request.setFlow(shape.flow);
-        request.setLane(shape.lane);
+        request.setLane(shape.subflow);
         request.setCaller(shape.caller);
       }
     });
@@ -141,11 +141,12 @@ TEST_F(RequestScheduler, SharesOneSliceAmongAllReplicas) {
   EXPECT_EQ(executed().size(), 2u);
 }
 
-TEST_F(RequestScheduler, LetsOtherFlowsAndLanesOvertakeABacklog) {
-  for (std::uint16_t key = 0; key < 50; ++key) submit({.handler_ms = 40, .flow = 1, .lane = key});
+TEST_F(RequestScheduler, LetsOtherFlowsAndSubflowsOvertakeABacklog) {
+  for (std::uint16_t key = 0; key < 50; ++key)
+    submit({.handler_ms = 40, .flow = 1, .subflow = key});
   submit({.count = 50, .handler_ms = 40, .flow = 2});
   run_for(200ms);
-  for (const auto& light : {batch_shape{.flow = 3}, batch_shape{.flow = 2, .lane = 1}}) {
+  for (const auto& light : {batch_shape{.flow = 3}, batch_shape{.flow = 2, .subflow = 1}}) {
     const auto sent_at = node_.now();
     const auto sequence = submit(light);
     run_for(200ms);

@@ -24,7 +24,7 @@ class Journal : public testing::Test {
   void open() {
     ports with;
     with.clock = clock;
-    with.executor = jobs;
+    with.executor = items;
     with.disk = disk;
     with.log = std::make_shared<no_log>();
     auto opened = loss_journal::open(with, directory, 1 << 20);
@@ -37,7 +37,7 @@ class Journal : public testing::Test {
   /// Simulates a power loss and reopens the journal.
   void crash() {
     journal.reset();
-    jobs->drop_all();
+    items->drop_all();
     access->close();
     image.lose_unsynced();
     access = std::make_shared<sim::disk_access>(image);
@@ -55,7 +55,7 @@ class Journal : public testing::Test {
   void add_and_fail_to_sync(std::vector<loss> losses) {
     image.fail_syncs(1);
     add(std::move(losses));
-    jobs->run_all();
+    items->run_all();
     image.fail_syncs(0);
   }
   lines on_disk() { return read_losses(*disk, directory).lines; }
@@ -65,7 +65,7 @@ class Journal : public testing::Test {
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
   std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
   std::shared_ptr<log_clock> clock = std::make_shared<log_clock>();
-  std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_executor> items = std::make_shared<manual_executor>();
   std::unique_ptr<loss_journal> journal;
   int callbacks = 0;
   std::size_t new_losses = 0;
@@ -77,7 +77,7 @@ TEST_F(Journal, ReportsALossOnlyOnceItIsDurable) {
   add({sample_loss(1, 1), sample_loss(1, 2)});
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(callbacks, 0);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(callbacks, 1);
   EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(lost, 2u);
@@ -88,9 +88,9 @@ TEST_F(Journal, ReportsALossOnlyOnceItIsDurable) {
 
 TEST_F(Journal, RecordsTheSameLossOnce) {
   add({sample_loss(1, 1)});
-  jobs->run_all();
+  items->run_all();
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(new_losses, 2u);
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0"}));
 }
@@ -102,7 +102,7 @@ TEST_F(Journal, DeduplicatesAnInFlightLossOfTheFormerOwner) {
   journal->attach(new_owner(), {});
   add({sample_loss(1, 1), sample_loss(1, 2)});
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(callbacks, 1) << "the former owner's callback does not run";
   EXPECT_EQ(new_losses, 2u) << "both losses are reported to the new owner";
   EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
@@ -116,12 +116,12 @@ TEST_F(Journal, DeduplicatesAnInFlightLossOfTheFormerOwner) {
 // still in flight.
 TEST_F(Journal, EntryCommittedWhileBeingJournaledIsNotLost) {
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  ASSERT_TRUE(jobs->run_job(lane::log));
+  ASSERT_TRUE(items->run_on_lane(lane::log));
   journal->attach(new_owner(), {});
   EXPECT_TRUE(journal->has_open_losses());
   journal->on_entry_survived({1}, {1});
   EXPECT_FALSE(journal->is_idle());
-  jobs->run_all();
+  items->run_all();
   EXPECT_TRUE(journal->contains({{1}, {2}, 0}));
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0", "mark 1 1 survived"}));
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 1u);
@@ -130,16 +130,16 @@ TEST_F(Journal, EntryCommittedWhileBeingJournaledIsNotLost) {
 TEST_F(Journal, ReportsAFailedWriteOfTheFormerOwnerToTheNewOwner) {
   image.fail_writes(1);
   add({sample_loss(1, 1)});
-  ASSERT_TRUE(jobs->run_job(lane::log));
+  ASSERT_TRUE(items->run_on_lane(lane::log));
   image.fail_writes(0);
   journal->attach(new_owner(), {});
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(callbacks, 1);
   EXPECT_EQ(new_losses, 0u) << "the new owner must retry";
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   add({sample_loss(1, 1), sample_loss(1, 2)});
-  jobs->run_all();
+  items->run_all();
   EXPECT_TRUE(journal->contains({{1}, {1}, 0}));
   EXPECT_EQ(on_disk().size(), 2u);
   EXPECT_EQ(journal->lost_count(loss_kind::ACKNOWLEDGED), 2u);
@@ -148,13 +148,13 @@ TEST_F(Journal, ReportsAFailedWriteOfTheFormerOwnerToTheNewOwner) {
 TEST_F(Journal, RecordsNothingWhenTheWriteFails) {
   image.fail_writes(1);
   add({sample_loss(1, 1)});
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(callbacks, 1);
   EXPECT_EQ(new_losses, 0u);
   EXPECT_FALSE(journal->contains({{1}, {1}, 0}));
   image.fail_writes(0);
   add({sample_loss(1, 1)});
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(on_disk(), lines{"loss 1 1 0"});
 }
 
@@ -163,7 +163,7 @@ TEST_F(Journal, RecordsNothingWhenTheWriteFails) {
 TEST_F(Journal, OpeningPersistsLossesLeftByAFailedSync) {
   for (std::uint64_t i = 1; i <= 20; ++i) {
     add({sample_loss(1, 2 * i)});
-    jobs->run_all();
+    items->run_all();
     add_and_fail_to_sync({sample_loss(1, 2 * i + 1)});
     journal.reset();
     open();
@@ -178,10 +178,10 @@ TEST_F(Journal, OpeningPersistsLossesLeftByAFailedSync) {
 TEST_F(Journal, PersistsLossesOfAFailedSyncBeforeSwitchingFiles) {
   for (std::uint64_t i = 1; i <= 20; ++i) {
     add({sample_loss(1, 3 * i)});
-    jobs->run_all();
+    items->run_all();
     add_and_fail_to_sync({sample_loss(1, 3 * i + 1)});
     add({sample_loss(1, 3 * i + 2)});
-    jobs->run_all();
+    items->run_all();
     crash();
     ASSERT_TRUE(journal->contains({{1}, {3 * i + 1}, 0})) << i;
   }
@@ -191,12 +191,12 @@ TEST_F(Journal, EntryThatIsCommittedLaterIsNotLost) {
   auto rest = sample_loss(1, 4, rest_of_entry);
   rest.kind = loss_kind::UNACKNOWLEDGED;
   add({sample_loss(1, 4, 0), sample_loss(1, 4, 1), rest, sample_loss(2, 4), sample_loss(1, 5)});
-  jobs->run_all();
+  items->run_all();
   journal->on_entry_survived({1}, {4});
   EXPECT_EQ(lost, 2u);
   EXPECT_EQ(journal->lost_count(loss_kind::UNACKNOWLEDGED), 0u);
   EXPECT_FALSE(journal->is_idle());
-  jobs->run_all();
+  items->run_all();
   EXPECT_TRUE(journal->is_idle());
   crash();
   EXPECT_EQ(lost, 2u) << "the state updates are durable";
@@ -206,27 +206,27 @@ TEST_F(Journal, RequestThatIsExecutedAgainIsNotLost) {
   auto other = sample_loss(2, 8);
   other.sequence = {1};
   add({sample_loss(1, 1), other, sample_loss(1, 3)});
-  jobs->run_all();
+  items->run_all();
   journal->on_request_executed({7}, {1}, true);
   EXPECT_EQ(lost, 1u) << "one execution resolves both losses of the request";
   journal->on_request_executed({7}, {1}, true);
   journal->on_request_executed({8}, {3}, true);
   EXPECT_EQ(lost, 1u);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(on_disk().size(), 5u) << "three losses, two state updates";
 }
 
 TEST_F(Journal, RecordsARetryWithoutEffectAsASeparateState) {
   add({sample_loss(1, 1)});
-  jobs->run_all();
+  items->run_all();
   journal->on_request_executed({7}, {1}, false);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "mark 1 1 executed again without effect"}));
 }
 
 TEST_F(Journal, ReevaluatesOnlyLossesThatAreStillLost) {
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
-  jobs->run_all();
+  items->run_all();
   journal->on_entry_survived({1}, {1});
   std::vector<std::uint64_t> evaluated;
   journal->reevaluate([&](const loss_key& key, session_id, request_sequence) {
@@ -235,7 +235,7 @@ TEST_F(Journal, ReevaluatesOnlyLossesThatAreStillLost) {
   });
   EXPECT_EQ(evaluated, (std::vector<std::uint64_t>{2, 3}));
   EXPECT_EQ(lost, 1u);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "loss 1 2 0", "loss 1 3 0", "mark 1 1 survived",
                               "mark 1 2 uncertain"}));
 }
@@ -245,9 +245,9 @@ TEST_F(Journal, ReevaluatesOnlyLossesThatAreStillLost) {
 TEST_F(Journal, ReadsTheReplaysOfAnotherProcess) {
   using namespace std::chrono_literals;
   add({sample_loss(1, 1), sample_loss(1, 2), sample_loss(1, 3)});
-  jobs->run_all();
+  items->run_all();
   journal->on_entry_survived({1}, {3});
-  jobs->run_all();
+  items->run_all();
   loss_writer replays{disk, directory, loss_file_kind::replays, UINT64_MAX};
   const auto put = [&](std::uint64_t index, loss_state state) {
     const std::vector<std::string> one{encode(loss_update{{{1}, {index}, 0}, state, 0})};
@@ -256,11 +256,11 @@ TEST_F(Journal, ReadsTheReplaysOfAnotherProcess) {
   for (std::uint64_t index = 1; index <= 3; ++index) put(index, loss_state::REPLAYING);
   put(1, loss_state::REPLAYED);
   clock->advance(5s);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(lost, 0u) << "a loss does not count while its replay is in progress";
   for (std::uint64_t index = 2; index <= 3; ++index) put(index, loss_state::REPLAY_REJECTED);
   clock->advance(5s);
-  jobs->run_all();
+  items->run_all();
   EXPECT_EQ(lost, 1u) << "the replay of 2 was rejected, and 3 survived";
   journal->on_request_executed({7}, {2}, true);
   EXPECT_EQ(lost, 0u);
@@ -269,10 +269,10 @@ TEST_F(Journal, ReadsTheReplaysOfAnotherProcess) {
 struct JournalWithFailedUpdate : Journal {
   JournalWithFailedUpdate() {
     add({sample_loss(1, 1)});
-    jobs->run_all();
+    items->run_all();
     image.fail_writes(1);
     journal->on_entry_survived({1}, {1});
-    jobs->run_all();
+    items->run_all();
   }
 };
 
@@ -282,17 +282,17 @@ TEST_F(JournalWithFailedUpdate, RetriesWithBackoff) {
   using namespace std::chrono_literals;
   for (int i = 0; i < 100; ++i) {
     clock->advance(1s);
-    jobs->run_all();
+    items->run_all();
   }
   EXPECT_FALSE(journal->is_idle());
-  EXPECT_LT(jobs->jobs_done(), 20u) << "the retries must back off";
+  EXPECT_LT(items->items_done(), 20u) << "the retries must back off";
   image.fail_writes(0);
   clock->advance(30s);
-  jobs->run_all();
+  items->run_all();
   EXPECT_TRUE(journal->is_idle());
   EXPECT_EQ(on_disk(), (lines{"loss 1 1 0", "mark 1 1 survived"}));
   clock->advance(1h);
-  EXPECT_EQ(jobs->waiting(lane::log), 0u);
+  EXPECT_EQ(items->waiting(lane::log), 0u);
 }
 
 // The retry timer ended with the former owner, so the journal must not wait for that timer.
@@ -300,23 +300,23 @@ TEST_F(JournalWithFailedUpdate, RetriesImmediatelyWhenTheNextOwnerAttaches) {
   using namespace std::chrono_literals;
   image.fail_writes(0);
   journal->attach(new_owner(), {});
-  jobs->run_all();
+  items->run_all();
   EXPECT_TRUE(journal->is_idle());
   clock->advance(1h);
-  EXPECT_EQ(jobs->waiting(lane::log), 0u);
+  EXPECT_EQ(items->waiting(lane::log), 0u);
 }
 
 // The power fails before a state update is written. After the restart, the journal's owner derives
 // the update from the change log again.
 TEST_F(Journal, UpdatesLostInACrashCanBeRepeated) {
   add({sample_loss(1, 1)});
-  jobs->run_all();
+  items->run_all();
   journal->on_entry_survived({1}, {1});
   crash();
   EXPECT_EQ(lost, 1u);
   EXPECT_TRUE(journal->has_open_losses());
   journal->on_entry_survived({1}, {1});
-  jobs->run_all();
+  items->run_all();
   EXPECT_FALSE(journal->has_open_losses());
 }
 

@@ -17,7 +17,7 @@ ChangeLog::ChangeLog() : backend(GetParam().make()) {
 }
 
 void ChangeLog::open() {
-  auto opened = backend->open(jobs, time, options);
+  auto opened = backend->open(items, time, options);
   if (!opened) throw std::runtime_error{opened.error().text};
   log = std::move(*opened);
 }
@@ -29,7 +29,7 @@ void ChangeLog::attach() {
 
 void ChangeLog::crash_and_open() {
   log.reset();
-  jobs->drop_all();
+  items->drop_all();
   backend->crash();
   durable.clear();
   owner = new_owner();
@@ -93,11 +93,11 @@ TEST_P(ChangeLog, NeverInvokesCallbacksSynchronously) {
 TEST_P(ChangeLog, GroupCommitsEntriesAppendedDuringAWrite) {
   append(1, "first");
   run();
-  auto before = jobs->jobs_done();
+  auto before = items->items_done();
   append(1, "in flight");
   for (int i = 0; i < 10; ++i) append(1, "waiting");
   run();
-  EXPECT_EQ(jobs->jobs_done() - before, 2u);
+  EXPECT_EQ(items->items_done() - before, 2u);
   EXPECT_THAT(durable, ElementsAre(1, 2, 12));
 }
 
@@ -302,7 +302,7 @@ TEST_P(ChangeLog, NotifiesTheNextOwnerOfInFlightWrites) {
   append(1, "a");
   run();
   append(1, "b");
-  jobs->kill(owner);  // the write's completion is addressed to a dead actor
+  items->kill(owner);  // the write's completion is addressed to a dead actor
   auto former = durable;
   std::vector<std::uint64_t> reported;
   log->attach(new_owner(), {[&](log_index i) { reported.push_back(i.value); }, nullptr});
@@ -323,7 +323,7 @@ TEST_P(ChangeLog, DoesNotInvokeCallbacksOfAFormerOwner) {
   EXPECT_EQ(log->vote().candidate.value, 3u);
 }
 
-TEST_P(ChangeLog, MayBeDestroyedWithAJobInFlight) {
+TEST_P(ChangeLog, MayBeDestroyedWithAWorkItemInFlight) {
   append(1, "a");
   append(1, "b");
   log.reset();

@@ -18,16 +18,17 @@ class ChangeLog : public testing::TestWithParam<log_backend_factory> {
   /// Simulates a crash, which loses unsynced writes, and reopens the log.
   void crash_and_open();
   void append(std::uint64_t epoch, std::string text, std::uint64_t commit = 0);
-  void run() { jobs->run_all(); }
-  /// Appends `count` entries of 400 bytes and runs all jobs. The fill character counts up from 'a'.
+  void run() { items->run_all(); }
+  /// Appends `count` entries of 400 bytes and runs all work items. The fill character counts up
+  /// from 'a'.
   void append_many(int count, std::uint64_t epoch = 1);
   std::vector<std::string> replayed();
-  /// Calls change_log::read(), runs all jobs and returns the result.
+  /// Calls change_log::read(), runs all work items and returns the result.
   result<std::vector<log_entry>> read(std::uint64_t first, std::size_t bytes_max);
 
   log_options options{.segment_bytes = 4096, .cache_bytes = 1024};
   std::unique_ptr<log_backend> backend;
-  std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_executor> items = std::make_shared<manual_executor>();
   std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   caf::actor owner = new_owner();
   std::unique_ptr<change_log> log;

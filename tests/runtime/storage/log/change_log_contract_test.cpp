@@ -12,10 +12,10 @@ namespace {
 
 class simulated_log_backend final : public log_backend {
  public:
-  result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> jobs,
+  result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> items,
                                            std::shared_ptr<clock> time,
                                            log_options options) override {
-    return open_segmented_log(disk_, std::move(jobs), std::move(time), "group/log", options);
+    return open_segmented_log(disk_, std::move(items), std::move(time), "group/log", options);
   }
   void crash() override {
     access_->close();
@@ -47,10 +47,10 @@ class live_log_backend final : public log_backend {
     std::error_code ignored;
     std::filesystem::remove_all(directory_, ignored);
   }
-  result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> jobs,
+  result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> items,
                                            std::shared_ptr<clock> time,
                                            log_options options) override {
-    return open_segmented_log(disk_, std::move(jobs), std::move(time), "group/log", options);
+    return open_segmented_log(disk_, std::move(items), std::move(time), "group/log", options);
   }
 
  private:

@@ -49,7 +49,7 @@ struct log_to_damage : simulated_log {
   std::string open_after_damage() {
     ports used;
     used.disk = disk;
-    used.executor = jobs;
+    used.executor = items;
     used.clock = time;
     auto opened = open_log_after_damage(used, directory, options);
     if (!opened) throw std::runtime_error{opened.error().text};

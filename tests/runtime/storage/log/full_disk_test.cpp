@@ -65,7 +65,7 @@ TEST_F(FullDisk, LeavesNoPartiallyAllocatedSegment) {
 TEST_F(FullDisk, IsRetriedWhenTheNextOwnerAttaches) {
   image.capacity(8192);
   fill(10);
-  jobs->kill(owner);
+  items->kill(owner);
   image.heal();
   std::uint64_t reported = 0;
   log->attach(new_owner(), {[&](log_index index) { reported = index.value; }, nullptr});

@@ -71,14 +71,14 @@ class LiveLog : public testing::Test {
     disk_ = *opened;
   }
   ~LiveLog() override {
-    jobs_.reset();
+    items_.reset();
     disk_.reset();
     std::error_code ignored;
     std::filesystem::remove_all(directory_, ignored);
   }
 
   log_ptr open() {
-    auto opened = open_segmented_log(disk_, jobs_, time_, "log", {.segment_bytes = 4096});
+    auto opened = open_segmented_log(disk_, items_, time_, "log", {.segment_bytes = 4096});
     EXPECT_TRUE(opened) << opened.error().text;
     return opened ? std::move(*opened) : nullptr;
   }
@@ -107,7 +107,7 @@ class LiveLog : public testing::Test {
   understudy::test::caf_config config_;
   caf::actor_system system_{config_};
   std::shared_ptr<live_disk> disk_;
-  std::shared_ptr<executor> jobs_ = std::make_shared<live_executor>();
+  std::shared_ptr<executor> items_ = std::make_shared<live_executor>();
   std::shared_ptr<clock> time_ = std::make_shared<live_clock>(system_);
 };
 

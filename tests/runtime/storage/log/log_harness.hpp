@@ -17,27 +17,26 @@
 
 namespace understudy::test {
 
-/// An executor that runs a job only when the test requests it. The job's completion callback is
-/// delivered in a separate step, and is dropped if the receiving actor was killed.
+/// An executor that runs a work item only when the test requests it. The work item's completion
+/// callback is delivered in a separate step, and is dropped if the receiving actor was killed.
 class manual_executor final : public executor {
  public:
-  void run(lane where, std::function<void()> job, caf::actor receiver, task then) override {
-    lanes_[static_cast<std::size_t>(where)].push_back({std::move(job), std::move(receiver), then});
+  void run(lane where, std::function<void()> item, caf::actor receiver, task then) override {
+    lanes_[static_cast<std::size_t>(where)].push_back({std::move(item), std::move(receiver), then});
   }
 
   std::size_t waiting(lane where) const { return lanes_[static_cast<std::size_t>(where)].size(); }
   std::size_t pending_completions() const { return completions_.size(); }
-  std::size_t jobs_done() const { return jobs_done_; }
+  std::size_t items_done() const { return items_done_; }
 
-  using executor::run_job;
-  bool run_job(lane where) {
-    auto& jobs = lanes_[static_cast<std::size_t>(where)];
-    if (jobs.empty()) return false;
-    auto next = std::move(jobs.front());
-    jobs.pop_front();
-    next.job();
-    next.job = nullptr;
-    if (where == lane::log) ++jobs_done_;
+  bool run_on_lane(lane where) {
+    auto& items = lanes_[static_cast<std::size_t>(where)];
+    if (items.empty()) return false;
+    auto next = std::move(items.front());
+    items.pop_front();
+    next.item();
+    next.item = nullptr;
+    if (where == lane::log) ++items_done_;
     completions_.push_back(std::move(next));
     return true;
   }
@@ -49,7 +48,7 @@ class manual_executor final : public executor {
     return true;
   }
   bool run_one(lane where) {
-    auto ran = run_job(where);
+    auto ran = run_on_lane(where);
     while (deliver_completion()) {
     }
     return ran;
@@ -58,9 +57,9 @@ class manual_executor final : public executor {
     while (run_one(lane::log) || run_one(lane::sync) || run_one(lane::bulk)) {
     }
   }
-  /// Discards all queued jobs and completions, as a process crash would.
+  /// Discards all queued work items and completions, as a process crash would.
   void drop_all() {
-    for (auto& jobs : lanes_) jobs.clear();
+    for (auto& items : lanes_) items.clear();
     completions_.clear();
   }
   void kill(const caf::actor& owner) { dead_.insert(owner.id()); }
@@ -68,14 +67,14 @@ class manual_executor final : public executor {
 
  private:
   struct queued {
-    std::function<void()> job;
+    std::function<void()> item;
     caf::actor receiver;
     task then;
   };
   std::array<std::deque<queued>, lane_count> lanes_;
   std::deque<queued> completions_;
   std::set<caf::actor_id> dead_;
-  std::size_t jobs_done_ = 0;
+  std::size_t items_done_ = 0;
 };
 
 class log_clock final : public clock {
@@ -125,7 +124,7 @@ inline caf::actor new_owner() {
 class log_backend {
  public:
   virtual ~log_backend() = default;
-  virtual result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> jobs,
+  virtual result<std::unique_ptr<change_log>> open(std::shared_ptr<executor> items,
                                                    std::shared_ptr<clock> time,
                                                    log_options options) = 0;
   /// Discards unsynced writes, if the backend can simulate a power loss.

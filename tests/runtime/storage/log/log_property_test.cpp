@@ -71,9 +71,9 @@ class random_run : simulated_log {
       case 4: return truncate();
       case 5: return vote();
       case 6:
-      case 7: jobs->run_job(lane::log); return;
-      case 8: jobs->run_job(lane::bulk); return;
-      case 9: jobs->deliver_completion(); return update_durable_state();
+      case 7: items->run_on_lane(lane::log); return;
+      case 8: items->run_on_lane(lane::bulk); return;
+      case 9: items->deliver_completion(); return update_durable_state();
       case 10: return run_and_check();
       case 11:
         return image.capacity(image.used_bytes() +
@@ -81,7 +81,7 @@ class random_run : simulated_log {
       case 12: return compact();
       case 13: return reset_after_snapshot();
       case 14: time->advance(interval); return;
-      case 15: jobs->run_job(lane::sync); return;
+      case 15: items->run_on_lane(lane::sync); return;
       default: return change_owner();
     }
   }
@@ -131,14 +131,14 @@ class random_run : simulated_log {
     });
   }
   void change_owner() {
-    if (random_.bernoulli(0.5)) jobs->kill(owner);
+    if (random_.bernoulli(0.5)) items->kill(owner);
     owner = new_owner_handle();
     attach();
   }
   caf::actor new_owner_handle() {
     // Alternates between two actors, and creates a new actor only to replace a killed actor.
-    if (spare_ && !jobs->dead(spare_)) return std::exchange(spare_, owner);
-    spare_ = jobs->dead(owner) ? caf::actor{} : owner;
+    if (spare_ && !items->dead(spare_)) return std::exchange(spare_, owner);
+    spare_ = items->dead(owner) ? caf::actor{} : owner;
     return new_owner();
   }
 
@@ -194,13 +194,13 @@ class random_run : simulated_log {
   }
 
   void crash_and_recover() {
-    if (random_.bernoulli(0.5)) {  // crash in the middle of a job
+    if (random_.bernoulli(0.5)) {  // crash in the middle of a work item
       access->fail_after(random_.between(std::uint64_t{0}, std::uint64_t{12}));
       for (int i = 0; i < 4; ++i) {
-        jobs->run_job(lane::log);
-        jobs->run_job(lane::sync);
-        jobs->run_job(lane::bulk);
-        if (random_.bernoulli(0.7)) jobs->deliver_completion();
+        items->run_on_lane(lane::log);
+        items->run_on_lane(lane::sync);
+        items->run_on_lane(lane::bulk);
+        if (random_.bernoulli(0.7)) items->deliver_completion();
       }
     } else if (random_.bernoulli(0.3)) {
       image.fail_syncs(0.5);

@@ -39,14 +39,14 @@ class node_with_redo_log {
     for (const auto* name : {"0", "1", "2"}) logs.push_back({std::string{"kv/"} + name + "/log"});
     boot();
   }
-  /// Drops the queued jobs, which own the redo log, which in turn owns the executor.
+  /// Drops the queued work items, which own the redo log, which in turn owns the executor.
   ~node_with_redo_log() {
     logs.clear();
-    jobs->drop_all();
+    items->drop_all();
   }
 
   bool open(modelled_log& one) {
-    auto opened = open_segmented_log(disk, jobs, time, one.directory, options);
+    auto opened = open_segmented_log(disk, items, time, one.directory, options);
     one.log = opened ? std::move(*opened) : nullptr;
     if (!one.log) {
       EXPECT_NE(opened.error().code, errc::corrupted) << opened.error().text;
@@ -86,11 +86,11 @@ class node_with_redo_log {
     }
   }
   void run_lane(lane where) {
-    jobs->run_one(where);
+    items->run_one(where);
     time->advance({});
   }
   void run() {
-    while (jobs->waiting(lane::log) + jobs->waiting(lane::sync) + jobs->waiting(lane::bulk) > 0)
+    while (items->waiting(lane::log) + items->waiting(lane::sync) + items->waiting(lane::bulk) > 0)
       for (const auto each : {lane::log, lane::sync, lane::bulk}) run_lane(each);
   }
   /// Stops a log and deletes its files, as the partition manager does after a move.
@@ -105,7 +105,7 @@ class node_with_redo_log {
 
   void kill() {
     for (auto& each : logs) each.log.reset();
-    jobs->drop_all();
+    items->drop_all();
     access->close();
     image.heal();
     boot();
@@ -139,7 +139,7 @@ class node_with_redo_log {
   std::shared_ptr<sim::random_stream> random;
   std::shared_ptr<sim::disk_access> access;
   std::shared_ptr<understudy::disk> disk;
-  std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_executor> items = std::make_shared<manual_executor>();
   std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   std::shared_ptr<recorded_events> events = std::make_shared<recorded_events>();
   log_options options{.segment_bytes = 8192, .cache_bytes = 1024};
@@ -153,7 +153,7 @@ class node_with_redo_log {
     used.clock = time;
     used.random = random;
     used.disk = disk;
-    used.executor = jobs;
+    used.executor = items;
     used.log = events;
     // Each of the two files holds 15 small batches.
     options.redo =
@@ -436,7 +436,7 @@ TEST_F(RedoLog, ADamagedSegmentLosesNoWriteThatOnlyTheRedoLogHas) {
                   : damage == "zero" ? write_zeros(*segment, at, before.size())
                                      : segment->write_at(at, std::as_bytes(std::span{"?", 1})));
       const auto log =
-          open_segmented_log(node.disk, node.jobs, node.time, one.directory, node.options);
+          open_segmented_log(node.disk, node.items, node.time, one.directory, node.options);
       EXPECT_TRUE(!log || (*log)->last_index().value == one.durable ||
                   *describe_lost_end(*node.disk, one.directory));
       std::string kept;

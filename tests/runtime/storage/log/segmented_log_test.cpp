@@ -26,11 +26,11 @@ TEST_F(SegmentedLog, PreallocatesTheNextSegment) {
 
 TEST_F(SegmentedLog, WaitsForASegmentThatIsNotReady) {
   append(1, "a");
-  EXPECT_EQ(jobs->waiting(lane::log), 0u);
-  EXPECT_EQ(jobs->waiting(lane::bulk), 1u);
-  jobs->run_one(lane::bulk);
-  EXPECT_EQ(jobs->waiting(lane::log), 1u);
-  jobs->run_one(lane::log);
+  EXPECT_EQ(items->waiting(lane::log), 0u);
+  EXPECT_EQ(items->waiting(lane::bulk), 1u);
+  items->run_one(lane::bulk);
+  EXPECT_EQ(items->waiting(lane::log), 1u);
+  items->run_one(lane::log);
   EXPECT_EQ(durable, 1u);
 }
 
@@ -40,8 +40,8 @@ TEST_F(SegmentedLog, KeepsTheOnlyWrittenSegmentUntilTheNextSegmentRepeatsTheVote
   run();
   append(1, std::string(3000, 'b'));  // Starts the second segment.
   log->compact({1}, {.bytes = 0});
-  jobs->run_one(lane::bulk);
-  jobs->run_one(lane::bulk);
+  items->run_one(lane::bulk);
+  items->run_one(lane::bulk);
   lose_power();
   open();
   EXPECT_EQ(log->vote().epoch.value, 7u);
@@ -62,10 +62,10 @@ TEST_F(SegmentedLog, ReportsDurabilityOnlyAfterTheSync) {
   run();
   append(1, "b");
   auto syncs = image.stats().syncs;
-  jobs->run_job(lane::log);
+  items->run_on_lane(lane::log);
   EXPECT_EQ(image.stats().syncs, syncs + 1);
   EXPECT_EQ(durable, 1u);
-  jobs->deliver_completion();
+  items->deliver_completion();
   EXPECT_EQ(durable, 2u);
 }
 

@@ -14,7 +14,7 @@ class simulated_log {
   explicit simulated_log(std::uint64_t seed = 1) : image(sim::random_stream{seed}) {}
 
   result<std::unique_ptr<change_log>> try_open() {
-    return open_segmented_log(disk, jobs, time, directory, options);
+    return open_segmented_log(disk, items, time, directory, options);
   }
   void open() {
     auto opened = try_open();
@@ -29,12 +29,12 @@ class simulated_log {
   void append(std::uint64_t epoch, std::string text, std::uint64_t commit = 0) {
     log->append({log->last_index().next(), {epoch}, bytes_of(std::move(text))}, {commit});
   }
-  void run() { jobs->run_all(); }
+  void run() { items->run_all(); }
 
   /// Simulates a process crash. Unsynced writes stay readable.
   void kill() {
     log.reset();
-    jobs->drop_all();
+    items->drop_all();
     access->close();
     access = std::make_shared<sim::disk_access>(image);
     disk = sim::make_disk_port(access);
@@ -66,7 +66,7 @@ class simulated_log {
   sim::disk_image image;
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
   std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
-  std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_executor> items = std::make_shared<manual_executor>();
   std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   caf::actor owner = new_owner();
   std::unique_ptr<change_log> log;

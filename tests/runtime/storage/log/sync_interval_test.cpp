@@ -61,12 +61,12 @@ TEST_F(SyncInterval, KeepsWritingWhileASyncIsInFlight) {
   time->advance(100ms);
   append(1, "b");
   append(1, "c");
-  EXPECT_EQ(jobs->waiting(lane::sync), 1u);
-  while (jobs->run_one(lane::log)) {
+  EXPECT_EQ(items->waiting(lane::sync), 1u);
+  while (items->run_one(lane::log)) {
   }
   EXPECT_EQ(durable, 4u);
   EXPECT_EQ(log->synced_index().value, 1u);
-  jobs->run_one(lane::sync);
+  items->run_one(lane::sync);
   EXPECT_EQ(log->synced_index().value, 2u)
       << "a sync covers only the entries written before its start";
   time->advance(100ms);
@@ -79,9 +79,9 @@ TEST_F(SyncInterval, StartsNoSyncWhileAWriteIsInFlight) {
   run();
   append(1, "b");
   time->advance(100ms);
-  EXPECT_EQ(jobs->waiting(lane::sync), 0u);
-  jobs->run_one(lane::log);
-  EXPECT_EQ(jobs->waiting(lane::sync), 1u);
+  EXPECT_EQ(items->waiting(lane::sync), 0u);
+  items->run_one(lane::log);
+  EXPECT_EQ(items->waiting(lane::sync), 1u);
   run();
   EXPECT_EQ(log->synced_index().value, 3u);
 }
@@ -91,10 +91,10 @@ TEST_F(SyncInterval, DoesNotCountConcurrentlyTruncatedEntriesAsSynced) {
   append(1, "b");
   run();
   time->advance(100ms);
-  EXPECT_EQ(jobs->waiting(lane::sync), 1u);
+  EXPECT_EQ(items->waiting(lane::sync), 1u);
   log->truncate_after({2});
   append(2, "other b");
-  jobs->run_one(lane::sync);
+  items->run_one(lane::sync);
   EXPECT_EQ(log->synced_index().value, 2u);
   run();
   time->advance(100ms);
@@ -108,7 +108,7 @@ TEST_F(SyncInterval, ReportsNothingAsDurableAfterASyncFails) {
   image.fail_syncs();
   time->advance(100ms);
   append(1, "b");
-  jobs->run_one(lane::sync);
+  items->run_one(lane::sync);
   ASSERT_EQ(failures.size(), 1u);
   run();
   EXPECT_EQ(durable, 2u);

@@ -1,6 +1,6 @@
-// Tests the segmented log and its jobs on real threads, for ThreadSanitizer. These tests avoid
-// CAF's mailboxes, which cause false race reports because the CAF library is not instrumented. The
-// test's thread acts as the log's owner.
+// Tests the segmented log and its work items on real threads, for ThreadSanitizer. These tests
+// avoid CAF's mailboxes, which cause false race reports because the CAF library is not
+// instrumented. The test's thread acts as the log's owner.
 #include "runtime/live/posix/live_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 
@@ -30,15 +30,15 @@ class threaded_executor final : public executor {
     changed_.notify_all();
   }
 
-  void run(lane where, std::function<void()> job, caf::actor, task then) override {
+  void run(lane where, std::function<void()> item, caf::actor, task then) override {
     {
       std::lock_guard lock{mutex_};
-      lanes_[static_cast<std::size_t>(where)].jobs.emplace_back(std::move(job), std::move(then));
+      lanes_[static_cast<std::size_t>(where)].items.emplace_back(std::move(item), std::move(then));
     }
     changed_.notify_all();
   }
-  /// Runs the next completion callback on the calling thread. Returns false if no job completes
-  /// within 60 s.
+  /// Runs the next completion callback on the calling thread. Returns false if no work item
+  /// completes within 60 s.
   bool deliver_completion() {
     std::unique_lock lock{mutex_};
     auto came = [this] { return !completions_.empty(); };
@@ -53,17 +53,17 @@ class threaded_executor final : public executor {
  private:
   using queued = std::pair<std::function<void()>, task>;
   struct lane_state {
-    std::deque<queued> jobs;
+    std::deque<queued> items;
     std::jthread thread;
   };
 
   void work(lane_state& mine) {
     std::unique_lock lock{mutex_};
     for (;;) {
-      changed_.wait(lock, [&] { return closed_ || !mine.jobs.empty(); });
-      if (mine.jobs.empty()) return;
-      auto next = std::move(mine.jobs.front());
-      mine.jobs.pop_front();
+      changed_.wait(lock, [&] { return closed_ || !mine.items.empty(); });
+      if (mine.items.empty()) return;
+      auto next = std::move(mine.items.front());
+      mine.items.pop_front();
       lock.unlock();
       next.first();
       next.first = nullptr;
@@ -93,15 +93,15 @@ class ThreadedLog : public testing::Test {
   }
   ~ThreadedLog() override {
     log_.reset();
-    jobs_.reset();
+    items_.reset();
     disk_.reset();
     std::error_code ignored;
     std::filesystem::remove_all(directory_, ignored);
   }
 
   void open() {
-    auto opened =
-        open_segmented_log(disk_, jobs_, time_, "log", {.segment_bytes = 4096, .cache_bytes = 500});
+    auto opened = open_segmented_log(disk_, items_, time_, "log",
+                                     {.segment_bytes = 4096, .cache_bytes = 500});
     if (!opened) throw std::runtime_error{opened.error().text};
     log_ = std::move(*opened);
     attach();
@@ -118,18 +118,18 @@ class ThreadedLog : public testing::Test {
   }
   void wait_for(log_index durable) {
     while (log_->durable_index() < durable)
-      if (!jobs_->deliver_completion()) FAIL() << "no answer within 60 s";
+      if (!items_->deliver_completion()) FAIL() << "no answer within 60 s";
   }
 
   std::string directory_;
   std::shared_ptr<live_disk> disk_;
-  std::shared_ptr<threaded_executor> jobs_ = std::make_shared<threaded_executor>();
+  std::shared_ptr<threaded_executor> items_ = std::make_shared<threaded_executor>();
   std::shared_ptr<log_clock> time_ = std::make_shared<log_clock>();
   caf::actor owner_ = new_owner();
   std::unique_ptr<change_log> log_;
 };
 
-TEST_F(ThreadedLog, AppendsAndReadsWhileJobsRun) {
+TEST_F(ThreadedLog, AppendsAndReadsWhileWorkItemsRun) {
   open();
   std::uint64_t read = 0;
   for (int i = 0; i < 100; ++i) {
@@ -138,31 +138,31 @@ TEST_F(ThreadedLog, AppendsAndReadsWhileJobsRun) {
       ASSERT_TRUE(entries) << entries.error().text;
       read += entries->size();
     });
-    jobs_->deliver_completion();
+    items_->deliver_completion();
   }
   wait_for({700});
   EXPECT_GT(read, 0u);
 }
 
-TEST_F(ThreadedLog, ChangesOwnersWhileJobsRun) {
+TEST_F(ThreadedLog, ChangesOwnersWhileWorkItemsRun) {
   open();
   for (int i = 0; i < 100; ++i) {
     append(5);
     if (i % 3 == 0) log_->truncate_after({log_->last_index().value - 2});
     attach();
-    jobs_->deliver_completion();
+    items_->deliver_completion();
   }
   wait_for(log_->last_index());
   EXPECT_TRUE(log_->is_idle() || log_->durable_index() == log_->last_index());
 }
 
-TEST_F(ThreadedLog, ReopensWhileJobsOfThePreviousInstanceRun) {
+TEST_F(ThreadedLog, ReopensWhileWorkItemsOfThePreviousInstanceRun) {
   std::uint64_t durable = 0;
   for (int i = 0; i < 50; ++i) {
     open();
     EXPECT_GE(log_->last_index().value, durable);
     append(20);
-    for (int answers = 0; answers < i % 4; ++answers) jobs_->deliver_completion();
+    for (int answers = 0; answers < i % 4; ++answers) items_->deliver_completion();
     durable = log_->durable_index().value;
     log_.reset();
   }

@@ -1,4 +1,4 @@
-#include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/log/log_work.hpp"
 
 #include "runtime/core/ensure.hpp"
 #include "runtime/storage/log/corruption.hpp"
@@ -68,9 +68,9 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
   std::erase_if(owned, [](const auto& entry) { return entry.second.expired(); });
   auto& slot = owned[{storage.get(), directory}];
   if (auto previous = slot.lock()) {
-    previous->write_gate.close();
-    previous->sync_gate.close();
-    previous->allocation_gate.close();
+    previous->write_mutex.close();
+    previous->sync_mutex.close();
+    previous->allocation_mutex.close();
   }
   auto files = std::make_shared<log_files>();
   files->storage = std::move(storage);
@@ -79,27 +79,27 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
   return files;
 }
 
-void write_job::run() noexcept {
+void write_work::run() noexcept {
   encode_and_write(sync);
   if (buffer_.size() > retained_buffer_bytes_max) std::vector<std::byte>{}.swap(buffer_);
 }
 
-std::span<const std::byte> write_job::run_without_sync() noexcept {
+std::span<const std::byte> write_work::run_without_sync() noexcept {
   ensure(bytes < large_payload_bytes, bytes);
   encode_and_write(false);
   return outcome ? slices_.front() : std::span<const std::byte>{};
 }
 
-void write_job::encode_and_write(bool syncs_target) noexcept {
+void write_work::encode_and_write(bool syncs_target) noexcept {
   try {
     encode();
-    outcome = files->write_gate.enter([&] { return write(syncs_target); });
+    outcome = files->write_mutex.enter([&] { return write(syncs_target); });
   } catch (const std::bad_alloc&) {
     outcome = out_of_memory(files->directory);
   }
 }
 
-status write_job::write(bool syncs_target) {
+status write_work::write(bool syncs_target) {
   if (previous_segment)
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
   // If the preallocated segment is gone, failing before its first write loses no record.
@@ -117,18 +117,18 @@ status write_job::write(bool syncs_target) {
   return synced;
 }
 
-void sync_job::run() noexcept {
+void sync_work::run() noexcept {
   outcome = files->sync(*target);
   if (!outcome) return;
-  (void)files->sync_gate.enter([this]() -> status {
+  (void)files->sync_mutex.enter([this]() -> status {
     marks->advance(end_mark);
     return done{};
   });
 }
 
-void check_job::run() noexcept {
+void check_work::run() noexcept {
   try {
-    outcome = files->allocation_gate.enter([this]() -> status {
+    outcome = files->allocation_mutex.enter([this]() -> status {
       auto checked = check();
       if (checked) marks->restore_if_missing();
       // The node is about to exit, and a restarted replica must not recreate a deleted directory.
@@ -139,7 +139,7 @@ void check_job::run() noexcept {
   }
 }
 
-status check_job::check() const {
+status check_work::check() const {
   const auto opened = open_whole_segment(*files, segment.name, segment.capacity);
   if (!opened) return opened.error();
   // Two reads must agree, because a bit that flips on its way from the disk is no damage.
@@ -155,7 +155,7 @@ status check_job::check() const {
   return failure{errc::corrupted, location + ": was overwritten while the log was open"};
 }
 
-void write_job::encode() {
+void write_work::encode() {
   slices_.clear();
   auto copied = static_cast<std::size_t>(bytes);
   for (const auto& queued : records)
@@ -187,9 +187,9 @@ void write_job::encode() {
   if (slice != to) slices_.push_back({slice, to});
 }
 
-void preallocate_job::run() noexcept {
+void preallocate_work::run() noexcept {
   try {
-    outcome = files->allocation_gate.enter([this]() -> status {
+    outcome = files->allocation_mutex.enter([this]() -> status {
       if (segment.handle) return extend_segment(segment, bytes, mode);
       auto created = create_segment(*files->storage, files->directory, segment.name, bytes, mode);
       if (!created) return created.error();
@@ -201,8 +201,8 @@ void preallocate_job::run() noexcept {
   }
 }
 
-void remove_job::run() noexcept {
-  (void)files->allocation_gate.enter([this]() -> status {
+void remove_work::run() noexcept {
+  (void)files->allocation_mutex.enter([this]() -> status {
     while (!names.empty()) {
       auto removed = files->storage->remove(path_in(files->directory, names.front()));
       if (!removed && removed.error().code != errc::not_found) return removed;
@@ -213,7 +213,7 @@ void remove_job::run() noexcept {
   });
 }
 
-void read_job::run() noexcept {
+void read_work::run() noexcept {
   try {
     outcome = read();
   } catch (const std::bad_alloc&) {
@@ -221,7 +221,7 @@ void read_job::run() noexcept {
   }
 }
 
-result<std::vector<log_entry>> read_job::read() const {
+result<std::vector<log_entry>> read_work::read() const {
   auto opened = files->storage->open(path_in(files->directory, segment), open_mode::read);
   if (!opened) return opened.error();
   // Read all entries in one call, except for the last entry's payload, whose length is known only
@@ -249,8 +249,8 @@ result<std::vector<log_entry>> read_job::read() const {
   return entries;
 }
 
-result<log_entry> read_job::read_entry(file& segment_handle, std::span<const std::byte> bytes,
-                                       const record_header& header, std::uint64_t offset) const {
+result<log_entry> read_work::read_entry(file& segment_handle, std::span<const std::byte> bytes,
+                                        const record_header& header, std::uint64_t offset) const {
   std::vector<std::byte> buffer;
   if (header.total_bytes() > bytes.size()) {
     buffer.resize(static_cast<std::size_t>(header.total_bytes()));
@@ -263,7 +263,7 @@ result<log_entry> read_job::read_entry(file& segment_handle, std::span<const std
   return to_entry(record->record);
 }
 
-failure read_job::corruption_error(std::uint64_t offset) const {
+failure read_work::corruption_error(std::uint64_t offset) const {
   return {errc::corrupted, path_in(files->directory, segment) + ": offset " +
                                std::to_string(offset) + ": an entry is damaged"};
 }

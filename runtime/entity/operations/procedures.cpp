@@ -1,4 +1,4 @@
-#include "runtime/entity/operations/jobs.hpp"
+#include "runtime/entity/operations/procedures.hpp"
 
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/entity/dispatcher.hpp"
@@ -16,78 +16,80 @@ using message::Job;
 using message::StoredMessage;
 
 /// The number of rows, entities or effects that one step visits.
-constexpr std::size_t job_step_items_max = 512;
+constexpr std::size_t procedure_step_items_max = 512;
 constexpr std::size_t queued_fan_outs_max = 1000;
-/// The delay of a job that waits for an upgrade.
-constexpr std::int64_t job_blocked_delay_ms = 1000;
+/// The delay of a procedure that waits for an upgrade.
+constexpr std::int64_t procedure_blocked_delay_ms = 1000;
 constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
 /// A restore into more partitions divides the rate of a broadcast again.
 constexpr double rate_rounding_error = 1e-9;
-constexpr std::string_view deadline_job_prefix = "effect/";
+constexpr std::string_view deadline_procedure_prefix = "effect/";
 
-std::string table_job_prefix(std::uint64_t table) {
+std::string table_procedure_prefix(std::uint64_t table) {
   return "table/" + sortable_hex(table) + '/';
 }
 
-std::string cancelled_job_name(std::string_view id) {
+std::string cancelled_procedure_name(std::string_view id) {
   return "cancelled/" + std::string{id};
 }
 
-std::string step_job_name(std::uint64_t step, Job::Kind kind) {
+std::string step_procedure_name(std::uint64_t step, Job::Kind kind) {
   return "cancel/" + sortable_hex(step) + '/' + std::to_string(static_cast<int>(kind));
 }
 
-void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
-             const outbox::message_filler& fill = {}) {
-  records.put(section::job, name, serialize<StoredMessage>([&](auto job) {
-                job.setCreatedMillis(records.records().now_ms());
-                job.setDueMillis(due_ms);
-                job.initJob().setKind(kind);
-                if (fill) fill(job);
+void put_procedure(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
+                   const outbox::message_filler& fill = {}) {
+  records.put(section::procedure, name, serialize<StoredMessage>([&](auto procedure) {
+                procedure.setCreatedMillis(records.records().now_ms());
+                procedure.setDueMillis(due_ms);
+                procedure.initJob().setKind(kind);
+                if (fill) fill(procedure);
               }));
 }
 
-void queue_table_job(outbox& records, std::uint64_t table, Job::Kind kind,
-                     const outbox::message_filler& fill = {}) {
-  const auto prefix = table_job_prefix(table);
-  const bool is_first = records.names(section::job, prefix, "", 1).empty();
-  put_job(records, prefix + sortable_hex(records.next_serial()), kind,
-          is_first ? records.records().now_ms() : INT64_MAX, [&](auto job) {
-            job.getJob().setTable(table);
-            if (fill) fill(job);
-          });
+void queue_table_procedure(outbox& records, std::uint64_t table, Job::Kind kind,
+                           const outbox::message_filler& fill = {}) {
+  const auto prefix = table_procedure_prefix(table);
+  const bool is_first = records.names(section::procedure, prefix, "", 1).empty();
+  put_procedure(records, prefix + sortable_hex(records.next_serial()), kind,
+                is_first ? records.records().now_ms() : INT64_MAX, [&](auto procedure) {
+                  procedure.getJob().setTable(table);
+                  if (fill) fill(procedure);
+                });
 }
 
-/// One step of a job. Edits a copy of the job's record, and ends by storing or erasing the record.
-class job_step {
+/// One step of a procedure. Edits a copy of the procedure's record, and ends by storing or erasing
+/// the record.
+class procedure_step {
  public:
-  job_step(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
+  procedure_step(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
       : handlers_(handlers),
         records_(handlers.hidden_records()),
         environment_(records_.environment()),
         name_(name),
         stored_(stored) {
     copy_.setRoot(stored);
-    job_ = copy_.getRoot<StoredMessage>().getJob();
+    procedure_ = copy_.getRoot<StoredMessage>().getJob();
   }
 
-  /// Returns false if the job's next message must wait. Storing a later due time instead would
-  /// write the job's whole message to the log again and again during an outage of the receiver.
+  /// Returns false if the procedure's next message must wait. Storing a later due time instead
+  /// would write the procedure's whole message to the log again and again during an outage of the
+  /// receiver.
   bool can_send() {
     // If the cancellation came first, a child would start an undo, which the abandonment would give
     // up.
-    if (job_.getKind() == Job::Kind::CANCEL_SENDS)
-      return !records_.get(section::job,
-                           step_job_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
-    if (job_.getKind() == Job::Kind::BROADCAST)
-      return job_.getIsFinished() || !is_congested(records_.records().partition().index);
-    if (job_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
+    if (procedure_.getKind() == Job::Kind::CANCEL_SENDS)
+      return !records_.get(section::procedure,
+                           step_procedure_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
+    if (procedure_.getKind() == Job::Kind::BROADCAST)
+      return procedure_.getIsFinished() || !is_congested(records_.records().partition().index);
+    if (procedure_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
     const auto first = next_rows(1);
     return first.empty() || open_partition_of(first.front());
   }
 
   void run() {
-    switch (job_.getKind()) {
+    switch (procedure_.getKind()) {
       case Job::Kind::SWEEP_TABLE: return sweep_table();
       case Job::Kind::FAN_OUT: return fan_out();
       case Job::Kind::BROADCAST: return broadcast();
@@ -97,30 +99,33 @@ class job_step {
       case Job::Kind::CANCEL_SENDS: return cancel_sends();
       case Job::Kind::CANCEL_EFFECTS: return cancel_effects();
       case Job::Kind::CLOSE_REQUESTS: return close_requests();
-      case Job::Kind::RESUME_ENTITY: break;  // The dispatcher fires this job like a timer.
+      case Job::Kind::RESUME_ENTITY: break;  // The dispatcher fires this procedure like a timer.
     }
-    continue_after(job_blocked_delay_ms);  // A newer version has started the job.
+    continue_after(procedure_blocked_delay_ms);  // A newer version has started the procedure.
   }
 
  private:
-  std::string cursor() { return std::string{text_of(job_.asReader().getAfter())}; }
+  std::string cursor() { return std::string{text_of(procedure_.asReader().getAfter())}; }
 
   void continue_after(std::int64_t delay_ms) {
     copy_.getRoot<StoredMessage>().setDueMillis(records_.records().now_ms() + delay_ms);
-    records_.put(section::job, name_, to_bytes(copy_));
+    records_.put(section::procedure, name_, to_bytes(copy_));
   }
 
-  /// Erases this job, and makes the table's next job due.
-  void finish_table_job() {
-    records_.erase(section::job, name_);
-    for (const auto& next : records_.names(section::job, table_job_prefix(job_.getTable()), "", 1))
-      records_.put(section::job, next,
-                   edited_copy(*stored_message{records_.get(section::job, next)},
-                               [&](auto job) { job.setDueMillis(records_.records().now_ms()); }));
+  /// Erases this procedure, and makes the table's next procedure due.
+  void finish_table_procedure() {
+    records_.erase(section::procedure, name_);
+    for (const auto& next :
+         records_.names(section::procedure, table_procedure_prefix(procedure_.getTable()), "", 1))
+      records_.put(
+          section::procedure, next,
+          edited_copy(*stored_message{records_.get(section::procedure, next)}, [&](auto procedure) {
+            procedure.setDueMillis(records_.records().now_ms());
+          }));
   }
 
-  std::vector<std::string> next_rows(std::size_t count_max = job_step_items_max) {
-    return records_.names(section::row, sortable_hex(job_.getTable()), cursor(), count_max);
+  std::vector<std::string> next_rows(std::size_t count_max = procedure_step_items_max) {
+    return records_.names(section::row, sortable_hex(procedure_.getTable()), cursor(), count_max);
   }
   static std::string_view key_of(std::string_view row) {
     return row.substr(sortable_hex(0).size());
@@ -131,8 +136,8 @@ class job_step {
     handlers_.outcomes().note_reclaiming();
     const auto rows = next_rows();
     for (const auto& row : rows) records_.erase(section::row, row);
-    if (rows.size() < job_step_items_max) return finish_table_job();
-    job_.setAfter(data_of(rows.back()));
+    if (rows.size() < procedure_step_items_max) return finish_table_procedure();
+    procedure_.setAfter(data_of(rows.back()));
     continue_after(0);
   }
 
@@ -159,11 +164,11 @@ class job_step {
       sent.setWantsAnswer(stored_.getWantsAnswer());
       copy_marks(stored_, sent);
       // A fan-out over a million rows must not make a trace of a million spans.
-      if (job_.getSent() < trace_context::depth_max) records_.copy_trace(stored_, sent);
+      if (procedure_.getSent() < trace_context::depth_max) records_.copy_trace(stored_, sent);
       sent.setPurpose(StoredMessage::Purpose::WORK);
       if (stored_.getStep() != 0) await_answer(records_, sent, /*is_effect=*/false);
     });
-    job_.setSent(job_.getSent() + 1);
+    procedure_.setSent(procedure_.getSent() + 1);
   }
 
   /// Returns the partition of the receiver that `row` names, unless the partition is congested or
@@ -190,7 +195,7 @@ class job_step {
         is_complete ? void(out.getAnswer().initReply(0))
                     : out.getAnswer().setRejection("the fan-out was cancelled");
       });
-    finish_table_job();
+    finish_table_procedure();
   }
 
   void fan_out() {
@@ -203,46 +208,47 @@ class job_step {
       // The receiver makes a dead letter of a key that no entity can have.
       send(*partition, key_of(*row));
     }
-    if (row == rows.end() && rows.size() < job_step_items_max) return end_fan_out(true);
-    if (row != rows.begin()) job_.setAfter(data_of(*std::prev(row)));
+    if (row == rows.end() && rows.size() < procedure_step_items_max) return end_fan_out(true);
+    if (row != rows.begin()) procedure_.setAfter(data_of(*std::prev(row)));
     continue_after(0);
   }
 
   /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
   void broadcast() {
-    if (job_.getIsFinished()) return records_.erase(section::job, name_);
+    if (procedure_.getIsFinished()) return records_.erase(section::procedure, name_);
     const auto partition = records_.records().partition().index;
     const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
-    const auto count = std::clamp(job_.getRatePerSecond() / 10, 1.0,
-                                  static_cast<double>(std::min(fitting, job_step_items_max)));
+    const auto count = std::clamp(procedure_.getRatePerSecond() / 10, 1.0,
+                                  static_cast<double>(std::min(fitting, procedure_step_items_max)));
     const auto kind = kind_prefix(receiver().name);
     const auto prefix = kind + std::string{text_of(stored_.getReceiver().getKey())};
-    const auto page = scan_keys(records_.records(), prefix, {job_.getSlot(), cursor()},
+    const auto page = scan_keys(records_.records(), prefix, {procedure_.getSlot(), cursor()},
                                 static_cast<std::size_t>(count));
     for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(kind.size()));
-    job_.setIsFinished(!page.next);
+    procedure_.setIsFinished(!page.next);
     if (!page.next) return continue_after(finished_broadcast_kept_ms);
-    job_.setSlot(page.next->slot);
-    job_.setAfter(data_of(page.next->key));
-    const auto pause_ms = 1000 * static_cast<double>(page.keys.size()) / job_.getRatePerSecond();
+    procedure_.setSlot(page.next->slot);
+    procedure_.setAfter(data_of(page.next->key));
+    const auto pause_ms =
+        1000 * static_cast<double>(page.keys.size()) / procedure_.getRatePerSecond();
     continue_after(static_cast<std::int64_t>(std::ceil(std::min(pause_ms, 1e12))));
   }
 
   void end_effect() {
-    records_.erase(section::job, name_);
-    handlers_.effects().abandon(name_.substr(deadline_job_prefix.size()),
+    records_.erase(section::procedure, name_);
+    handlers_.effects().abandon(name_.substr(deadline_procedure_prefix.size()),
                                 "the effect has not succeeded within its time limit");
   }
 
   void park_effects() {
     handlers_.outcomes().note_reclaiming();
-    const auto effects = records_.names(section::sent, "", cursor(), job_step_items_max);
+    const auto effects = records_.names(section::sent, "", cursor(), procedure_step_items_max);
     auto each = effects.begin();
     for (std::size_t read_bytes = 0;
          each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
       read_bytes += handlers_.effects().apply_park_rules(effect_of_sent(*each));
-    if (effects.empty()) return records_.erase(section::job, name_);
-    job_.setAfter(data_of(*std::prev(each)));
+    if (effects.empty()) return records_.erase(section::procedure, name_);
+    procedure_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
   }
 
@@ -252,26 +258,27 @@ class job_step {
     const auto names = records_.names(part, prefix, cursor(), count_max);
     auto each = names.begin();
     while (each != names.end() && !handlers_.is_batch_full()) visit(*each++);
-    if (each == names.end() && names.size() < count_max) return records_.erase(section::job, name_);
-    if (each != names.begin()) job_.setAfter(data_of(*std::prev(each)));
+    if (each == names.end() && names.size() < count_max)
+      return records_.erase(section::procedure, name_);
+    if (each != names.begin()) procedure_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
   }
 
   void cancel_sends() {
     const auto owner = owner_at(stored_.getSender());
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
-    walk(section::awaited, owner + sortable_hex(stored_.getStep()), job_step_items_max,
+    walk(section::awaited, owner + sortable_hex(stored_.getStep()), procedure_step_items_max,
          [&](const std::string& note) {
            if (note >= end) return;
-           job_.getKind() == Job::Kind::ABANDON_SENDS
+           procedure_.getKind() == Job::Kind::ABANDON_SENDS
                ? send_abandonment(records_, note, stored_.getFailure())
-               : send_cancellation(records_, note, job_.getRepeats());
+               : send_cancellation(records_, note, procedure_.getRepeats());
          });
   }
 
   /// Takes few effects at a time, because each may be as large as a batch.
   void cancel_effects() {
-    walk(section::sent, owner_at(stored_.getSender()), job_step_items_max / 32,
+    walk(section::sent, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& sent) {
            if (const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
                effect->getStep() == stored_.getStep() &&
@@ -280,19 +287,19 @@ class job_step {
          });
   }
 
-  /// Returns true if `request` was opened before this job was started. A request from the future
-  /// comes from the backup of a cluster whose clock was ahead.
-  bool precedes_job(StoredMessage::Reader request) const {
+  /// Returns true if `request` was opened before this procedure was started. A request from the
+  /// future comes from the backup of a cluster whose clock was ahead.
+  bool precedes_procedure(StoredMessage::Reader request) const {
     return request.getCreatedMillis() <= stored_.getCreatedMillis() ||
            request.getCreatedMillis() > records_.records().now_ms();
   }
 
   /// Takes few requests at a time, because each may run a handler.
   void close_requests() {
-    walk(section::request, owner_at(stored_.getSender()), job_step_items_max / 32,
+    walk(section::request, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& name) {
            if (const stored_message request{records_.get(section::request, name)};
-               request.exists() && precedes_job(*request) &&
+               request.exists() && precedes_procedure(*request) &&
                request->getRequest().getId() != stored_.getName())
              handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
                                      stored_.getFailure().cStr());
@@ -305,25 +312,26 @@ class job_step {
   std::string_view name_;
   StoredMessage::Reader stored_;
   small_message_builder copy_;
-  Job::Builder job_{nullptr};
+  Job::Builder procedure_{nullptr};
 };
 
 }  // namespace
 
 void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill) {
-  queue_table_job(records, table, Job::Kind::FAN_OUT, fill);
+  queue_table_procedure(records, table, Job::Kind::FAN_OUT, fill);
 }
 
 void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes) {
   const auto count_max = std::clamp<std::size_t>(
       records.environment().limits().outbox_bytes / (body_bytes + 1), 1, queued_fan_outs_max);
-  if (records.names(section::job, table_job_prefix(table), "", count_max).size() == count_max)
+  if (records.names(section::procedure, table_procedure_prefix(table), "", count_max).size() ==
+      count_max)
     throw overload_error{"the outbox of the table is full: " + std::to_string(count_max) +
                          " fan-outs are waiting; try again later"};
 }
 
 void start_sweep(outbox& records, std::uint64_t table) {
-  queue_table_job(records, table, Job::Kind::SWEEP_TABLE);
+  queue_table_procedure(records, table, Job::Kind::SWEEP_TABLE);
 }
 
 void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader order) {
@@ -331,10 +339,11 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
   if (!(rate > 0)) throw rejected{"the rate of a broadcast must be positive"};
   const std::string id = order.getId();
   const auto key = text_of(order.isKey() ? order.getKey() : order.getPrefix());
-  const auto name = order.isKey() ? "send/" + id + '/' + std::string{key} : broadcast_job_name(id);
-  if (records.get(section::job, cancelled_job_name(id)))
+  const auto name =
+      order.isKey() ? "send/" + id + '/' + std::string{key} : broadcast_procedure_name(id);
+  if (records.get(section::procedure, cancelled_procedure_name(id)))
     throw rejected{"the broadcast " + id + " was cancelled; choose a new id to send it again"};
-  if (const stored_message started{records.get(section::job, name)}; started.exists()) {
+  if (const stored_message started{records.get(section::procedure, name)}; started.exists()) {
     if (started->getReceiver().getName() == order.getEntity() &&
         text_of(started->getReceiver().getKey()) == key && started->getType() == order.getType() &&
         text_of(started->getBody()) == text_of(order.getBody()) &&
@@ -356,40 +365,42 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
   const auto turn_ms = std::min(1000.0 * partition.index / partition.count / rate, 1e12);
   const auto delay_ms =
       order.isKey() ? finished_broadcast_kept_ms : static_cast<std::int64_t>(turn_ms);
-  put_job(records, name, Job::Kind::BROADCAST, records.records().now_ms() + delay_ms,
-          [&](auto job) {
-            write_message(job);
-            job.getJob().setRatePerSecond(rate);
-            job.getJob().setIsFinished(order.isKey());
-          });
+  put_procedure(records, name, Job::Kind::BROADCAST, records.records().now_ms() + delay_ms,
+                [&](auto procedure) {
+                  write_message(procedure);
+                  procedure.getJob().setRatePerSecond(rate);
+                  procedure.getJob().setIsFinished(order.isKey());
+                });
 }
 
 bool end_broadcast(outbox& records, std::string_view id) {
-  if (!records.get(section::job, broadcast_job_name(id)))
-    return records.get(section::job, cancelled_job_name(id)).has_value();
-  records.erase(section::job, broadcast_job_name(id));
-  put_job(records, cancelled_job_name(id), Job::Kind::BROADCAST,
-          records.records().now_ms() + finished_broadcast_kept_ms,
-          [](auto job) { job.getJob().setIsFinished(true); });
+  if (!records.get(section::procedure, broadcast_procedure_name(id)))
+    return records.get(section::procedure, cancelled_procedure_name(id)).has_value();
+  records.erase(section::procedure, broadcast_procedure_name(id));
+  put_procedure(records, cancelled_procedure_name(id), Job::Kind::BROADCAST,
+                records.records().now_ms() + finished_broadcast_kept_ms,
+                [](auto procedure) { procedure.getJob().setIsFinished(true); });
   return true;
 }
 
 void start_cancelling(outbox& records, Job::Kind kind, std::uint64_t step,
                       const outbox::message_filler& fill) {
-  put_job(records, step_job_name(step, kind), kind, records.records().now_ms(), [&](auto job) {
-    job.setStep(step);
-    fill(job);
-  });
+  put_procedure(records, step_procedure_name(step, kind), kind, records.records().now_ms(),
+                [&](auto procedure) {
+                  procedure.setStep(step);
+                  fill(procedure);
+                });
 }
 
 void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
                             const std::string& reason, const std::string& spared) {
-  put_job(records, "close/" + owner_name(entity, key), Job::Kind::CLOSE_REQUESTS,
-          records.records().now_ms(), [&](auto job) {
-            set_address(job.initSender(), {records.environment().service_name(), entity}, key);
-            job.setFailure(reason);
-            if (!spared.empty()) job.setName(spared);
-          });
+  put_procedure(
+      records, "close/" + owner_name(entity, key), Job::Kind::CLOSE_REQUESTS,
+      records.records().now_ms(), [&](auto procedure) {
+        set_address(procedure.initSender(), {records.environment().service_name(), entity}, key);
+        procedure.setFailure(reason);
+        if (!spared.empty()) procedure.setName(spared);
+      });
 }
 
 void set_aside(outbox& records, StoredMessage::Reader pending) {
@@ -397,34 +408,34 @@ void set_aside(outbox& records, StoredMessage::Reader pending) {
   records.put(section::aside, owner + sortable_hex(records.next_serial()),
               edited_copy(pending, [](auto) {}));
   records.save_serial();
-  // All further messages to the entity wait for this job. It is due by any clock, also by the
+  // All further messages to the entity wait for this procedure. It is due by any clock, also by the
   // earlier clock of a cluster into which a backup is restored.
-  if (!records.get(section::job, resume_job_name(owner)))
-    put_job(records, resume_job_name(owner), Job::Kind::RESUME_ENTITY, /*due_ms=*/0);
+  if (!records.get(section::procedure, resume_procedure_name(owner)))
+    put_procedure(records, resume_procedure_name(owner), Job::Kind::RESUME_ENTITY, /*due_ms=*/0);
 }
 
 void start_parking_effects(outbox& records) {
-  put_job(records, "park", Job::Kind::PARK_EFFECTS, records.records().now_ms());
+  put_procedure(records, "park", Job::Kind::PARK_EFFECTS, records.records().now_ms());
 }
 
 void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms) {
-  put_job(records, deadline_job_name(effect), Job::Kind::END_EFFECT, due_ms);
+  put_procedure(records, deadline_procedure_name(effect), Job::Kind::END_EFFECT, due_ms);
 }
 
-std::string broadcast_job_name(std::string_view id) {
+std::string broadcast_procedure_name(std::string_view id) {
   return "broadcast/" + std::string{id};
 }
 
-std::string deadline_job_name(std::string_view effect) {
-  return std::string{deadline_job_prefix}.append(effect);
+std::string deadline_procedure_name(std::string_view effect) {
+  return std::string{deadline_procedure_prefix}.append(effect);
 }
 
-std::string resume_job_name(std::string_view owner) {
+std::string resume_procedure_name(std::string_view owner) {
   return "resume/" + std::string{owner};
 }
 
-bool run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {
-  job_step step{handlers, name, job};
+bool run_procedure(dispatcher& handlers, std::string_view name, StoredMessage::Reader procedure) {
+  procedure_step step{handlers, name, procedure};
   if (!step.can_send()) return false;
   step.run();
   return true;

@@ -1,4 +1,4 @@
-#include "actors/node/host/shutdown_coordinator.hpp"
+#include "actors/node/host/shutdown_manager.hpp"
 
 #include "actors/admin/dashboard/cluster_json.hpp"
 #include "actors/admin/dashboard/dashboard_actor.hpp"
@@ -19,7 +19,7 @@ constexpr std::chrono::milliseconds without_limit{-1};
 
 }  // namespace
 
-void shutdown_coordinator::add(node_ptr node, const caf::actor& root) {
+void shutdown_manager::add(node_ptr node, const caf::actor& root) {
   root->attach_functor([box = mailbox_, position = nodes_.size()](const caf::error& reason) {
     const bool has_text = reason && reason.context().match_elements<std::string>();
     const std::lock_guard lock{box->mutex};
@@ -30,7 +30,7 @@ void shutdown_coordinator::add(node_ptr node, const caf::actor& root) {
   nodes_.push_back({std::move(node), root});
 }
 
-std::function<void()> shutdown_coordinator::restart_trigger() const {
+std::function<void()> shutdown_manager::restart_trigger() const {
   return [box = mailbox_] {
     const std::lock_guard lock{box->mutex};
     box->content.wants_restart = true;
@@ -38,15 +38,15 @@ std::function<void()> shutdown_coordinator::restart_trigger() const {
   };
 }
 
-bool shutdown_coordinator::is_cancelled_within(std::chrono::milliseconds delay) {
+bool shutdown_manager::is_cancelled_within(std::chrono::milliseconds delay) {
   (void)is_readable_within(delay, owner_.request_descriptor());
   if (!owner_.take_stop_request([](const std::string&) {})) return false;
   owner_.on_stopping();
   return true;
 }
 
-int shutdown_coordinator::wait(const std::function<bool()>& is_starting,
-                               const std::function<void()>& on_waited) {
+int shutdown_manager::wait(const std::function<bool()>& is_starting,
+                           const std::function<void()>& on_waited) {
   for (bool starts = true;; starts = starts && is_starting()) {
     await_news(starts ? ready_poll_interval : without_limit);
     if (is_stop_requested_ || seen_.wants_restart || !seen_.exits.empty()) break;
@@ -69,7 +69,7 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting,
   return is_graceful && !has_failed ? exit_ok : exit_failed;
 }
 
-void shutdown_coordinator::await_news(std::chrono::milliseconds limit) {
+void shutdown_manager::await_news(std::chrono::milliseconds limit) {
   (void)is_readable_within(limit, owner_.request_descriptor(), mailbox_->changed.fd());
   const auto log = [this](const std::string& text) {
     for (const auto& each : nodes_) each.node->ports.log->write(severity::event, text);
@@ -84,7 +84,7 @@ void shutdown_coordinator::await_news(std::chrono::milliseconds limit) {
   seen_ = mailbox_->content;
 }
 
-void shutdown_coordinator::await_other_nodes(const node_context& node) {
+void shutdown_manager::await_other_nodes(const node_context& node) {
   const auto latest = std::make_shared<kj::MutexGuarded<std::shared_ptr<const cluster_snapshot>>>();
   const auto start = node.ports.clock->now();
   const auto waited = [&] { return node.ports.clock->now() - start; };
@@ -108,14 +108,14 @@ void shutdown_coordinator::await_other_nodes(const node_context& node) {
   node.ports.log->write(severity::event, node.name + " waits no longer for the other nodes");
 }
 
-void shutdown_coordinator::report_failure() {
+void shutdown_manager::report_failure() {
   const auto& [position, text] = *seen_.exits.begin();
   const auto& node = *nodes_[position].node;
   node.ports.log->write(severity::event, "node " + node.name + " failed permanently: " + text);
   owner_.on_failure(text);
 }
 
-bool shutdown_coordinator::stop_all(caf::exit_reason reason) {
+bool shutdown_manager::stop_all(caf::exit_reason reason) {
   for (const auto& each : nodes_) caf::anon_send_exit(each.root, reason);
   const auto deadline = std::chrono::steady_clock::now() + shutdown_timeout;
   while (seen_.exits.size() < nodes_.size()) {

@@ -1,13 +1,13 @@
 #pragma once
-/// The blocking I/O jobs of the write-ahead log, which run on the executor (the node's background
-/// threads). The jobs write a batch of records, sync, read, and preallocate, check or delete
-/// segment files.
+/// The blocking I/O work items of the write-ahead log, which run on the executor (the node's
+/// background threads). The work items write a batch of records, sync, read, and preallocate, check
+/// or delete segment files.
 ///
-/// A job shares ownership of all objects that the job uses, so the job may outlive the log and the
-/// actor that uses the log. A job that modifies files holds a gate, which is a mutex that can be
-/// closed permanently (see log_files.hpp). Reopening the directory closes the gates, which waits
-/// for running jobs and makes queued jobs fail. Jobs never throw. The log reads a job's outcome
-/// after the executor has reported completion.
+/// A work item shares ownership of all objects that the work item uses, so the work item may
+/// outlive the log and the actor that uses the log. A work item that modifies files holds a mutex
+/// that can be closed permanently (see log_files.hpp). Reopening the directory closes the mutexes,
+/// which waits for running work items and makes queued work items fail. Work items never throw. The
+/// log reads a work item's outcome after the executor has reported completion.
 
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/log/log_files.hpp"
@@ -40,8 +40,8 @@ struct pending_record {
 };
 
 /// Performs one group commit: writes a group of records, and syncs the segment if `sync` is true.
-/// The log reuses the job and the job's buffers for every group.
-struct write_job {
+/// The log reuses the work item and the work item's buffers for every group.
+struct write_work {
   std::shared_ptr<log_files> files;
   std::shared_ptr<watermark_writer> marks;
   /// The preceding segment file, if that file is full and must be synced before this write.
@@ -54,7 +54,7 @@ struct write_job {
   std::uint64_t seed = 0;
   std::uint64_t offset = 0;
   std::uint64_t bytes = 0;
-  /// The header of the segment file. Set only if this job is the first write to that file.
+  /// The header of the segment file. Set only if this work item is the first write to that file.
   std::optional<segment_header> header;
   /// The log records to write. If `header` is set, the first record is a placeholder for the
   /// segment header.
@@ -62,8 +62,8 @@ struct write_job {
   status outcome = done{};
 
   void run() noexcept;
-  /// Runs the job without syncing `target`, and returns the written bytes, which stay valid until
-  /// the job runs again. Requires `bytes` to be below 256 KiB.
+  /// Runs the work item without syncing `target`, and returns the written bytes, which stay valid
+  /// until the work item runs again. Requires `bytes` to be below 256 KiB.
   std::span<const std::byte> run_without_sync() noexcept;
   /// Returns the log's watermark for the time when this group is durable.
   watermark end_mark() const { return {segment, offset + bytes, capacity}; }
@@ -80,7 +80,7 @@ struct write_job {
 
 /// Syncs earlier writes to a log segment file. Later group commits may write to the file
 /// concurrently.
-struct sync_job {
+struct sync_work {
   std::shared_ptr<log_files> files;
   std::shared_ptr<watermark_writer> marks;
   std::shared_ptr<file> target;
@@ -92,7 +92,7 @@ struct sync_job {
 
 /// Checks that a segment to which the log has lately appended is still in place. A write to a
 /// file that was deleted, cut or zeroed succeeds, so the log would not notice otherwise.
-struct check_job {
+struct check_work {
   struct appended_segment {
     segment_name name;
     std::uint64_t capacity = 0;
@@ -112,9 +112,10 @@ struct check_job {
 
 /// Creates and preallocates a segment, or enlarges an empty segment that is too small for the next
 /// record.
-struct preallocate_job {
+struct preallocate_work {
   std::shared_ptr<log_files> files;
-  /// The log segment to preallocate. If the segment has no file handle, the job creates the file.
+  /// The log segment to preallocate. If the segment has no file handle, the work item creates the
+  /// file.
   segment_file segment;
   std::uint64_t bytes = 0;
   preallocation mode = preallocation::zeroed;
@@ -124,8 +125,9 @@ struct preallocate_job {
 };
 
 /// Deletes segments, oldest first. Each deletion is made durable before the next, so a crash never
-/// leaves a gap in the log. After the job, `names` holds the segments that could not be deleted.
-struct remove_job {
+/// leaves a gap in the log. After the work item, `names` holds the segments that could not be
+/// deleted.
+struct remove_work {
   std::shared_ptr<log_files> files;
   std::vector<segment_name> names;
 
@@ -133,7 +135,7 @@ struct remove_job {
 };
 
 /// Reads consecutive entries from one segment.
-struct read_job {
+struct read_work {
   std::shared_ptr<log_files> files;
   segment_name segment;
   log_index first;

@@ -1,5 +1,5 @@
 #pragma once
-/// Coordinates the shutdown of running nodes, from the thread that has started them.
+/// Manages the shutdown of running nodes, from the thread that has started them.
 ///
 /// A request of the owner, or the permanent failure of one node, starts a graceful shutdown of all
 /// nodes. Actors that are still running after 10 s are killed, and after another 10 s the owner
@@ -20,10 +20,10 @@
 
 namespace understudy {
 
-class shutdown_coordinator {
+class shutdown_manager {
  public:
   /// `owner` must outlive this object.
-  explicit shutdown_coordinator(node_owner& owner) : owner_(owner) {}
+  explicit shutdown_manager(node_owner& owner) : owner_(owner) {}
 
   node_owner& owner() const { return owner_; }
   /// Waits up to `delay` for a request of the owner, before any node has started. Returns true if

@@ -79,18 +79,18 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
   return files;
 }
 
-void write_work::run() noexcept {
+void group_write::run() noexcept {
   encode_and_write(sync);
   if (buffer_.size() > retained_buffer_bytes_max) std::vector<std::byte>{}.swap(buffer_);
 }
 
-std::span<const std::byte> write_work::run_without_sync() noexcept {
+std::span<const std::byte> group_write::run_without_sync() noexcept {
   ensure(bytes < large_payload_bytes, bytes);
   encode_and_write(false);
   return outcome ? slices_.front() : std::span<const std::byte>{};
 }
 
-void write_work::encode_and_write(bool syncs_target) noexcept {
+void group_write::encode_and_write(bool syncs_target) noexcept {
   try {
     encode();
     outcome = files->write_mutex.enter([&] { return write(syncs_target); });
@@ -99,7 +99,7 @@ void write_work::encode_and_write(bool syncs_target) noexcept {
   }
 }
 
-status write_work::write(bool syncs_target) {
+status group_write::write(bool syncs_target) {
   if (previous_segment)
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
   // If the preallocated segment is gone, failing before its first write loses no record.
@@ -155,7 +155,7 @@ status check_work::check() const {
   return failure{errc::corrupted, location + ": was overwritten while the log was open"};
 }
 
-void write_work::encode() {
+void group_write::encode() {
   slices_.clear();
   auto copied = static_cast<std::size_t>(bytes);
   for (const auto& queued : records)

@@ -41,7 +41,7 @@ struct pending_record {
 
 /// Performs one group commit: writes a group of records, and syncs the segment if `sync` is true.
 /// The log reuses the work item and the work item's buffers for every group.
-struct write_work {
+struct group_write {
   std::shared_ptr<log_files> files;
   std::shared_ptr<watermark_writer> marks;
   /// The preceding segment file, if that file is full and must be synced before this write.

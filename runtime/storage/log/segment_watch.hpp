@@ -37,7 +37,7 @@ class segment_watch {
   }
 
   /// Notes a group that has been written.
-  void on_written(const write_work& group) {
+  void on_written(const group_write& group) {
     if (unchecked_.empty()) schedule_check();
     if (unchecked_.empty() || group.header)
       unchecked_.push_back(

@@ -86,11 +86,11 @@ segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<e
       clock_(std::move(time)),
       options_(options),
       cache_(options.cache_bytes),
-      write_work_(std::make_shared<write_work>()),
+      group_write_(std::make_shared<group_write>()),
       sync_work_(std::make_shared<sync_work>()),
       preallocate_work_(std::make_shared<preallocate_work>()),
       remove_work_(std::make_shared<remove_work>()) {
-  write_work_->files = files_;
+  group_write_->files = files_;
   sync_work_->files = files_;
   preallocate_work_->files = files_;
   preallocate_work_->mode =
@@ -116,7 +116,7 @@ status segmented_log::start(recovered_log recovered) {
   }
   obsolete_ = std::move(recovered.skipped_segments);
   const bool is_trusted = recovered.trust == log_trust::intact;
-  write_work_->marks = sync_work_->marks =
+  group_write_->marks = sync_work_->marks =
       std::make_shared<watermark_writer>(*files_->storage, watermark_path(files_->directory),
                                          is_trusted ? recovered.mark : watermark{});
   if (recovered.segments.empty()) return done{};
@@ -128,8 +128,8 @@ status segmented_log::start(recovered_log recovered) {
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
   watch_.start_at(
-      {files_, write_work_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
-  if (is_trusted) write_work_->marks->advance({newest.name, current_end_, newest.size});
+      {files_, group_write_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
+  if (is_trusted) group_write_->marks->advance({newest.name, current_end_, newest.size});
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy. A new segment also
   // leaves the remains of lost records untouched.
@@ -236,7 +236,7 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   auto compacted_through = epochs_.first().previous();
   // Until the header of a new segment is durable, only the previous segment holds the vote and the
   // last index.
-  const std::size_t segments_min = writing_ && write_work_->offset == 0 ? 2 : 1;
+  const std::size_t segments_min = writing_ && group_write_->offset == 0 ? 2 : 1;
   while (segments_.size() > segments_min) {
     const auto& oldest = segments_.front();
     const auto end = locations_.first_after_segment(oldest.name.number).previous();
@@ -345,11 +345,11 @@ void segmented_log::write_next_group() {
     roll_segment();
   }
   form_group();
-  auto item = [item = write_work_] { item->run(); };
+  auto item = [item = group_write_] { item->run(); };
   if (uses_redo()) {
-    options_.redo->submit(write_work_, attachment_->owner, write_done_task_);
-  } else if (write_work_->sync || write_work_->previous_segment ||
-             write_work_->bytes > inline_write_bytes_max) {
+    options_.redo->submit(group_write_, attachment_->owner, write_done_task_);
+  } else if (group_write_->sync || group_write_->previous_segment ||
+             group_write_->bytes > inline_write_bytes_max) {
     executor_->run(lane::log, std::move(item), attachment_->owner, write_done_task_);
   } else {
     executor_->try_run_inline(lane::log, std::move(item), attachment_->owner, write_done_task_);
@@ -373,28 +373,28 @@ bool segmented_log::has_room(std::uint64_t bytes) const {
 void segmented_log::roll_segment() {
   if (current_) {
     if (has_unsynced_data_ || syncing_ || uses_redo())
-      write_work_->previous_segment = current_->handle;
+      group_write_->previous_segment = current_->handle;
     sealed_bytes_ += segments_.back().bytes;
     segments_.back().filled_at = clock_->now();
   }
   segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
-  write_work_->header = segment_header{next_segment_->name.number, current_end_,
-                                       grouped_vote_.epoch, grouped_vote_.candidate};
+  group_write_->header = segment_header{next_segment_->name.number, current_end_,
+                                        grouped_vote_.epoch, grouped_vote_.candidate};
   current_ = std::move(*next_segment_);
   next_segment_.reset();
   current_end_ = 0;
 }
 
 void segmented_log::form_group() {
-  write_work_->target = current_->handle;
-  write_work_->segment = current_->name;
-  write_work_->capacity = segments_.back().bytes;
-  write_work_->seed = current_->seed;
-  write_work_->offset = current_end_;
-  write_work_->records.clear();
+  group_write_->target = current_->handle;
+  group_write_->segment = current_->name;
+  group_write_->capacity = segments_.back().bytes;
+  group_write_->seed = current_->seed;
+  group_write_->offset = current_end_;
+  group_write_->records.clear();
   take_pending_records();
-  write_work_->bytes = current_end_ - write_work_->offset;
-  write_work_->sync = must_sync();
+  group_write_->bytes = current_end_ - group_write_->offset;
+  group_write_->sync = must_sync();
   writing_up_to_ =
       std::max(last_index_surviving(pending_, locations_.last()), epochs_.first().previous());
   writing_ = true;
@@ -403,8 +403,8 @@ void segmented_log::form_group() {
 void segmented_log::take_pending_records() {
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
-    write_work_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
-                                    grouped_commit_, nullptr, 0});
+    group_write_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
+                                     grouped_commit_, nullptr, 0});
     end += segment_header_bytes;
   }
   while (!pending_.empty()) {
@@ -416,7 +416,7 @@ void segmented_log::take_pending_records() {
     index_record(queued, end);
     end += bytes;
     operations_grouped_ = queued.operation;
-    write_work_->records.push_back(std::move(queued));
+    group_write_->records.push_back(std::move(queued));
     pending_.pop_front();
   }
   current_end_ = end;
@@ -428,7 +428,7 @@ void segmented_log::take_pending_records() {
 bool segmented_log::must_sync() const {
   if (options_.sync_interval == duration{0}) return true;
   return std::any_of(
-      write_work_->records.begin(), write_work_->records.end(),
+      group_write_->records.begin(), group_write_->records.end(),
       [](const auto& record) { return record.kind != record_kind::entry || record.needs_sync; });
 }
 
@@ -489,14 +489,14 @@ void segmented_log::index_record(const pending_record& record, std::uint64_t off
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
-  if (write_work_->outcome) watch_.on_written(*write_work_);
-  write_work_->records.clear();
-  write_work_->header.reset();
-  write_work_->previous_segment.reset();
+  if (group_write_->outcome) watch_.on_written(*group_write_);
+  group_write_->records.clear();
+  group_write_->header.reset();
+  group_write_->previous_segment.reset();
   if (failure_) return;
-  if (!write_work_->outcome) return fail(write_work_->outcome.error());
+  if (!group_write_->outcome) return fail(group_write_->outcome.error());
   durable_ = writing_up_to_;
-  has_unsynced_data_ = !write_work_->sync;
+  has_unsynced_data_ = !group_write_->sync;
   if (has_unsynced_data_) {
     schedule_sync();
   } else {

@@ -192,7 +192,7 @@ class segmented_log final : public change_log {
   /// The last log index that the running write covers. Becomes durable_ when the write completes.
   log_index writing_up_to_;
   segment_watch watch_{executor_, clock_};
-  std::shared_ptr<write_work> write_work_;
+  std::shared_ptr<group_write> group_write_;
   std::shared_ptr<sync_work> sync_work_;
   std::shared_ptr<preallocate_work> preallocate_work_;
   std::shared_ptr<remove_work> remove_work_;

@@ -29,7 +29,7 @@ redo_log::redo_log(const ports& node_ports, const redo_options& options)
 
 // -- Writing
 
-void redo_log::submit(std::shared_ptr<write_work> item, caf::actor owner, task on_done) {
+void redo_log::submit(std::shared_ptr<group_write> item, caf::actor owner, task on_done) {
   const std::lock_guard lock{batch_mutex_};
   if (const auto open = open_batch_.lock())
     return open->push_back({std::move(item), std::move(owner), std::move(on_done)});
@@ -59,9 +59,9 @@ void redo_log::run_batch(write_batch& batch) {
 
 void redo_log::write_together(const write_batch& batch) {
   const std::lock_guard lock{write_mutex_};
-  std::vector<write_work*> shared;
+  std::vector<group_write*> shared;
   std::uint64_t batch_bytes = 0;
-  const auto write_alone = [this](write_work& item) {
+  const auto write_alone = [this](group_write& item) {
     item.run();
     forget_previous_segment(item);
   };
@@ -98,7 +98,7 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
 }
 
 /// Performs `items` without syncing their segments, and makes the writes durable in `target`.
-void redo_log::append(half& target, const std::vector<write_work*>& items) {
+void redo_log::append(half& target, const std::vector<group_write*>& items) {
   payload_.clear();
   for (auto* item : items) {
     const auto data = item->run_without_sync();
@@ -125,7 +125,7 @@ void redo_log::append(half& target, const std::vector<write_work*>& items) {
 
 /// Closes the redo log's handles of a full segment that `item` has synced. The handles would keep
 /// the segment's disk space in use after compaction.
-void redo_log::forget_previous_segment(const write_work& item) {
+void redo_log::forget_previous_segment(const group_write& item) {
   if (!item.previous_segment || !item.outcome) return;
   for (auto& each : halves_)
     if (const auto log = each.logs.find(item.files->directory); log != each.logs.end())

@@ -46,7 +46,7 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
 
   /// Performs and syncs `item` on lane::log, and then runs `on_done` in the context of `owner`. The
   /// work item has finished before any work item starts that is added to lane::log later.
-  void submit(std::shared_ptr<write_work> item, caf::actor owner, task on_done);
+  void submit(std::shared_ptr<group_write> item, caf::actor owner, task on_done);
   /// Moves the logged writes of the log in `directory` durably into the log's segments. The
   /// first call replays the redo log that the previous process left. Blocks. Fails with
   /// `newer_format` or a disk error.
@@ -58,7 +58,7 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   enum class phase : unsigned char { needs_replay, without_files, creating_files, appending };
 
   struct waiting_write {
-    std::shared_ptr<write_work> item;
+    std::shared_ptr<group_write> item;
     caf::actor owner;
     task on_done;
   };
@@ -80,8 +80,8 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   void run_batch(write_batch& batch);
   void write_together(const write_batch& batch);
   half* select_half(std::uint64_t batch_bytes);
-  void append(half& target, const std::vector<write_work*>& items);
-  void forget_previous_segment(const write_work& item);
+  void append(half& target, const std::vector<group_write*>& items);
+  void forget_previous_segment(const group_write& item);
   void notify_owners(write_batch finished) const;
 
   void count_saved_syncs(std::uint64_t count);

@@ -1,8 +1,8 @@
 #include "tests/swarm/actor_trial.hpp"
 
 #include "actors/application/calls/actor_proxy.hpp"
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 #include "tests/support/outside_call.hpp"
@@ -462,7 +462,7 @@ std::string actor_trial::find_unsettled_actor() {
 std::string actor_trial::find_misplaced_chief() {
   const auto view = cluster_.view();
   const auto priority = [&](node_id node) {
-    return raft::rules::priority_of(node, view->priorities);
+    return understudy::priority_of(node, view->priorities);
   };
   const auto& host = running("chief")->node;
   const auto& granters = *view->find_assignment("chief", 0);

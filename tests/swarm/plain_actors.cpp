@@ -1,6 +1,6 @@
 #include "tests/swarm/plain_actors.hpp"
 
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
 #include "tests/swarm/application.hpp"
@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 }
 
 unsigned own_priority(const node_context& node) {
-  return raft::rules::priority_of(node.id, node.view()->priorities);
+  return understudy::priority_of(node.id, node.view()->priorities);
 }
 
 }  // namespace

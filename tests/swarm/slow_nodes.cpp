@@ -1,6 +1,6 @@
 #include "tests/swarm/slow_nodes.hpp"
 
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "tests/swarm/probes.hpp"
 
 namespace understudy::swarm {
@@ -10,7 +10,7 @@ namespace {
 std::string group_to_hand_over(deployment& cluster, const std::string& name, fault_kind kind) {
   const auto view = cluster.view();
   const auto priority = [&](node_id node) {
-    return raft::rules::priority_of(node, view->priorities);
+    return understudy::priority_of(node, view->priorities);
   };
   const auto leader = node_id_of(name);
   const auto is_successor = [&](node_id node) {

@@ -2,8 +2,8 @@
 
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 
 #include <algorithm>
 
@@ -39,8 +39,7 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
     each.file_hash = base.file_hash;
   }
   for (const auto& each : config.nodes)
-    if (each.priority != raft::rules::default_priority)
-      base.priorities[node_id_of(each.name)] = each.priority;
+    if (each.priority != default_priority) base.priorities[node_id_of(each.name)] = each.priority;
   add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
     const bool is_raft = each.replication == replication_pattern::leader_follower;

@@ -2,7 +2,6 @@
 
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/config_file/node_validator.hpp"
@@ -12,6 +11,7 @@
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
 #include <algorithm>
@@ -112,7 +112,7 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
   view.nodes.insert(std::ranges::upper_bound(view.nodes, node.name, {}, &peer::name), node);
   std::erase(view.removed_nodes, node.name);
   view.priorities.erase(node.id);
-  if (priority > raft::rules::default_priority) view.priorities[node.id] = priority;
+  if (priority > default_priority) view.priorities[node.id] = priority;
 }
 
 std::string lower_case_host(std::string host) {

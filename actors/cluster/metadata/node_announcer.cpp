@@ -1,11 +1,11 @@
 #include "actors/cluster/metadata/node_announcer.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/node_actor.hpp"
@@ -138,8 +138,7 @@ class node_announcer final : public node_actor {
     own.directory_id = known.directory_id;
     own.file_hash = known.file_hash;
     if (own.is_witness) own.host.clear();
-    const bool has_moved =
-        own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);
+    const bool has_moved = own != known || local_.priority != priority_of(own.id, view.priorities);
     const auto key = node().access.uses_tls() && known.key_hash.empty()
                          ? node().access.certificates->current()->key_hash()
                          : "";

@@ -125,11 +125,11 @@ struct group {
     return {.replicas = views->current()->replicas_of(service.name(), partition.index)};
   }
   /// Returns the election priorities, which do not apply to the metadata group.
-  rules::priority_map priorities() const {
+  priority_map priorities() const {
     if (service.name() == metadata_group_name) return {};
     return views->current()->priorities;
   }
-  unsigned priority(node_id node) const { return rules::priority_of(node, priorities()); }
+  unsigned priority(node_id node) const { return priority_of(node, priorities()); }
 
   /// Returns true if `node` enters the group as a witness, a voter that stores no records. The
   /// metadata group has no witnesses.

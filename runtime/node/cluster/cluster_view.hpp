@@ -11,6 +11,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/core/config/patterns.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 
 #include <cstdint>
 #include <map>
@@ -202,7 +203,7 @@ struct cluster_view {
   /// All nodes of the cluster, sorted by name.
   std::vector<peer> nodes = {};
   /// The leader election priorities that differ from the default.
-  std::map<node_id, unsigned> priorities = {};
+  priority_map priorities = {};
   /// The placements by group name. A service without a placement runs on all nodes.
   std::map<std::string, placement, std::less<>> placements = {};
   /// The names of the most recently removed nodes, oldest first.

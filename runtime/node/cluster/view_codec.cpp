@@ -14,7 +14,6 @@ namespace understudy {
 namespace {
 
 constexpr std::uint32_t view_format = 1;
-constexpr unsigned view_default_priority = 1;
 constexpr std::size_t view_file_bytes_max = 64u << 20;
 
 capnp::Data::Reader view_data(std::string_view bytes) {
@@ -102,7 +101,7 @@ cluster_view read_view(message::ClusterView::Reader from) {
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
-    if (each.getPriority() > view_default_priority)  // A stored 0 counts as the lowest priority.
+    if (each.getPriority() > default_priority)  // A stored 0 counts as the lowest priority.
       view.priorities[view.nodes.back().id] = each.getPriority();
   }
   for (const auto each : from.getPlacements())
@@ -239,9 +238,7 @@ std::string encode_view(const cluster_view& view) {
   to.setVersion(view.version);
   auto nodes = to.initNodes(list_size(view.nodes));
   for (unsigned i = 0; i < nodes.size(); ++i) {
-    const auto found = view.priorities.find(view.nodes[i].id);
-    write_node(view.nodes[i],
-               found == view.priorities.end() ? view_default_priority : found->second, nodes[i]);
+    write_node(view.nodes[i], priority_of(view.nodes[i].id, view.priorities), nodes[i]);
   }
   auto placements = to.initPlacements(list_size(view.placements));
   for (unsigned i = 0; const auto& [group, placement] : view.placements)

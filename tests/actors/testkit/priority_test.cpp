@@ -14,9 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using priority_map = std::map<std::string, unsigned>;
+using priorities_by_name = std::map<std::string, unsigned>;
 
-simulated_cluster cluster_with(priority_map priorities, std::uint64_t seed = test_seed(),
+simulated_cluster cluster_with(priorities_by_name priorities, std::uint64_t seed = test_seed(),
                                std::size_t nodes = 3) {
   return simulated_cluster{
       {.nodes = nodes, .seed = seed, .restart_delay = 1h, .priorities = std::move(priorities)},
@@ -97,7 +97,7 @@ TEST(Priority, DoesNotOverrideALeaderThatAnOperatorChose) {
 }
 
 TEST(Priority, EqualPrioritiesBehaveLikeNoPriorities) {
-  const auto history_with = [](const priority_map& priorities) {
+  const auto history_with = [](const priorities_by_name& priorities) {
     auto cluster = cluster_with(priorities);
     EXPECT_TRUE(cluster.wait_for_leader());
     cluster.advance(5s);

@@ -1,6 +1,6 @@
 #include "actors/cluster/metadata/placement/node_table.hpp"
 
-#include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 
 #include <set>
 
@@ -20,7 +20,7 @@ node_table::node_table(const cluster_view& view, const absences& absent, const c
         .host = hosts.emplace(each.host.empty() ? each.name : each.host, index).first->second,
         .zone = zones.emplace(each.zone, zones.size()).first->second,
         .weight = each.weight,
-        .priority = each.is_witness ? 0 : raft::rules::priority_of(each.id, view.priorities),
+        .priority = each.is_witness ? 0 : priority_of(each.id, view.priorities),
         .is_witness = each.is_witness,
         .membership = each.membership,
         .is_present = absence == absent.end()};

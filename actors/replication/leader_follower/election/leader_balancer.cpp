@@ -28,11 +28,6 @@ void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
 
 }  // namespace
 
-unsigned priority_of(node_id node, const priority_map& priorities) {
-  const auto it = priorities.find(node);
-  return it == priorities.end() ? default_priority : it->second;
-}
-
 departure assigned_order::departure_of(node_id node) const {
   const auto found = departures.find(node);
   return found == departures.end() ? departure::none : found->second;

@@ -30,6 +30,7 @@
 
 #include "actors/replication/leader_follower/roles.hpp"
 #include "messages/ids.hpp"
+#include "runtime/node/cluster/priorities.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <cstdint>
@@ -41,13 +42,6 @@
 namespace understudy::raft {
 
 namespace rules {
-
-constexpr unsigned default_priority = 1;
-
-/// Election priorities from 1 to 100. Nodes that are not listed have default_priority.
-using priority_map = std::map<node_id, unsigned>;
-
-unsigned priority_of(node_id node, const priority_map& priorities);
 
 /// How urgently a node should give up its leadership.
 enum class departure : std::uint8_t { none, impaired, draining, cut_off, no_address, retiring };

@@ -94,7 +94,8 @@ class gateway final : public node_actor {
   void submit_all(const execute_batch& batch) {
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
-      if (request.order != 0 && options_.replication == replication_pattern::leader_follower) {
+      // Only a pattern with a total order can keep the order of an actor's calls.
+      if (request.order != 0 && options_.replication && has_total_order(*options_.replication)) {
         ordered_->add(request);
         continue;
       }

@@ -69,8 +69,7 @@ bool has_replaced_old_directory(const node_snapshot& status) {
   auto replicas = status.services;
   if (status.metadata) replicas[std::string{metadata_group_name}].emplace(0, *status.metadata);
   for (const auto& [name, group] : status.cluster->placements) {
-    if (group.kind == group_kind::lease || std::ranges::count(own->missing_groups, name) > 0)
-      continue;
+    if (group.is_lease() || std::ranges::count(own->missing_groups, name) > 0) continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i)
       if (is_settled_replica(group.partitions[i], status.node) &&
           (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))))
@@ -85,9 +84,8 @@ std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t 
   const auto view = node.view();
   const auto* own = view->find(node.id);
   // A Raft replica on an interim directory only lacks entries, which costs no value.
-  const bool has_several_writers = std::ranges::any_of(view->placements, [](const auto& each) {
-    return each.second.kind == group_kind::multi_writer;
-  });
+  const bool has_several_writers = std::ranges::any_of(
+      view->placements, [](const auto& each) { return each.second.has_several_writers(); });
   if (!has_several_writers || id == 0 || own == nullptr || own->directory_id != id) return id;
   // A node with a full disk must still start.
   const auto advanced = renew_directory_id(*node.ports.disk, id, id);

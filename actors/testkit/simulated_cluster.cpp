@@ -595,10 +595,9 @@ bool simulated_cluster::has_metadata_group() const {
 bool simulated_cluster::may_lose_disk(const std::string& name) const {
   if (has_metadata_group() && !may_lose_replica(name, std::string{metadata_group_name}, {}))
     return false;
-  if (replication_ == replication_pattern::leader_leader)
-    return true;  // No quorum depends on the disk.
+  if (has_independent_replicas(replication_)) return true;  // No quorum depends on the disk.
   for (std::uint32_t i = 0; i < groups_.size(); ++i) {
-    const bool allowed = replication_ == replication_pattern::leaderless
+    const bool allowed = has_coordinator(replication_)
                              ? other_replicas_agree(name, i)
                              : may_lose_replica(name, service_, {i, partitions_.count});
     if (!allowed) return false;

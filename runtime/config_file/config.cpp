@@ -110,7 +110,7 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
 milliseconds read_sync_interval(const toml_reader& from, replication_pattern pattern,
                                 bool is_stored) {
   const bool interval = from.choice_or("durability", {"fsync", "interval"}, "fsync") == "interval";
-  if (interval && pattern != replication_pattern::leader_follower) {
+  if (interval && !has_total_order(pattern)) {
     if (is_stored) return milliseconds{0};
     from.fail("durability",
               "\"interval\" needs replication = \"leader-follower\"; write durability = \"fsync\", "

@@ -80,7 +80,7 @@ void excuses::observe(const cluster_view& view) {
       running[state.service].emplace(name, state);
     }
   for (const auto& [service, placement] : view.placements) {
-    if (placement.kind == group_kind::lease || service == metadata_group_name) continue;
+    if (placement.is_lease() || service == metadata_group_name) continue;
     const auto count = static_cast<std::uint32_t>(placement.partitions.size());
     for (std::uint32_t i = 0; i < count; ++i) {
       const auto name = group_name(service, {i, count});
@@ -88,7 +88,7 @@ void excuses::observe(const cluster_view& view) {
       if (group.service.empty()) group.key = replica_key(service, {i, count});
       group.service = service;
       group.partition = {i, count};
-      group.is_raft = placement.kind == group_kind::raft;
+      group.is_raft = placement.has_total_order();
       follow_assignment(group, placement.partitions[i], view, running[name]);
       look_for_copies(group, running[name]);
       look_for_sync(group, view, running[name]);

@@ -157,8 +157,7 @@ std::string find_broken_replica(deployment& cluster, bool compares_records) {
       return each.membership == node_membership::draining &&
              std::ranges::count(each.missing_groups, name) > 0;
     });
-    if (placement.kind == group_kind::lease || view->is_missing_somewhere(name) || is_upgrading)
-      continue;
+    if (placement.is_lease() || view->is_missing_somewhere(name) || is_upgrading) continue;
     const auto count = static_cast<std::uint32_t>(placement.partitions.size());
     for (std::uint32_t i = 0; i < count; ++i)
       if (auto problem = find_broken_replica_of(cluster, group_name(name, {i, count}),

@@ -302,11 +302,16 @@ class cluster_renderer {
     }
   }
 
+  /// Returns the name of the replication pattern, or of what a node holds.
+  static std::string kind_name(const service_layout& layout) {
+    if (layout.type == service_layout::kind::singleton) return "singleton";
+    if (layout.type == service_layout::kind::address) return "address";
+    return std::string{traits_of(layout.pattern).name};
+  }
+
   void write_service(document::Service::Builder out, const service_health& service) const {
-    constexpr const char* kinds[] = {"leader-follower", "leader-leader", "leaderless", "singleton",
-                                     "address"};
     out.setName(service.layout->name);
-    out.setKind(kinds[static_cast<std::size_t>(service.layout->type)]);
+    out.setKind(kind_name(*service.layout));
     auto levels = out.initLevels(count_of(service.partitions));
     auto leaders = out.initLeaders(levels.size());
     for (unsigned i = 0; i < levels.size(); ++i) {

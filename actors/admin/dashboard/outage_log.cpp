@@ -61,7 +61,7 @@ void outage_log::reassess_all(std::int64_t now_ms) {
 
 void outage_log::set_leader(std::size_t service, partition_state& partition, node_id leader) {
   const auto& settings = layout_.services[service];
-  if (settings.type == service_layout::kind::leader_follower || settings.has_holder()) {
+  if (settings.has_total_order() || settings.has_holder()) {
     auto& counts = settings.has_holder() ? holds_ : leads_;
     if (!partition.leader.is_none()) --counts[partition.leader];
     if (!leader.is_none()) ++counts[leader];
@@ -134,8 +134,7 @@ bool outage_log::can_serve(std::size_t service, std::uint32_t partition) const {
     const auto leader = current.leader;
     if (leader.is_none() || (nodes_.contains(leader) && !is_alive(leader))) return false;
     // An elected leader steps down without a quorum.
-    if (settings.type == service_layout::kind::leader_follower || settings.has_holder())
-      return true;
+    if (settings.has_total_order() || settings.has_holder()) return true;
   }
   const auto replicas = replicas_of(service, partition);
   const auto alive =

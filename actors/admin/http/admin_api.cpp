@@ -467,7 +467,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
         call, 400,
         name + " is not replicated: omit acknowledge, reads, after, If-Match and Idempotency-Key");
   const auto* settings = find_config(name);
-  if (settings != nullptr && settings->replication == replication_pattern::leaderless)
+  if (settings != nullptr && has_coordinator(settings->replication))
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= request.method == "GET" || entity->handler->is_read_only;

@@ -214,8 +214,7 @@ void write_service_requests(message::ServiceList::Service::Builder out, const se
 /// Returns true unless a node answers requests from its own replica, which may lack what a client
 /// has just written or read through another node. With `async`, a deposed leader does so.
 bool is_independent_of_node(const service_config& config) {
-  return config.replication == replication_pattern::leader_follower &&
-         config.acknowledge != acknowledgement::async;
+  return has_total_order(config.replication) && config.acknowledge != acknowledgement::async;
 }
 
 /// A client stays with the kind of port that it has used, because it may not reach the other.

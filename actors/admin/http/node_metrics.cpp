@@ -109,7 +109,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
       if (row.is_moving() && (oldest_step == 0 || row.version < oldest_step))
         oldest_step = row.version;
     }
-    if (group.kind != group_kind::lease && name != metadata_group_name)
+    if (!group.is_lease() && name != metadata_group_name)
       set("understudy_replicas", "Partitions of the service that this node stores", stored,
           {{"service", name}});
   }

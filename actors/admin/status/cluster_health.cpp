@@ -37,8 +37,7 @@ std::size_t size_of(service_layout::quorum level, std::size_t voters) {
 service_layout::quorum default_write_quorum(const service_config& service) {
   using enum service_layout::quorum;
   if (service.acknowledge == acknowledgement::async) return one;
-  return service.acknowledge == acknowledgement::all &&
-                 service.replication == replication_pattern::leaderless
+  return service.acknowledge == acknowledgement::all && has_coordinator(service.replication)
              ? all
              : majority;
 }
@@ -46,21 +45,17 @@ service_layout::quorum default_write_quorum(const service_config& service) {
 service_layout::quorum default_read_quorum(const service_config& service) {
   using enum service_layout::quorum;
   using reads = read_policy::kind;
-  if (service.replication == replication_pattern::leader_leader ||
-      service.reads.mode == reads::local ||
+  if (has_independent_replicas(service.replication) || service.reads.mode == reads::local ||
       (service.reads.mode == reads::configured && service.acknowledge == acknowledgement::async))
     return one;
   return service.reads.mode == reads::all ? all : majority;
 }
 
 service_layout layout_of_service(const service_config& service) {
-  service_layout layout{.name = service.name, .partitions = service.partitions};
-  switch (service.replication) {
-    case replication_pattern::leader_follower: return layout;
-    case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
-    case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
-  }
-  layout.needs = std::max(default_read_quorum(service), default_write_quorum(service));
+  service_layout layout{
+      .name = service.name, .pattern = service.replication, .partitions = service.partitions};
+  if (has_several_writers(service.replication))
+    layout.needs = std::max(default_read_quorum(service), default_write_quorum(service));
   return layout;
 }
 
@@ -183,8 +178,8 @@ class partition_assessor {
     for (const auto& report : reports_)
       health_.replicas.push_back(report ? replica_health{report->getRole(), read_condition(*report)}
                                         : replica_health{});
-    if (is_raft() || service_.has_holder()) health_.leader = find_leader();
-    if (!is_raft() || !add_raft_members()) add_assigned_members();
+    if (has_total_order() || service_.has_holder()) health_.leader = find_leader();
+    if (!has_total_order() || !add_raft_members()) add_assigned_members();
     add_lag();
     for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
     health_.needed = count_needed();
@@ -199,7 +194,7 @@ class partition_assessor {
   }
 
  private:
-  bool is_raft() const { return service_.type == layout_kind::leader_follower; }
+  bool has_total_order() const { return service_.has_total_order(); }
   bool is_reachable(std::size_t node) const {
     return nodes_[node].presence != node_presence::unreachable;
   }
@@ -274,7 +269,7 @@ class partition_assessor {
   /// A Raft leader reports how far the other replicas lag. With several writers, each writer does.
   void add_lag() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (!reports_[i] || (is_raft() && health_.leader != i)) continue;
+      if (!reports_[i] || (has_total_order() && health_.leader != i)) continue;
       for (auto follower : reports_[i]->getReplicas()) {
         const auto at = position_of(nodes_, follower.getNode());
         if (!at) continue;
@@ -318,7 +313,7 @@ class partition_assessor {
     const auto vote = replica.condition.vote;
     const bool is_lost = replica.is_voter && is_reachable(node) &&
                          (vote == vote_state::LOST || vote == vote_state::ABSTAINS) &&
-                         (is_raft() || !replica.is_moving);
+                         (has_total_order() || !replica.is_moving);
     replica.is_behind =
         is_lost || (replica.is_member && !replica.is_moving && nodes_[node].status &&
                     (replica.is_behind || vote != vote_state::CURRENT));
@@ -349,9 +344,10 @@ class partition_assessor {
     // Without a quorum, a holder still serves until its lease expires.
     if (service_.has_holder()) return health_.leader.has_value();
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      auto at = is_raft() ? health_.leader : executor_of(i);
+      auto at = has_total_order() ? health_.leader : executor_of(i);
       // During a move, a replica that forwards its own requests may still execute those of others.
-      if (!at && !is_raft() && reports_[i]) at = position_of(nodes_, reports_[i]->getLeader());
+      if (!at && !has_total_order() && reports_[i])
+        at = position_of(nodes_, reports_[i]->getLeader());
       if (at && is_reachable(*at) && condition(*at).service != service_state::REFUSES &&
           has_quorum(*at, condition(i)))
         return true;
@@ -400,10 +396,10 @@ class partition_assessor {
         lost.push_back(nodes_[i].name);
       // The findings about nodes and links explain NO_QUORUM. A holder's reason is about its role.
       if (reports_[i] && !service_.has_holder() && (detail.empty() || health_.leader == i) &&
-          !(is_raft() && condition(i).cause == condition_cause::NO_QUORUM))
+          !(has_total_order() && condition(i).cause == condition_cause::NO_QUORUM))
         detail = reports_[i]->getReason();
     }
-    if (is_raft() && row_ &&
+    if (has_total_order() && row_ &&
         (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader)))
       return {finding_code::recovery_unfinished};
     if (find_cause(condition_cause::ONLY_COPY_LOST))
@@ -417,7 +413,7 @@ class partition_assessor {
               needs_all ? missing.size() : health_.needed - health_.counting, needs_all};
     }
     if (service_.has_holder()) return {finding_code::no_holder};
-    if (is_raft())
+    if (has_total_order())
       return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};
     return {health_.departed > 0 ? finding_code::awaits_rebuild : finding_code::too_few_replicas,
             {},

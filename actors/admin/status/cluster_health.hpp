@@ -31,19 +31,23 @@ inline constexpr std::size_t assessed_nodes_max = 256;
 
 /// The configured properties of a service that determine when the service is available.
 struct service_layout {
-  enum class kind { leader_follower, leader_leader, leaderless, singleton, address };
+  enum class kind { replicated, singleton, address };
   enum class quorum { one, majority, all };
 
   std::string name;
-  kind type = kind::leader_follower;
+  kind type = kind::replicated;
+  /// Only for a replicated service.
+  replication_pattern pattern = replication_pattern::leader_follower;
   std::uint32_t partitions = 1;
-  /// Leader-leader and leaderless: the replicas that a request with the default levels needs.
+  /// With several writers: the replicas that a request with the default levels needs.
   quorum needs = quorum::one;
   /// Singletons and virtual addresses: true if the holder needs a lease from a majority.
   bool uses_lease = true;
 
   /// Returns true for a singleton or a group of virtual addresses, which one node holds at a time.
   bool has_holder() const { return type == kind::singleton || type == kind::address; }
+  /// Returns true for a replicated service in which one elected leader serves each partition.
+  bool has_total_order() const { return !has_holder() && understudy::has_total_order(pattern); }
   /// Returns the number of the `voters` of a partition that must work for lasting service.
   std::size_t quorum_of(std::size_t voters) const;
 };

@@ -66,7 +66,7 @@ std::string missing_group_note(const cluster_view& view, const std::string& name
     return fmt::format(
         "\"{}\" does not run on {}, so its moves may wait; finish the upgrade or roll it back",
         name, join_names(lacking));
-  if (group.kind == group_kind::lease || storing.empty()) return {};
+  if (group.is_lease() || storing.empty()) return {};
   return fmt::format(
       "no active node runs \"{}\" any more; its records stay on {}, and a drain does not move them",
       name, join_names(storing));
@@ -86,7 +86,7 @@ class node_list_writer {
       : view_(view), health_(health), controller_(controller) {
     for (const auto& [name, group] : view.placements) {
       if (view.is_dropped(name)) continue;
-      const bool is_service = group.kind != group_kind::lease && name != metadata_group_name;
+      const bool is_service = !group.is_lease() && name != metadata_group_name;
       for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
         const auto& row = group.partitions[i];
         if ((row.is_moving() || !row.retiring.empty()) && moving_.size() < listed_moves_max)
@@ -142,7 +142,7 @@ class node_list_writer {
     std::ptrdiff_t count = 0;
     if (const auto at = position_of(node))
       for (const auto& each : health_.services)
-        if (each.layout->type == service_layout::kind::leader_follower)
+        if (each.layout->has_total_order())
           count += std::ranges::count(each.partitions, at, &partition_health::leader);
     return static_cast<std::uint32_t>(count);
   }
@@ -224,8 +224,8 @@ class node_list_writer {
                           : view_.are_moves_paused ? "nodes resume"
                                                    : view_obstacle(row);
     out.setWaitsFor(obstacle);
-    const bool has_copied = view_.placements.at(group).kind == group_kind::multi_writer &&
-                            row.step != move_step::copying;
+    const bool has_copied =
+        view_.placements.at(group).has_several_writers() && row.step != move_step::copying;
     out.setPercent(has_copied ? 100 : 0);
     if (controller_ == nullptr) return;
     for (const auto& each : controller_->moves) {

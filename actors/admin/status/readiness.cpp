@@ -108,8 +108,7 @@ std::optional<unreadiness> check_partition(const node_snapshot& view,
   if (delays_quorum(view, row, local.condition.vote))
     return breaks(readiness_rule::votes_current, local.reason);
   // The node serves everything else while a singleton or a virtual address has no holder.
-  if (row != nullptr && view.cluster->placements.at(service.name).kind == group_kind::lease)
-    return std::nullopt;
+  if (row != nullptr && view.cluster->placements.at(service.name).is_lease()) return std::nullopt;
   if (local.condition.service == service_state::REFUSES)
     return breaks(readiness_rule::accepts, local.reason);
   if (const auto link = row ? find_missing_link(view, *row, local) : ""; !link.empty())

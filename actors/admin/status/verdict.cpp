@@ -500,14 +500,12 @@ void add_entity_findings(const cluster_health& health, findings& found) {
 /// Warns if processes outnumber the replicas that run handlers. Nodes on separate hosts get no
 /// warning, because they add fault tolerance. A further process on a host adds only a core.
 void add_idle_processes(const cluster_health& health, findings& found) {
-  using kind = service_layout::kind;
   std::size_t partitions = 0;
   std::size_t executors = 0;
   for (const auto& [service, all] : health.services) {
     if (service->has_holder()) continue;
     partitions += all.size();
-    for (const auto& each : all)
-      executors += service->type == kind::leader_follower ? 1 : each.voters;
+    for (const auto& each : all) executors += service->has_total_order() ? 1 : each.voters;
   }
   if (partitions == 0 || executors >= health.processes) return;
   found.push_back({finding_code::idle_processes,

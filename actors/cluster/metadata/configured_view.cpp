@@ -42,14 +42,12 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
     if (each.priority != default_priority) base.priorities[node_id_of(each.name)] = each.priority;
   add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
-    const bool is_raft = each.replication == replication_pattern::leader_follower;
-    add_placement(base, each.name,
-                  {is_raft ? group_kind::raft : group_kind::multi_writer, each.replicas},
+    add_placement(base, each.name, {traits_of(each.replication).moves, each.replicas},
                   each.partitions);
     if (each.addresses)
-      add_placement(base, leader_address_name(each.name), {group_kind::lease, 0, each.name});
+      add_placement(base, leader_address_name(each.name), {move_protocol::lease, 0, each.name});
   }
-  for (const auto& each : config.singletons) add_placement(base, each.name, {group_kind::lease});
+  for (const auto& each : config.singletons) add_placement(base, each.name, {move_protocol::lease});
   return base;
 }
 

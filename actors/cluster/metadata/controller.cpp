@@ -50,7 +50,7 @@ void add_missing_replicas(const cluster_view& view, std::vector<finding>& notice
       return std::cmp_less(count, wanted) &&
              (row.recoveries > 0 || count < std::ssize(row.replicas));
     };
-    if (group.kind != group_kind::lease && !view.is_dropped(name) &&
+    if (!group.is_lease() && !view.is_dropped(name) &&
         std::ranges::any_of(group.partitions, is_short))
       notices.push_back(
           {finding_code::replicas_missing, {}, {name, std::to_string(group.replication_factor)}});
@@ -344,7 +344,7 @@ class controller final : public node_actor {
         entry && entry->membership != node_membership::leaving)
       return;
     for (const auto& [service, group] : state_->view.placements) {
-      if (group.kind != group_kind::multi_writer) continue;
+      if (!group.has_several_writers()) continue;
       for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
         const auto& before = group.partitions[i];
         const auto* row = next.find_assignment(service, i);

@@ -24,7 +24,7 @@ void advance_moves(cluster_view& view, const std::vector<move_report>& reports) 
   for (const auto& [key, found] : current_reports) {
     auto& group = view.placements.at(key.first);
     auto& row = group.partitions[key.second];
-    row = advance_move(group.kind, row, found, view.version).value_or(row);
+    row = advance_move(group.protocol, row, found, view.version).value_or(row);
   }
 }
 
@@ -37,12 +37,12 @@ std::optional<assignment> with_preferred(assignment row, node_id first, std::uin
   return row;
 }
 
-std::optional<assignment> apply_move(const planned_move& move, group_kind kind,
+std::optional<assignment> apply_move(const planned_move& move, move_protocol protocol,
                                      const assignment& row, std::uint64_t version) {
   using action = planned_move::action;
   switch (move.what) {
-    case action::move: return begin_move(kind, row, move.add, move.remove, version);
-    case action::cancel: return cancel_move(kind, row, version);
+    case action::move: return begin_move(protocol, row, move.add, move.remove, version);
+    case action::cancel: return cancel_move(protocol, row, version);
     case action::drop: return drop_joining_node(row, move.remove, version);
     case action::retarget: return retarget_move(row, move.remove, version);
     case action::prefer: break;
@@ -53,7 +53,7 @@ std::optional<assignment> apply_move(const planned_move& move, group_kind kind,
 void start_move(cluster_view& view, const planned_move& move) {
   auto& group = view.placements.at(move.group);
   auto& row = group.partitions.at(move.partition);
-  const auto next = apply_move(move, group.kind, row, view.version);
+  const auto next = apply_move(move, group.protocol, row, view.version);
   if (next) row = *next;
   if (next && !move.add.is_none() && move.what == planned_move::action::move)
     row.joining_memory = move.memory;
@@ -64,8 +64,8 @@ std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false)
   view.are_moves_paused = is_paused;
   for (auto& [name, group] : view.placements)
     for (auto& row : group.partitions)
-      if (cancels && name != metadata_group_name && is_still_copying(group.kind, row))
-        row = cancel_move(group.kind, row, view.version).value_or(row);
+      if (cancels && name != metadata_group_name && is_still_copying(group.protocol, row))
+        row = cancel_move(group.protocol, row, view.version).value_or(row);
   return {};
 }
 

@@ -64,7 +64,7 @@ std::optional<missing_successor> successor_problem(const cluster_view& view,
       return missing_successor{
           "no other node can hold the virtual addresses of \"" + group.follows + "\"",
           "join a node with an `interface` first"};
-    if (group.kind != group_kind::raft || name == metadata_group_name) continue;
+    if (!group.has_total_order() || name == metadata_group_name) continue;
     if (2 * std::ranges::count_if(remaining, &peer::is_witness) >= std::ptrdiff_t(count.hosts))
       return missing_successor{
           "half of the remaining replicas of \"" + name + "\" would be witnesses",
@@ -103,7 +103,7 @@ bool depends_on(const assignment& current, node_id node) {
 /// Stops waiting for the multi-writer entries of the retiring nodes that `is_gone` selects.
 void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& is_gone) {
   for (auto& [name, group] : view.placements) {
-    if (group.kind != group_kind::multi_writer) continue;
+    if (!group.has_several_writers()) continue;
     for (auto& each : group.partitions) {
       if (each.is_moving() || std::erase_if(each.retiring, is_gone) == 0) continue;
       std::erase_if(each.added_at, [&](const auto& added) { return !each.involves(added.first); });
@@ -122,8 +122,7 @@ std::string witness_problem(const cluster_view& view) {
   const auto witness = std::ranges::find_if(view.nodes, &peer::is_witness);
   if (witness == view.nodes.end()) return {};
   for (const auto& [name, group] : view.placements)
-    if (!view.is_dropped(name) &&
-        (group.kind == group_kind::multi_writer || group.replication_factor != 0))
+    if (!view.is_dropped(name) && (group.has_several_writers() || group.replication_factor != 0))
       return witness->name + " cannot be a witness of \"" + name +
              "\": in a cluster with a witness, every replicated service must be leader-follower, "
              "without the key `replicas`";

@@ -109,8 +109,8 @@ class recovery_planner {
     plan_.order.view_version = view_.version;
     for (const auto& [name, group] : view_.placements)
       for (std::uint32_t i = 0; i < group.partitions.size() && !view_.is_dropped(name); ++i)
-        if (const auto planned = group.kind == group_kind::raft ? plan_by_logs(name, i)
-                                                                : plan_by_assignment(name, i);
+        if (const auto planned =
+                group.has_total_order() ? plan_by_logs(name, i) : plan_by_assignment(name, i);
             !planned)
           return planned.error();
     for (const auto& [name, reported] : statuses_)
@@ -225,7 +225,7 @@ class recovery_planner {
     for (const auto each : row.involved_nodes())
       if (survives(each)) names.push_back(view_.find(each)->name);
     add_group(name, index, names.empty(),
-              view_.placements.at(name).kind == group_kind::lease
+              view_.placements.at(name).is_lease()
                   ? "continues on the surviving nodes. The lost nodes must stay off, or two nodes "
                     "may hold the lease."
               : names.empty()

@@ -59,17 +59,17 @@ assignment frozen_assignment(const cluster_view& view, const lost_group& group,
 }
 
 /// Continues with the survivors that have all data, or else with those that may have some.
-assignment surviving_assignment(const cluster_view& view, group_kind kind,
+assignment surviving_assignment(const cluster_view& view, move_protocol protocol,
                                 const assignment& current, node_id empty_replica) {
   auto others = survivors_among(view, current.involved_nodes());
   auto replicas =
       survivors_among(view, current.previous.empty() ? current.replicas : current.previous);
   if (replicas.empty()) replicas = others.empty() ? std::vector{empty_replica} : others;
   std::erase_if(others, [&](node_id node) {
-    return kind == group_kind::lease || std::ranges::count(replicas, node) > 0;
+    return protocol == move_protocol::lease || std::ranges::count(replicas, node) > 0;
   });
   auto forced = forced_assignment(current, std::move(replicas), std::move(others), view.version);
-  if (kind == group_kind::lease && !current.involves(forced.replicas.front()))
+  if (protocol == move_protocol::lease && !current.involves(forced.replicas.front()))
     forced.added_at[empty_replica] = view.version;
   return forced;
 }
@@ -139,9 +139,9 @@ result<std::string> apply_recovery(cluster_view& view, const recovery_order& ord
       return recovery_rejection("no surviving node can store \"" + each.name +
                                 "\"; restore a backup into a new cluster");
     group.partitions[each.partition] =
-        group.kind == group_kind::raft
+        group.has_total_order()
             ? frozen_assignment(view, each, *current, empty_replica)
-            : surviving_assignment(view, group.kind, *current, empty_replica);
+            : surviving_assignment(view, group.protocol, *current, empty_replica);
   }
   return std::string{};
 }

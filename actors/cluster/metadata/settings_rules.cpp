@@ -101,8 +101,8 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
     if (auto set = set_replication_factor(view, name, group, group.replication_factor); !set)
       return set;
     group.partitions = initial_assignments(view, name, group, count);
-    const auto can_store = [&, is_raft = group.kind == group_kind::raft](node_id node) {
-      return !is_raft || !view.find(node)->is_witness;
+    const auto can_store = [&](node_id node) {
+      return !group.has_total_order() || !view.find(node)->is_witness;
     };
     if (std::ranges::any_of(group.partitions, [&](const assignment& each) {
           return std::ranges::none_of(each.replicas, can_store);

@@ -274,7 +274,8 @@ class view_agent final : public node_actor {
         return old.node == from.node || old.assignment_version != row->version;
       });
       frozen_logs_.push_back(std::move(report));
-      if (auto thawed = advance_move(group_kind::raft, *row, frozen_logs_, view->version + 1)) {
+      if (auto thawed =
+              advance_move(move_protocol::consensus, *row, frozen_logs_, view->version + 1)) {
         auto next = *view;
         ++next.version;
         next.placements.find(metadata_group_name)->second.partitions.front() = std::move(*thawed);

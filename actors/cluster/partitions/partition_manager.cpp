@@ -62,8 +62,7 @@ struct managed_partition {
   /// Returns true if the actor is a replica or a proxy of a pattern with several writers.
   bool runs_multi_writer() const {
     return started && started->type != partition_actor::kind::awaits_view &&
-           (pattern == replication_pattern::leaderless ||
-            pattern == replication_pattern::leader_leader);
+           has_several_writers(pattern);
   }
 };
 
@@ -138,7 +137,7 @@ class partition_manager final : public supervisor {
       const auto& each = partitions_[i];
       if (each.runs_multi_writer())
         post(child_actor(i), conditions_changed{});
-      else if (each.runs_replica() && each.pattern == replication_pattern::leader_follower)
+      else if (each.runs_replica() && has_total_order(each.pattern))
         post(child_actor(i), view_changed{node().view()});
     }
   }
@@ -305,7 +304,7 @@ class partition_manager final : public supervisor {
     const auto item = [storage = node().ports.disk, target, partition, journal_losses,
                        service = partition.definition->name()]() -> result<directory_state> {
       // A Raft replica refuses to start if its directory is older than the partition count.
-      if (target.since > 1 && partition.pattern == replication_pattern::leader_follower)
+      if (target.since > 1 && has_total_order(partition.pattern))
         if (auto counted = ensure_partition_count(*storage, service, partition.id.count); !counted)
           return counted.error();
       return update_replica_directory(storage, partition.directory, target, journal_losses);

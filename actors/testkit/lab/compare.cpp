@@ -17,8 +17,7 @@ namespace {
 
 /// Returns false if the nodes would refuse to run the entities of `target` under `combo`.
 bool supports(const understudy::service& target, const combination& combo) {
-  return combo.replication == replication_pattern::leader_follower ||
-         allows_several_writers(target);
+  return has_total_order(combo.replication) || allows_several_writers(target);
 }
 
 /// Returns the combinations that match the name filters and suit a service in `spec`. Throws

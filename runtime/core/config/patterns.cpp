@@ -65,12 +65,31 @@ constexpr pattern_labels leaderless_labels{
     "is leaderless: every replica accepts requests, and there is no leader to select"};
 
 constexpr std::array<pattern_traits, 3> patterns{{
-    {replication_pattern::leader_follower, "leader-follower", acknowledgement::quorum,
-     leader_follower_rejects, "", leader_follower_labels},
-    {replication_pattern::leader_leader, "leader-leader", acknowledgement::async,
-     leader_leader_rejects, "/leaders", leader_leader_labels},
-    {replication_pattern::leaderless, "leaderless", acknowledgement::quorum, leaderless_rejects,
-     "/replicas", leaderless_labels, true},
+    {.pattern = replication_pattern::leader_follower,
+     .name = "leader-follower",
+     .acknowledge = acknowledgement::quorum,
+     .rejected_keys = leader_follower_rejects,
+     .directory_suffix = "",
+     .labels = leader_follower_labels,
+     .moves = move_protocol::consensus,
+     .has_total_order = true},
+    {.pattern = replication_pattern::leader_leader,
+     .name = "leader-leader",
+     .acknowledge = acknowledgement::async,
+     .rejected_keys = leader_leader_rejects,
+     .directory_suffix = "/leaders",
+     .labels = leader_leader_labels,
+     .moves = move_protocol::merge,
+     .has_independent_replicas = true},
+    {.pattern = replication_pattern::leaderless,
+     .name = "leaderless",
+     .acknowledge = acknowledgement::quorum,
+     .rejected_keys = leaderless_rejects,
+     .directory_suffix = "/replicas",
+     .labels = leaderless_labels,
+     .moves = move_protocol::merge,
+     .has_coordinator = true,
+     .has_read_policy = true},
 }};
 
 }  // namespace
@@ -90,9 +109,9 @@ std::string unsupported_option_error(replication_pattern pattern, const submit_o
            std::string{traits_of(pattern).name};
   };
   const auto& reads = options.reads;
-  if (reads.mode == level::all && pattern != replication_pattern::leaderless)
+  if (reads.mode == level::all && !has_coordinator(pattern))
     return needs("reads: all", "\"leaderless\"");
-  if (reads.mode == level::quorum && pattern == replication_pattern::leader_leader)
+  if (reads.mode == level::quorum && has_independent_replicas(pattern))
     return needs("reads: quorum", "\"leader-follower\" or \"leaderless\"");
   if (!has_several_writers(pattern))
     return reads.min_vector.empty()

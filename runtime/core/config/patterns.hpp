@@ -21,6 +21,14 @@ enum class replication_pattern : unsigned char {
   leaderless        ///< Dynamo-style: reads and writes use quorums of a partition's replicas.
 };
 
+/// The protocol by which a group changes its nodes (move_steps.hpp). The cluster view stores this
+/// number, and not the pattern, because several patterns can share a protocol.
+enum class move_protocol : std::uint8_t {
+  consensus,  ///< The change is an entry of the group's totally ordered log.
+  merge,      ///< The new replica copies the records, and then merges with the old replicas.
+  lease,      ///< The new node takes over the promises of the nodes that grant a lease.
+};
+
 /// The pattern-specific terms for replicas in status output, events and error messages.
 struct pattern_labels {
   /// The role name that status output shows for a replica that does not execute client requests.
@@ -33,7 +41,8 @@ struct pattern_labels {
   std::string_view lead_unsupported;
 };
 
-/// The properties of one replication pattern.
+/// The properties of one replication pattern. Code outside actors/replication/ asks for one of
+/// these traits and never for a pattern, so that a new pattern only has to fill in its row.
 struct pattern_traits {
   /// A key of `[service.NAME]`, or one value of such a key, that is an error with this pattern.
   struct rejected_key {
@@ -61,6 +70,14 @@ struct pattern_traits {
   /// The words that status output, events and error messages use for the replicas of this
   /// replication pattern.
   pattern_labels labels;
+  move_protocol moves;
+  /// One leader puts all requests of a partition into one order. Otherwise several replicas execute
+  /// writes, and concurrent writes are merged.
+  bool has_total_order = false;
+  /// Each request passes a coordinator, which waits for a read quorum or a write quorum.
+  bool has_coordinator = false;
+  /// Each replica serves from its own records alone, so no quorum depends on a replica's disk.
+  bool has_independent_replicas = false;
   /// True if the configuration key `reads` selects the service's default read consistency. If
   /// false, the replication pattern has only one read behavior, and `reads` may name only that
   /// behavior.
@@ -77,10 +94,19 @@ std::span<const pattern_traits> all_patterns();
 /// Returns the properties of `pattern`.
 const pattern_traits& traits_of(replication_pattern pattern);
 
-/// Returns true if several nodes may write the same record concurrently under `pattern`.
-constexpr bool has_several_writers(replication_pattern pattern) {
-  return pattern == replication_pattern::leader_leader ||
-         pattern == replication_pattern::leaderless;
+// Shorthands for the traits of `pattern`.
+
+inline bool has_total_order(replication_pattern pattern) {
+  return traits_of(pattern).has_total_order;
+}
+inline bool has_several_writers(replication_pattern pattern) {
+  return !has_total_order(pattern);
+}
+inline bool has_coordinator(replication_pattern pattern) {
+  return traits_of(pattern).has_coordinator;
+}
+inline bool has_independent_replicas(replication_pattern pattern) {
+  return traits_of(pattern).has_independent_replicas;
 }
 
 /// Returns why `pattern` cannot keep what `options` ask for, or an empty string. The text starts

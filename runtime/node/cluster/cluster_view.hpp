@@ -72,13 +72,6 @@ struct peer {
   friend bool operator==(const peer&, const peer&) = default;
 };
 
-/// The protocol by which a group changes its nodes.
-enum class group_kind : std::uint8_t {
-  raft,          ///< A leader-follower partition, or the metadata group.
-  multi_writer,  ///< A leader-leader or leaderless partition.
-  lease,         ///< The nodes that grant the lease of a singleton or of virtual addresses.
-};
-
 /// The step of a move. actors/cluster/metadata/placement/move_steps.hpp has the transitions.
 enum class move_step : std::uint8_t {
   none,
@@ -185,7 +178,7 @@ class shared_bytes {
 struct cluster_view {
   /// The assignments of one service, singleton or group of virtual addresses.
   struct placement {
-    group_kind kind = group_kind::raft;
+    move_protocol protocol = move_protocol::consensus;
     /// The number of replicas of each partition. 0 means all nodes. The planner chooses the size of
     /// the metadata group and of lease groups by itself.
     std::uint32_t replication_factor = 0;
@@ -193,6 +186,14 @@ struct cluster_view {
     std::string follows = {};
     /// The assignment of each partition.
     std::vector<assignment> partitions = {};
+
+    /// Returns true if one leader orders the requests of each partition, as in the metadata group.
+    bool has_total_order() const { return protocol == move_protocol::consensus; }
+    /// Returns true if several replicas of a partition execute writes.
+    bool has_several_writers() const { return protocol == move_protocol::merge; }
+    /// Returns true if the nodes store no records, and only grant the lease of a singleton or of
+    /// virtual addresses.
+    bool is_lease() const { return protocol == move_protocol::lease; }
 
     friend bool operator==(const placement&, const placement&) = default;
   };

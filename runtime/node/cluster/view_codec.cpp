@@ -214,7 +214,7 @@ join_token read_token(message::ClusterView::Token::Reader from) {
 void write_placement(const std::string& group, const cluster_view::placement& placement,
                      message::ClusterView::Placement::Builder to) {
   to.setGroup(group);
-  to.setKind(static_cast<std::uint8_t>(placement.kind));
+  to.setKind(static_cast<std::uint8_t>(placement.protocol));
   to.setReplicationFactor(placement.replication_factor);
   to.setFollows(placement.follows);
   auto partitions = to.initPartitions(list_size(placement.partitions));
@@ -223,7 +223,7 @@ void write_placement(const std::string& group, const cluster_view::placement& pl
 }
 
 cluster_view::placement read_placement(message::ClusterView::Placement::Reader from) {
-  cluster_view::placement placement{.kind = checked_enum(from.getKind(), group_kind::lease),
+  cluster_view::placement placement{.protocol = checked_enum(from.getKind(), move_protocol::lease),
                                     .replication_factor = from.getReplicationFactor(),
                                     .follows = from.getFollows()};
   for (const auto each : from.getPartitions())

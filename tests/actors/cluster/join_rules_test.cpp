@@ -113,7 +113,7 @@ TEST_F(JoinRules, AdmitAWitnessOnlyBesideEnoughReplicasThatStoreAllRecords) {
   const auto witness = [](const std::string& name, const std::string& host = {}) {
     return join_attempt{{.id = node_id_of(name), .name = name, .host = host, .is_witness = true}};
   };
-  auto& group = state.view.placements["kv"] = {group_kind::raft, 2, "", {{}}};
+  auto& group = state.view.placements["kv"] = {move_protocol::consensus, 2, "", {{}}};
   EXPECT_THAT(join(witness("w")), HasSubstr("without the key `replicas`"));
   group.replication_factor = 0;
   EXPECT_THAT(join(witness("w", "a")), HasSubstr("omit --host"));
@@ -170,7 +170,7 @@ TEST_F(JoinRules, LetANodeChangeOnlyItsOwnDescription) {
 }
 
 TEST_F(JoinRules, KeepAGroupDroppedWhenANodeJoinsOrChangesItsEntry) {
-  state.view.placements["cron"] = {group_kind::lease};
+  state.view.placements["cron"] = {move_protocol::lease};
   for (const auto* name : {"a", "e"}) {
     EXPECT_FALSE(state.view.is_dropped("cron"));
     context.sender = node_id_of(name);
@@ -468,7 +468,7 @@ TEST_F(ReceivedConfig, SuitsTheProgramsFromBeforeAndAfterTheRemovalOfAService) {
 }
 
 TEST_F(ReceivedConfig, LetsANodeRestartWithAProgramThatHasDroppedASingleton) {
-  view.placements["cron"] = {group_kind::lease};
+  view.placements["cron"] = {move_protocol::lease};
   const auto config = received_config(view, own, schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_THAT(missing_groups_of(view, *config), ElementsAre("cron"));

@@ -143,7 +143,7 @@ class granter_group {
     instances.attach(sim);
     auto& first = views_.emplace_back(cluster_view{.version = first_view_version(1)});
     for (const auto& each : sim.nodes()) first.nodes.push_back({node_id_of(each), each});
-    first.placements["clock"] = {.kind = group_kind::lease, .partitions = {assignment{}}};
+    first.placements["clock"] = {.protocol = move_protocol::lease, .partitions = {assignment{}}};
     for (const auto& each : granters)
       first.placements["clock"].partitions[0].replicas.push_back(node_id_of(each));
     for (const auto& each : sim.nodes()) sim.node(each).start();
@@ -159,9 +159,9 @@ class granter_group {
     const auto id = [](const std::string& name) {
       return name.empty() ? node_id{} : node_id_of(name);
     };
-    commit(metadata::begin_move(group_kind::lease, row(), id(add), id(remove), next_version()));
+    commit(metadata::begin_move(move_protocol::lease, row(), id(add), id(remove), next_version()));
   }
-  void cancel() { commit(metadata::cancel_move(group_kind::lease, row(), next_version())); }
+  void cancel() { commit(metadata::cancel_move(move_protocol::lease, row(), next_version())); }
   bool reaches(move_step step) {
     return sim.run_until([&] { return row().step == step; }, 20s);
   }
@@ -216,7 +216,7 @@ class granter_group {
 
   void tick() {
     std::erase_if(reports_, [&](auto& each) { return each.assignment_version != row().version; });
-    commit(metadata::advance_move(group_kind::lease, row(), reports_, next_version()));
+    commit(metadata::advance_move(move_protocol::lease, row(), reports_, next_version()));
     for (const auto& name : sim.nodes()) {
       auto& node = sim.node(name);
       if (outdated.contains(name) || stored_[name] + 1 == views_.size() || !node.running() ||

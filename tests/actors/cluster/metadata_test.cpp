@@ -159,7 +159,7 @@ TEST(MetadataGroup, LosesNoAcknowledgedChangeOfTheUsers) {
 TEST(Controller, IgnoresAReportAboutAnotherVersionOfTheAssignment) {
   const auto a = node_id_of("a"), b = node_id_of("b");
   cluster_view view{.version = 9, .nodes = {{a, "a"}, {b, "b"}}};
-  const auto moving = *metadata::begin_move(group_kind::raft, {.replicas = {a}}, b, {}, 8);
+  const auto moving = *metadata::begin_move(move_protocol::consensus, {.replicas = {a}}, b, {}, 8);
   view.placements["kv"].partitions = {moving};
   (void)metadata::reconcile(view, {{"kv", 0, 7, a, true}}, {});
   EXPECT_TRUE(view.find_assignment("kv", 0)->is_moving());

@@ -89,7 +89,7 @@ TEST(MultiWriterMoveRules, AMergeNeedsPreviousReplicasThatIntersectEveryMajority
 
 TEST(MultiWriterMoveRules, ASwitchIsGivenUpUnlessOnlyTheRetiringNodeHasTheRecords) {
   const auto cancelled_after_switch = [](std::vector<node_id> replicas) {
-    constexpr auto kind = group_kind::multi_writer;
+    constexpr auto kind = move_protocol::merge;
     const auto copying = metadata::begin_move(kind, {.replicas = std::move(replicas)}, {9}, {1}, 2);
     const move_report copied{.group = {}, .node = {9}, .is_done = true, .disk_id = 5};
     return metadata::cancel_move(kind, *metadata::advance_move(kind, *copying, {&copied, 1}, 3), 4);
@@ -154,7 +154,7 @@ class scripted_cluster {
     const auto id_of = [](const std::string& name) {
       return name.empty() ? node_id{} : node_id_of(name);
     };
-    current() = metadata::begin_move(group_kind::multi_writer, current(), id_of(add), id_of(remove),
+    current() = metadata::begin_move(move_protocol::merge, current(), id_of(add), id_of(remove),
                                      ++view_.version)
                     .value();
   }
@@ -166,8 +166,8 @@ class scripted_cluster {
           std::erase_if(*reports_, [this](const move_report& each) {
             return !each.is_done || each.assignment_version != current().version;
           });
-          const auto next = metadata::advance_move(group_kind::multi_writer, current(), *reports_,
-                                                   view_.version + 1);
+          const auto next =
+              metadata::advance_move(move_protocol::merge, current(), *reports_, view_.version + 1);
           if (!next) return false;
           ++view_.version;
           current() = *next;

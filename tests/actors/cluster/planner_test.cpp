@@ -78,7 +78,7 @@ struct planned_cluster {
       for (const auto& each : group.partitions) {
         if (each.version != view.version) continue;
         has_changed = true;
-        if (name == metadata_name || group.kind == group_kind::lease) continue;
+        if (name == metadata_name || group.is_lease()) continue;
         for (const auto node : each.joining) copies += each.since(node) == view.version;
       }
     return has_changed;
@@ -123,7 +123,7 @@ constexpr auto nth = planned_cluster::id;
 
 TEST(Planner, RotatesOverInterchangeableNodes) {
   planned_cluster cluster{4};
-  cluster.place("kv", {group_kind::multi_writer, 3}, 4);
+  cluster.place("kv", {move_protocol::merge, 3}, 4);
   EXPECT_EQ(cluster.view.replicas_of("kv", 0), (ids{nth(0), nth(1), nth(2)}));
   EXPECT_EQ(cluster.view.replicas_of("kv", 3), (ids{nth(3), nth(0), nth(1)}));
 }
@@ -132,7 +132,7 @@ TEST(Planner, StartsWithAssignmentsThatNeedNoMove) {
   planned_cluster cluster{9, 3};
   for (std::size_t i = 0; i < 3; ++i) cluster.view.nodes[i].weight = 2;
   cluster.place(metadata_name, {});
-  cluster.place("kv", {group_kind::raft, 3}, 48);
+  cluster.place("kv", {move_protocol::consensus, 3}, 48);
   EXPECT_TRUE(plan_moves(cluster.view, {}).moves.empty());
   for (const auto& each : cluster.view.placements["kv"].partitions)
     EXPECT_EQ(cluster.distinct(each, &peer::zone), 3u);
@@ -163,7 +163,7 @@ void expect_few_moves(const std::string& event, std::size_t moves, std::size_t f
 /// `zones` must divide 99, so that the zones of the first nodes are equal.
 void check_moves_of_hundred_nodes(std::size_t zones) {
   planned_cluster cluster{99, zones};
-  cluster.place("kv", {group_kind::raft, 3}, 3000);
+  cluster.place("kv", {move_protocol::consensus, 3}, 3000);
   cluster.settle();
   // With three zones, each zone stores one replica of each partition.
   const std::size_t share = zones == 3 ? 3000 / 34 : 9000 / 100;
@@ -188,7 +188,7 @@ TEST(Planner, MovesLittleAmongHundredNodesInThreeZones) {
 }
 
 TEST(Planner, GrowsFromThreeToSixNodesAndBackWithTheFewestMoves) {
-  for (const auto kind : {group_kind::raft, group_kind::multi_writer}) {
+  for (const auto kind : {move_protocol::consensus, move_protocol::merge}) {
     planned_cluster cluster{3};
     cluster.place("kv", {kind, 3}, 24);
     for (std::size_t i = 3; i < 6; ++i) cluster.join(planned_cluster::name_of(i));
@@ -207,7 +207,7 @@ TEST(Planner, GrowsFromThreeToSixNodesAndBackWithTheFewestMoves) {
 TEST(Planner, MovesNothingForAFlappingNodeOrAnUnevenRemainder) {
   planned_cluster cluster{7};
   cluster.place(metadata_name, {});
-  cluster.place("kv", {group_kind::raft, 3}, 100);
+  cluster.place("kv", {move_protocol::consensus, 3}, 100);
   cluster.settle();
   for (std::size_t flap = 0; flap < 20; ++flap) {
     EXPECT_TRUE(plan_moves(cluster.view, {{nth(flap % 7), rebuild_ms - 1}}).moves.empty());
@@ -218,7 +218,7 @@ TEST(Planner, MovesNothingForAFlappingNodeOrAnUnevenRemainder) {
 TEST(Planner, RepairsTheMetadataGroupFirst) {
   planned_cluster cluster{4};
   cluster.place(metadata_name, {});
-  cluster.place("0-sorts-first", {group_kind::raft, 3}, 4);
+  cluster.place("0-sorts-first", {move_protocol::consensus, 3}, 4);
   const auto planned = plan_moves(cluster.view, {{nth(0), rebuild_ms}});
   ASSERT_GT(planned.moves.size(), 1u);
   EXPECT_EQ(planned.moves[0].group, metadata_name);
@@ -228,7 +228,7 @@ TEST(Planner, RepairsTheMetadataGroupFirst) {
 
 TEST(Planner, PausesWhileMoreThanAThirdIsAbsentUnlessTheOperatorRemovesTheNodes) {
   planned_cluster cluster{8};
-  cluster.place("kv", {group_kind::raft, 3}, 8);
+  cluster.place("kv", {move_protocol::consensus, 3}, 8);
   for (const std::size_t i : {0u, 3u, 5u}) cluster.context.absent[nth(i)] = rebuild_ms;
   EXPECT_EQ(cluster.settle(), 0u);
   EXPECT_TRUE(cluster.pause_reason.starts_with("3 of 8 nodes are unreachable"));
@@ -242,9 +242,9 @@ TEST(Planner, PausesWhileMoreThanAThirdIsAbsentUnlessTheOperatorRemovesTheNodes)
 TEST(Planner, ReplacesADeadNodeOfThreeWithoutWaitingForTheRebuildTime) {
   planned_cluster cluster{3};
   cluster.place(metadata_name, {});
-  cluster.place("kv", {group_kind::raft, 3}, 6);
-  cluster.place("carts", {group_kind::multi_writer, 0}, 2);
-  cluster.place("job", {group_kind::lease});
+  cluster.place("kv", {move_protocol::consensus, 3}, 6);
+  cluster.place("carts", {move_protocol::merge, 0}, 2);
+  cluster.place("job", {move_protocol::lease});
   cluster.context.absent[nth(0)] = 6'000;
   EXPECT_EQ(cluster.set(0, node_membership::leaving),
             "cannot remove node n000: \"kv\" has replicas = 3, but only 2 nodes would remain; join "
@@ -261,7 +261,7 @@ TEST(Planner, ReplacesADeadNodeOfThreeWithoutWaitingForTheRebuildTime) {
 
 TEST(Planner, CancelsAMoveWhoseJoiningNodeStaysAbsent) {
   planned_cluster cluster{5};
-  cluster.place("kv", {group_kind::raft, 3});
+  cluster.place("kv", {move_protocol::consensus, 3});
   ASSERT_EQ(cluster.set(0, node_membership::draining), "");
   cluster.step({});
   ASSERT_EQ(cluster.first("kv").joining, ids{nth(3)});
@@ -274,7 +274,7 @@ TEST(Planner, CancelsAMoveWhoseJoiningNodeStaysAbsent) {
 
 TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
   planned_cluster cluster{3};
-  cluster.place("kv", {group_kind::raft, 0});
+  cluster.place("kv", {move_protocol::consensus, 0});
   ASSERT_EQ(cluster.set(2, node_membership::draining), "");
   cluster.step({});
   ASSERT_EQ(cluster.first("kv").retiring, ids{nth(2)});
@@ -287,7 +287,7 @@ TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
 // redpanda-data/redpanda#8322: a cancellation waited for a dead node.
 TEST(Planner, GivesEachDirectionOfAMoveBetweenTwoDeadNodesTime) {
   planned_cluster cluster{7};
-  cluster.place("kv", {group_kind::raft, 3});
+  cluster.place("kv", {move_protocol::consensus, 3});
   cluster.context.absent[nth(0)] = rebuild_ms;
   cluster.step({});
   std::size_t reversals = 0;
@@ -306,8 +306,8 @@ TEST(Planner, SizesTheBuiltInGroupsAndTheGroupsOnAllNodesByHosts) {
     for (const auto* process : {"-0", "-1"}) cluster.join(host + process, "", host);
     if (hosts == 1) {
       cluster.place(metadata_name, {});
-      cluster.place("job", {group_kind::lease});
-      cluster.place("kv", {group_kind::raft, 0}, 4);
+      cluster.place("job", {move_protocol::lease});
+      cluster.place("kv", {move_protocol::consensus, 0}, 4);
     }
     cluster.settle();
     EXPECT_EQ(cluster.first(metadata_name).replicas.size(), hosts < 3 ? 1u : hosts < 7 ? 3u : 5u);
@@ -320,8 +320,8 @@ TEST(Planner, SizesTheBuiltInGroupsAndTheGroupsOnAllNodesByHosts) {
 TEST(Planner, KeepsVirtualAddressesWithTheReplicasThatCanHoldThem) {
   planned_cluster cluster{3};
   cluster.view.nodes[2].can_hold_addresses = false;
-  cluster.place("kv", {group_kind::raft, 3});
-  cluster.place("kv-address", {group_kind::lease, 0, "kv"});
+  cluster.place("kv", {move_protocol::consensus, 3});
+  cluster.place("kv-address", {move_protocol::lease, 0, "kv"});
   EXPECT_EQ(cluster.first("kv-address").replicas, (ids{nth(0), nth(1)}));
   cluster.join("n003");
   ASSERT_EQ(cluster.set(0, node_membership::leaving), "");
@@ -331,7 +331,7 @@ TEST(Planner, KeepsVirtualAddressesWithTheReplicasThatCanHoldThem) {
 
 TEST(Planner, RemovesNoMultiWriterReplicaBeforeTheLastOneHasHandedOver) {
   planned_cluster cluster{5};
-  cluster.place("kv", {group_kind::multi_writer, 3});
+  cluster.place("kv", {move_protocol::merge, 3});
   cluster.first("kv").retiring = {nth(3)};
   ASSERT_EQ(cluster.set(0, node_membership::draining), "");
   EXPECT_TRUE(plan_moves(cluster.view, {}).moves.empty());
@@ -342,7 +342,7 @@ TEST(Planner, RemovesNoMultiWriterReplicaBeforeTheLastOneHasHandedOver) {
 
 TEST(Planner, WaitsForNoHandOverOfANodeThatLacksTheService) {
   planned_cluster cluster{5};
-  cluster.place("kv", {group_kind::multi_writer, 3});
+  cluster.place("kv", {move_protocol::merge, 3});
   cluster.first("kv").retiring = {nth(3)};
   cluster.view.nodes[3].missing_groups = {"kv"};
   ASSERT_EQ(cluster.set(3, node_membership::draining), "");
@@ -354,7 +354,7 @@ TEST(Planner, WaitsForNoHandOverOfANodeThatLacksTheService) {
 // scylladb/scylladb#23456: a removal hung with racks of unequal size.
 TEST(NodeRules, RefusesAtOnceToDrainTheOnlyNodeOfARequiredZone) {
   planned_cluster cluster{5, 3};
-  cluster.place("kv", {group_kind::raft, 3}, 10);
+  cluster.place("kv", {move_protocol::consensus, 3}, 10);
   EXPECT_TRUE(cluster.set(2, node_membership::draining).ends_with("in zone \"z2\" first"));
   EXPECT_EQ(cluster.set(0, node_membership::leaving), "");
   cluster.settle();
@@ -368,7 +368,7 @@ TEST(NodeRules, RefusesAtOnceToDrainTheOnlyNodeOfARequiredZone) {
 // Raft would never remove the second replica beside two witnesses, so such a move could not end.
 TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
   planned_cluster cluster{5};
-  cluster.place("kv", {group_kind::raft, 0});
+  cluster.place("kv", {move_protocol::consensus, 0});
   for (const std::size_t i : {2u, 3u}) cluster.view.nodes[i].is_witness = true;
   cluster.view.placements["kv"].partitions = {{.replicas = {nth(0), nth(1), nth(2)}}};
   EXPECT_EQ(cluster.view.nodes[1].id, nth(1));
@@ -379,7 +379,7 @@ TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
 
 TEST(RecoveryRules, NeedNoSurvivorThatRunsTheAddedService) {
   planned_cluster cluster{2};
-  cluster.place("added", {group_kind::raft, 1});
+  cluster.place("added", {move_protocol::consensus, 1});
   cluster.view.placements["added"].partitions[0].replicas = {nth(0)};
   cluster.view.nodes[1].missing_groups = {"added"};
   cluster.context.absent[nth(0)] = 1'000;
@@ -401,8 +401,9 @@ TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {
       if (random() % 2 == 0) cluster.view.priorities[nth(i)] = static_cast<unsigned>(2 + i);
     }
     const auto hosts = count_failure_domains(cluster.view.nodes).hosts;
-    cluster.place("kv", {group_kind::raft, static_cast<std::uint32_t>(random() % (hosts + 1))}, 2);
-    cluster.place("singleton", {group_kind::lease, 0}, 1);
+    cluster.place(
+        "kv", {move_protocol::consensus, static_cast<std::uint32_t>(random() % (hosts + 1))}, 2);
+    cluster.place("singleton", {move_protocol::lease, 0}, 1);
     cluster.settle();
     const auto drained = random() % count;
     if (!cluster.set(drained, node_membership::draining).empty()) continue;
@@ -414,7 +415,7 @@ TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {
 
 TEST(NodeRules, KeepsALeaderAndOneNode) {
   planned_cluster cluster{3};
-  cluster.place("kv", {group_kind::raft, 0});
+  cluster.place("kv", {move_protocol::consensus, 0});
   EXPECT_NE(cluster.set(7, node_membership::draining).find("no node \"n007\""), std::string::npos);
   cluster.view.nodes[2].is_witness = true;
   EXPECT_NE(cluster.set(0, node_membership::draining).find("be witnesses"), std::string::npos);
@@ -428,7 +429,7 @@ TEST(NodeRules, KeepsALeaderAndOneNode) {
 }
 
 /// Returns the reason why `cluster` rejects the settings of one group, or an empty string.
-std::string configure_group(planned_cluster& cluster, const std::string& name, group_kind kind,
+std::string configure_group(planned_cluster& cluster, const std::string& name, move_protocol kind,
                             std::uint32_t replicas, std::size_t partitions) {
   capnp::MallocMessageBuilder builder;
   auto shared = builder.initRoot<message::ClusterCommand::Shared>();
@@ -436,7 +437,7 @@ std::string configure_group(planned_cluster& cluster, const std::string& name, g
       "[cluster]\nname = 'x'\n[moves]\nrebuild_after_seconds = {}\n[service.{}]\npartitions = "
       "{}\nreplication = '{}'\n",
       rebuild_ms / 1000, name, partitions,
-      kind == group_kind::raft ? "leader-follower" : "leaderless");
+      kind == move_protocol::consensus ? "leader-follower" : "leaderless");
   if (replicas != 0) text += fmt::format("replicas = {}\n", replicas);
   write_text({text, cluster.view.settings.version}, shared.initSettings());
   write_placement(name, {kind, replicas, {}, {partitions, assignment{.replicas = {nth(0)}}}},
@@ -449,21 +450,21 @@ std::string configure_group(planned_cluster& cluster, const std::string& name, g
 
 TEST(NodeRules, ChangesReplicationFactorsAndPlacesNewGroups) {
   planned_cluster cluster{6};
-  EXPECT_EQ(configure_group(cluster, "kv", group_kind::raft, 3, 6), "");
-  EXPECT_EQ(configure_group(cluster, "carts", group_kind::multi_writer, 3, 6), "");
+  EXPECT_EQ(configure_group(cluster, "kv", move_protocol::consensus, 3, 6), "");
+  EXPECT_EQ(configure_group(cluster, "carts", move_protocol::merge, 3, 6), "");
   EXPECT_EQ(cluster.settle(), 0u);
   for (const std::uint32_t replicas : {5u, 1u}) {
-    EXPECT_EQ(configure_group(cluster, "kv", group_kind::raft, replicas, 6), "");
+    EXPECT_EQ(configure_group(cluster, "kv", move_protocol::consensus, replicas, 6), "");
     cluster.settle();
     for (const auto& [node, count] : cluster.counts("kv")) EXPECT_EQ(count, replicas);
   }
-  EXPECT_NE(configure_group(cluster, "kv", group_kind::raft, 7, 6), "");
-  EXPECT_NE(configure_group(cluster, "kv", group_kind::raft, 1, 7), "");
-  EXPECT_NE(configure_group(cluster, "kv", group_kind::multi_writer, 1, 6), "");
-  EXPECT_NE(configure_group(cluster, "carts", group_kind::multi_writer, 2, 6), "");
-  EXPECT_EQ(configure_group(cluster, "carts", group_kind::multi_writer, 0, 6), "");
+  EXPECT_NE(configure_group(cluster, "kv", move_protocol::consensus, 7, 6), "");
+  EXPECT_NE(configure_group(cluster, "kv", move_protocol::consensus, 1, 7), "");
+  EXPECT_NE(configure_group(cluster, "kv", move_protocol::merge, 1, 6), "");
+  EXPECT_NE(configure_group(cluster, "carts", move_protocol::merge, 2, 6), "");
+  EXPECT_EQ(configure_group(cluster, "carts", move_protocol::merge, 0, 6), "");
   EXPECT_EQ(cluster.settle(), 18u);
-  EXPECT_NE(configure_group(cluster, "carts", group_kind::multi_writer, 5, 6), "");
+  EXPECT_NE(configure_group(cluster, "carts", move_protocol::merge, 5, 6), "");
 }
 
 TEST(PlacementSettings, RejectTooFewNodesHostsOrZonesForTheReplicas) {
@@ -539,9 +540,9 @@ void run_random_history(unsigned seed) {
   };
   for (std::size_t host = 0; host < 3; ++host) join(host);
   cluster.place(metadata_name, {});
-  cluster.place("job", {group_kind::lease});
-  cluster.place("kv", {group_kind::raft, below(4)}, 1 + below(12));
-  cluster.place("carts", {group_kind::multi_writer, below(4)}, 1 + below(12));
+  cluster.place("job", {move_protocol::lease});
+  cluster.place("kv", {move_protocol::consensus, below(4)}, 1 + below(12));
+  cluster.place("carts", {move_protocol::merge, below(4)}, 1 + below(12));
   for (int event = 0; event < 60; ++event) {
     const auto node = below(joined);
     switch (below(8)) {

@@ -51,11 +51,12 @@ raft::group_configuration config(std::uint64_t version, std::string_view voters,
 
 /// Returns version 5 of the assignment to a, b and c, which replaces a by d.
 assignment a_to_d() {
-  return *metadata::begin_move(group_kind::raft, {.replicas = ids("abc")}, id('d'), id('a'), 5);
+  return *metadata::begin_move(move_protocol::consensus, {.replicas = ids("abc")}, id('d'), id('a'),
+                               5);
 }
 
 assignment cancelled(const assignment& moving) {
-  return *metadata::cancel_move(group_kind::raft, moving, moving.version + 1);
+  return *metadata::cancel_move(move_protocol::consensus, moving, moving.version + 1);
 }
 
 raft_move_step next_step(const assignment& target, const raft::group_configuration& latest,
@@ -83,7 +84,7 @@ TEST(RaftMoveRules, RepeatAFinishedMoveThatADiskRollbackHasUndone) {
 
 TEST(RaftMoveRules, SkipARemovedNodeUnlessItKeepsTheWitnessesFromAMajority) {
   const auto target =
-      *metadata::begin_move(group_kind::raft, {.replicas = ids("abcde")}, {}, id('a'), 5);
+      *metadata::begin_move(move_protocol::consensus, {.replicas = ids("abcde")}, {}, id('a'), 5);
   const auto replicas_under = [&](const raft::group_configuration& latest) {
     const auto is_removed = [](node_id node) { return node == id('a') || node == id('c'); };
     return raft::rules::without_removed_nodes(target, latest, is_removed).replicas;
@@ -298,13 +299,15 @@ class steered_cluster : public loaded_cluster {
   assignment& row() { return view_.placements.at("counter").partitions.at(0); }
 
   void begin(const std::string& add, const std::string& remove) {
-    row() = *metadata::begin_move(group_kind::raft, row(), node_id_of(add), node_id_of(remove),
-                                  ++view_.version);
+    row() = *metadata::begin_move(move_protocol::consensus, row(), node_id_of(add),
+                                  node_id_of(remove), ++view_.version);
   }
-  void cancel() { row() = *metadata::cancel_move(group_kind::raft, row(), ++view_.version); }
+  void cancel() {
+    row() = *metadata::cancel_move(move_protocol::consensus, row(), ++view_.version);
+  }
   void finish() {
     const move_report done{.group = "counter", .is_done = true};
-    row() = *metadata::advance_move(group_kind::raft, row(), {&done, 1}, ++view_.version);
+    row() = *metadata::advance_move(move_protocol::consensus, row(), {&done, 1}, ++view_.version);
   }
   /// Passes the view to the running nodes except `skipped`.
   void publish(const std::string& skipped = {}) {

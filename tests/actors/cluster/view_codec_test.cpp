@@ -30,7 +30,7 @@ cluster_view view_with_every_field() {
                     {b, "b"},
                     {c, "c"}},
           .priorities = {{b, 7}},
-          .placements = {{"kv", {group_kind::multi_writer, 1, "x", {moving, {.replicas = {b}}}}}},
+          .placements = {{"kv", {move_protocol::merge, 1, "x", {moving, {.replicas = {b}}}}}},
           .removed_nodes = {"d"},
           .settings = {"[cluster]", 3},
           .tokens = {{"hash", 5, "d", "ann", 2, {"h"}, {"k"}, true}},

@@ -8,7 +8,7 @@
 namespace understudy::metadata {
 
 unsigned priority_needed_by(const cluster_view::placement& group, const node_table& nodes) {
-  if (group.kind != group_kind::lease || !group.follows.empty()) return 0;
+  if (!group.is_lease() || !group.follows.empty()) return 0;
   std::set<unsigned> priorities;
   for (node_index node = 0; node < nodes.size(); ++node)
     if (nodes[node].is_available()) priorities.insert(nodes[node].priority);
@@ -20,8 +20,8 @@ group_layout::group_layout(node_table& nodes, std::string_view name,
     : nodes_(nodes),
       name_(name),
       group_(group),
-      has_user_data_(name != metadata_group_name && group.kind != group_kind::lease),
-      has_leaders_(has_user_data_ && group.kind == group_kind::raft),
+      has_user_data_(name != metadata_group_name && !group.is_lease()),
+      has_leaders_(has_user_data_ && group.has_total_order()),
       priority_needed_(priority_needed_by(group, nodes)),
       replicas_(group.partitions.size()),
       is_frozen_(group.partitions.size()),

@@ -56,7 +56,7 @@ void settle_layout(group_layout& layout, std::uint32_t partitions) {
 std::size_t group_size(std::string_view name, const cluster_view::placement& group,
                        std::size_t hosts) {
   if (name == metadata_group_name) return hosts < 3 ? 1 : hosts < 7 ? 3 : 5;
-  if (group.kind == group_kind::lease) return std::min<std::size_t>(hosts, 5);
+  if (group.is_lease()) return std::min<std::size_t>(hosts, 5);
   return group.replication_factor == 0 ? hosts : group.replication_factor;
 }
 
@@ -85,7 +85,7 @@ std::vector<assignment> initial_assignments(const cluster_view& view, std::strin
     if (other_name != name && !view.is_dropped(other_name))
       others.emplace_back(nodes, other_name, other);
   const cluster_view::placement empty{
-      group.kind, group.replication_factor, {}, std::vector<assignment>(partitions)};
+      group.protocol, group.replication_factor, {}, std::vector<assignment>(partitions)};
   group_layout layout{nodes, name, empty};
   for (std::uint32_t partition = 0; partition < partitions; ++partition)
     for (std::size_t i = 0; i < size; ++i)

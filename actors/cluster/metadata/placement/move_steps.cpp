@@ -158,7 +158,7 @@ std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
 
 }  // namespace
 
-std::optional<assignment> begin_move(group_kind kind, const assignment& current, node_id add,
+std::optional<assignment> begin_move(move_protocol protocol, const assignment& current, node_id add,
                                      node_id remove, std::uint64_t version) {
   if (current.is_moving() || current.involves(add)) return std::nullopt;
   if (!remove.is_none() && !current.has_replica(remove)) return std::nullopt;
@@ -170,22 +170,22 @@ std::optional<assignment> begin_move(group_kind kind, const assignment& current,
     next.added_at[add] = version;
   }
   next.step = move_step::copying;
-  if (kind == group_kind::raft || add.is_none()) next = switched(std::move(next));
+  if (protocol == move_protocol::consensus || add.is_none()) next = switched(std::move(next));
   return with_version(std::move(next), version);
 }
 
-std::optional<assignment> advance_move(group_kind kind, const assignment& current,
+std::optional<assignment> advance_move(move_protocol protocol, const assignment& current,
                                        std::span<const move_report> reports,
                                        std::uint64_t version) {
-  auto next = kind == group_kind::raft           ? advance_raft(current, reports, version)
-              : kind == group_kind::multi_writer ? advance_multi_writer(current, reports)
-                                                 : advance_lease(current, reports);
+  auto next = protocol == move_protocol::consensus ? advance_raft(current, reports, version)
+              : protocol == move_protocol::merge   ? advance_multi_writer(current, reports)
+                                                   : advance_lease(current, reports);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }
 
-bool is_still_copying(group_kind kind, const assignment& current) {
-  if (kind != group_kind::raft) return current.step == move_step::copying;
+bool is_still_copying(move_protocol protocol, const assignment& current) {
+  if (protocol != move_protocol::consensus) return current.step == move_step::copying;
   return !current.joining.empty() && !current.is_reversal && current.surviving_disk == 0;
 }
 
@@ -205,12 +205,12 @@ assignment retarget_move(assignment current, node_id lost, std::uint64_t version
   return with_version(std::move(current), version);
 }
 
-std::optional<assignment> cancel_move(group_kind kind, const assignment& current,
+std::optional<assignment> cancel_move(move_protocol protocol, const assignment& current,
                                       std::uint64_t version) {
   if (!current.is_moving() || current.step == move_step::frozen) return std::nullopt;
-  auto next = kind == group_kind::raft           ? cancel_raft(current)
-              : kind == group_kind::multi_writer ? cancel_multi_writer(current)
-                                                 : cancel_lease(current, version);
+  auto next = protocol == move_protocol::consensus ? cancel_raft(current)
+              : protocol == move_protocol::merge   ? cancel_multi_writer(current)
+                                                   : cancel_lease(current, version);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }

@@ -12,10 +12,10 @@
 /// replicas serve. The step `switching` begins with the *switch*, which puts d on the list in place
 /// of a. The node a is then *retiring*: it keeps its data until the other nodes no longer need it.
 ///
-/// | kind         | step      | replicas | ends when                                         |
+/// | protocol     | step      | replicas | ends when                                         |
 /// |--------------|-----------|----------|---------------------------------------------------|
-/// | raft         | switching | b c d    | the leader has committed the new members          |
-/// | multi_writer | copying   | a b c    | d has copied the records                          |
+/// | consensus    | switching | b c d    | the leader has committed the new members          |
+/// | merge        | copying   | a b c    | d has copied the records                          |
 /// |              | switching | b c d    | d has merged with at least half of a, b and c     |
 /// | lease        | copying   | a b c    | d has reported the id of its lease file           |
 /// |              | switching | b c d    | d has the promises of at least half of a, b and c |
@@ -42,16 +42,16 @@ namespace understudy::metadata {
 // assignment does not change.
 
 /// Starts a move that adds `add` and removes `remove`. One of the two nodes may be none.
-std::optional<assignment> begin_move(group_kind kind, const assignment& current, node_id add,
+std::optional<assignment> begin_move(move_protocol protocol, const assignment& current, node_id add,
                                      node_id remove, std::uint64_t version);
 
 /// Takes the next step if `reports`, which are all about `current.version`, allow that.
-std::optional<assignment> advance_move(group_kind kind, const assignment& current,
+std::optional<assignment> advance_move(move_protocol protocol, const assignment& current,
                                        std::span<const move_report> reports, std::uint64_t version);
 
 /// Returns true if `current` is a move that the planner has started, and whose cancellation would
 /// spare the joining node the copy.
-bool is_still_copying(group_kind kind, const assignment& current);
+bool is_still_copying(move_protocol protocol, const assignment& current);
 
 /// Lets a Raft move end without its joining node `node`, for a move that has no way back. Returns
 /// nullopt if `node` is the only replica.
@@ -65,7 +65,7 @@ assignment retarget_move(assignment current, node_id lost, std::uint64_t version
 /// is a newer assignment, never a return to an older version. The result has the replicas from
 /// before the move, unless a multi-writer move has passed the switch. Returns nullopt if there is
 /// no move, or if the move can no longer be cancelled.
-std::optional<assignment> cancel_move(group_kind kind, const assignment& current,
+std::optional<assignment> cancel_move(move_protocol protocol, const assignment& current,
                                       std::uint64_t version);
 
 }  // namespace understudy::metadata

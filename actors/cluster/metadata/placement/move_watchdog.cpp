@@ -31,7 +31,7 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
                                               std::uint64_t bytes_per_second, time_point now) {
   auto previous = std::exchange(moves_, {});
   for (const auto& [name, group] : view.placements) {
-    if (view.are_moves_paused || group.kind == group_kind::lease || view.is_dropped(name)) continue;
+    if (view.are_moves_paused || group.is_lease() || view.is_dropped(name)) continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
       // A retiring replica may outlast its move. It reports for as long as its node runs.
       const auto is_hand_over = [&, &group_name = name](const move_report& each) {

@@ -90,9 +90,9 @@ class planning_round {
   }
 
   /// Returns true if enough of `replicas` are present to carry out a move.
-  bool has_quorum(group_kind kind, const std::vector<node_id>& replicas) const {
+  bool has_quorum(move_protocol protocol, const std::vector<node_id>& replicas) const {
     // Half of the multi-writer replicas intersect every write quorum.
-    return 2 * count_present(replicas) + (kind == group_kind::multi_writer) > replicas.size();
+    return 2 * count_present(replicas) + (protocol == move_protocol::merge) > replicas.size();
   }
 
   void count_moves_in_progress(const planned_group& group) {
@@ -100,7 +100,8 @@ class planning_round {
     for (const auto& each : group.placement.partitions) {
       // A move that waits for an absent node copies no data, and must not block other moves.
       if (!each.is_moving() || count_present(each.joining) == 0 ||
-          !has_quorum(group.placement.kind, each.previous.empty() ? each.replicas : each.previous))
+          !has_quorum(group.placement.protocol,
+                      each.previous.empty() ? each.replicas : each.previous))
         continue;
       for (const auto node : each.joining) ++traffic_[nodes_.index_of(node)].moves;
       if (!each.leaving.is_none()) ++traffic_[nodes_.index_of(each.leaving)].moves;
@@ -155,11 +156,11 @@ class planning_round {
 
   /// Returns true if the partition can carry out `change` now, and keeps a quorum afterwards.
   bool is_feasible(const planned_group& group, const replica_change& change) {
-    const auto kind = group.placement.kind;
+    const auto protocol = group.placement.protocol;
     const auto& current = group.placement.partitions[change.partition];
     const auto add = id_of(current, change.add);
     const auto remove = id_of(current, change.remove);
-    if (kind == group_kind::multi_writer && !remove.is_none() && is_handing_over(group, current))
+    if (protocol == move_protocol::merge && !remove.is_none() && is_handing_over(group, current))
       return false;
     auto next = current.replicas;
     std::erase(next, remove);
@@ -174,13 +175,14 @@ class planning_round {
     }
     // Dropping an absent node cannot cost a quorum.
     const bool drops_absent_node = add.is_none() && !nodes_[change.remove].is_present;
-    if (!drops_absent_node && !(has_quorum(kind, current.replicas) && has_quorum(kind, next))) {
+    if (!drops_absent_node &&
+        !(has_quorum(protocol, current.replicas) && has_quorum(protocol, next))) {
       explain(group, change.partition,
               "cannot move, because too few of its replicas are reachable; start their nodes, or "
               "see docs/operate/recovery.md");
       return false;
     }
-    return begin_move(kind, current, add, remove, view_.version).has_value();
+    return begin_move(protocol, current, add, remove, view_.version).has_value();
   }
 
   /// Returns true if `change` must wait for other moves of its nodes.
@@ -238,14 +240,15 @@ class planning_round {
   /// remove c, because b alone is no quorum, and no repair can start until the move has ended.
   /// The leaving node of a move back cannot stay, because it may have no records yet.
   node_id find_blocking_replica(const planned_group& group, const assignment& current) const {
-    if (group.placement.kind != group_kind::raft || current.leaving.is_none() ||
-        current.is_reversal || has_quorum(group_kind::raft, current.replicas))
+    if (!group.placement.has_total_order() || current.leaving.is_none() || current.is_reversal ||
+        has_quorum(move_protocol::consensus, current.replicas))
       return {};
     const auto is_viable = [&](const std::vector<node_id>& replicas) {
       const auto witnesses = std::ranges::count_if(replicas, [&](node_id each) {
         return group.layout.has_user_data() && facts_of(each).is_witness;
       });
-      return has_quorum(group_kind::raft, replicas) && 2 * witnesses <= std::ssize(replicas);
+      return has_quorum(move_protocol::consensus, replicas) &&
+             2 * witnesses <= std::ssize(replicas);
     };
     for (const auto node : current.replicas)
       if (facts_of(node).is_lost && may_vacate(facts_of(node)) &&
@@ -266,17 +269,17 @@ class planning_round {
     const bool is_recovery = current.surviving_disk != 0;
     const auto is_given_up = [&](node_id node) {
       return has_given_up_on(current, facts_of(node)) ||
-             ((is_recovery ? is_stuck : is_still_copying(group.placement.kind, current)) &&
+             ((is_recovery ? is_stuck : is_still_copying(group.placement.protocol, current)) &&
               is_unfit(group, node, is_stuck));
     };
     const auto joining = std::ranges::find_if(current.joining, is_given_up);
     if (joining == current.joining.end()) return;
     // A move back would remove the other survivors of a recovery, or would add a removed node.
-    if (group.placement.kind == group_kind::raft &&
+    if (group.placement.has_total_order() &&
         (is_recovery || (!current.leaving.is_none() && view_.find(current.leaving) == nullptr)))
       return plan_.moves.push_back(
           {planned_move::action::drop, group.name, partition, {}, *joining});
-    const auto next = cancel_move(group.placement.kind, current, view_.version);
+    const auto next = cancel_move(group.placement.protocol, current, view_.version);
     if (!next) return;
     // A cancelled Raft move is a move back, which may wait for an absent node too. Suppose that d
     // replaces a, and both are absent. If d is not a voter yet, only the move back can finish. If a

@@ -10,7 +10,7 @@ namespace understudy::metadata {
 namespace {
 
 bool stores_user_data(const cluster_view& view, const std::string& name) {
-  return name != metadata_group_name && view.placements.at(name).kind != group_kind::lease &&
+  return name != metadata_group_name && !view.placements.at(name).is_lease() &&
          !view.is_dropped(name);
 }
 

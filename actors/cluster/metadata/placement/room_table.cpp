@@ -45,7 +45,7 @@ room_table::room_table(const cluster_view& view, const cluster_room& room)
     if (const auto report = room.nodes->find(view.nodes[i].id); report != room.nodes->end())
       accounts_[i] = {true, report->second.memory, report->second.disk};
   for (const auto& [name, group] : view.placements) {
-    if (name == metadata_group_name || group.kind == group_kind::lease) continue;
+    if (name == metadata_group_name || group.is_lease()) continue;
     const auto count = static_cast<std::uint32_t>(group.partitions.size());
     for (std::uint32_t i = 0; i < count; ++i)
       sizes_[name].push_back(

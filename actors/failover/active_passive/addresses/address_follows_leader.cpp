@@ -96,7 +96,7 @@ class leader_watcher final : public node_actor {
   bool has_single_leader() const {
     const auto cluster = node().view();
     const auto placement = cluster->placements.find(service_);
-    return placement == cluster->placements.end() || placement->second.kind == group_kind::raft;
+    return placement == cluster->placements.end() || placement->second.has_total_order();
   }
 
   /// Returns the replicas that the configuration allows to hold the addresses.

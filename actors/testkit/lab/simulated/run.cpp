@@ -119,7 +119,7 @@ std::string role_of(simulated_cluster& cluster, const combination& combo, std::s
   std::string role = "ready";
   for (const auto* replica : host.replicas()) role = replica->view().role;
   // The simulator calls every replica that accepts writes a leader.
-  if (combo.replication == replication_pattern::leaderless && role == "leader") role = "replica";
+  if (has_coordinator(combo.replication) && role == "leader") role = "replica";
   return is_partitioned(cluster, node) ? role + ", partitioned" : role;
 }
 

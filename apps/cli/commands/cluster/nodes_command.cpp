@@ -212,15 +212,13 @@ class departure_watcher {
   }
 
   static bool has_async_leader(const service_config& service) {
-    return service.replication == replication_pattern::leader_follower &&
-           service.acknowledge == acknowledgement::async;
+    return has_total_order(service.replication) && service.acknowledge == acknowledgement::async;
   }
 
   /// Warns once if a service lets an unreachable node acknowledge writes by itself.
   void warn_of_unreplicated_writes() {
     const auto acknowledges_alone = [](const service_config& each) {
-      return has_async_leader(each) || each.replication == replication_pattern::leader_leader ||
-             each.replication == replication_pattern::leaderless;
+      return has_async_leader(each) || has_several_writers(each.replication);
     };
     if (std::ranges::none_of(config_.services, acknowledges_alone)) return;
     if (std::exchange(has_warned_, true)) return;

@@ -183,8 +183,8 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
   // The batch ends if a read from the local replica could overtake a write at the leader. In a
   // leaderless service, all commands take the same path, unless a staleness bound applies.
   const bool bounded = session_.reads.mode == understudy::read_policy::kind::bounded;
-  const bool leaderless = server.replication == understudy::replication_pattern::leaderless;
-  return !busy() || session_.reads.allows_writes() || (leaderless && !bounded);
+  const bool has_one_path = understudy::has_coordinator(server.replication);
+  return !busy() || session_.reads.allows_writes() || (has_one_path && !bounded);
 }
 
 /// Ends the batch if the command changes the submit options while commands are in flight, because

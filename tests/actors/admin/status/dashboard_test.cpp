@@ -19,7 +19,7 @@ struct OutageLog : testing::Test {
   cluster_layout layout{{"a", "b", "c"},
                         {{.name = "raft", .partitions = 2},
                          {.name = "quorum",
-                          .type = service_layout::kind::leaderless,
+                          .pattern = replication_pattern::leaderless,
                           .needs = service_layout::quorum::majority},
                          {.name = "singleton", .type = service_layout::kind::singleton}}};
   outage_log log{layout, *timing::profile("lan")};

@@ -120,9 +120,9 @@ struct Verdict : testing::Test {
     return view.placements["kv"].partitions[0];
   }
   /// Puts kv on `replicas`, in a cluster of the nodes a, b and c.
-  assignment& place_kv(std::string_view replicas, group_kind kind = group_kind::raft) {
+  assignment& place_kv(std::string_view replicas, move_protocol kind = move_protocol::consensus) {
     if (view.nodes.empty()) use_view_of("abc");
-    view.placements["kv"] = {.kind = kind, .partitions = {{.replicas = ids(replicas)}}};
+    view.placements["kv"] = {.protocol = kind, .partitions = {{.replicas = ids(replicas)}}};
     return view.placements["kv"].partitions[0];
   }
   std::string node_list(const controller_report* controller) {
@@ -406,7 +406,7 @@ TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {
 
 TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
   kv().replication = replication_pattern::leaderless;
-  place_kv("abcxy", group_kind::multi_writer);
+  place_kv("abcxy", move_protocol::merge);
   const auto rejecting = replica("rejecting", "", 3) + R"(,"reason":"too few")";
   for (const auto* node : {"a", "b"}) report(node, "abc", rejecting);
   report("c", "abc", replica("recovering", "a", 3) + R"(,"incomplete":true)");
@@ -420,7 +420,7 @@ TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
 
 TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHasLeft) {
   kv().replication = replication_pattern::leaderless;
-  auto& row = place_kv("abx", group_kind::multi_writer);
+  auto& row = place_kv("abx", move_protocol::merge);
   report("a", "abc", replica("recovering", "b", 1) + R"(,"incomplete":true)");
   report("b", "abc", replica("replica", "b", 1));
   report("c", "abc", replica("proxy", "b", 1));
@@ -435,7 +435,7 @@ TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHa
 TEST_F(Verdict, AdvisesARebuildIfEnoughReplicasRemainToCopyFrom) {
   kv().replication = replication_pattern::leaderless;
   kv().acknowledge = acknowledgement::all;
-  place_kv("abcx", group_kind::multi_writer);
+  place_kv("abcx", move_protocol::merge);
   for (const auto* node : {"a", "b", "c"})
     report(node, "abc", replica("rejecting", "") + R"(,"reason":"too few")");
   EXPECT_THAT(verdict(), testing::EndsWith("add one with run --join"));
@@ -497,7 +497,7 @@ TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForGrantersThatHaveLeft) {
   config.singletons.emplace_back().name = "tickets";
   use_view_of("abc");
   view.placements["tickets"] = {
-      .kind = group_kind::lease,
+      .protocol = move_protocol::lease,
       .partitions = {
           {.replicas = ids("abc"), .step = move_step::switching, .previous = ids("axy")}}};
   for (const auto* node : {"a", "b", "c"})
@@ -673,7 +673,7 @@ TEST_F(ReadinessRules, FollowsTheResponses) {
 
 // A request that crashes each instance would otherwise take all nodes out of the load balancer.
 TEST_F(ReadinessRules, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
-  view.placements["kv"].kind = group_kind::lease;
+  view.placements["kv"].protocol = move_protocol::lease;
   EXPECT_EQ(broken_rule(view_from("a", "")), readiness_rule::votes_current);
   EXPECT_EQ(broken_rule(view_from("a", ""), {service::REFUSES, vote::CURRENT}), std::nullopt);
   auto seen = view_from("a", "bcd");

@@ -12,7 +12,7 @@
 namespace understudy::swarm {
 namespace {
 
-void tighten(raft::group_limits& limits) {
+void tighten(replica_limits& limits) {
   limits.window_bytes = 2048;
   limits.append_bytes = 1;
   limits.uncommitted_bytes = 256 << 10;
@@ -254,7 +254,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   return make_program(
       application, *started,
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
-      [this](raft::group_limits& limits) {
+      [this](replica_limits& limits) {
         if (has_tight_limits_) tighten(limits);
         if (damage.expires_keys) limits.idempotency_seconds = 1;
       })(system, node);

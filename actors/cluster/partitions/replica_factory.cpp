@@ -99,18 +99,10 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                                             const service& definition,
                                             const service_config& settings,
                                             const partition_id& partition) {
-  const auto limits =
-      raft::partition_limits(limits_of(*environment.config, settings), partition.count);
   const auto& traits = traits_of(settings.replication);
   return {.service = definition,
           .partition = partition,
-          .limits = {.log = limits.log,
-                     .retain = limits.retention,
-                     .snapshot_bytes = limits.snapshot_bytes,
-                     .snapshot_rate = limits.snapshot_rate,
-                     .loss_journal_bytes = limits.loss_journal_bytes,
-                     .frame_bytes = limits.frame_bytes,
-                     .idempotency_seconds = limits.idempotency_seconds},
+          .limits = partition_limits(limits_of(*environment.config, settings), partition.count),
           .assignment = multi_writer::assignment_in(view, definition.name(), partition),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
@@ -136,22 +128,6 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
 }
 
 }  // namespace
-
-raft::group_limits limits_of(const cluster_config& config, const service_config& settings) {
-  const auto& log = config.log;
-  raft::group_limits limits;
-  limits.frame_bytes = config.link.max_frame;
-  limits.entry_bytes = config.link.max_frame / 4;
-  limits.snapshot_bytes = log.snapshot_bytes;
-  limits.snapshot_rate = log.snapshot_rate;
-  limits.snapshot_transfers_max = log.snapshot_transfers_max;
-  limits.retention = {log.retain_bytes, log.retain_for};
-  limits.log.segment_bytes = log.segment_bytes;
-  limits.log.sync_interval = settings.sync_interval;
-  limits.loss_journal_bytes = log.loss_journal_bytes;
-  limits.idempotency_seconds = static_cast<std::uint32_t>(settings.idempotency_age.count());
-  return limits;
-}
 
 service_config settings_of(const cluster_config& config, const std::string& name) {
   const auto* found = config.find_service(name);

@@ -7,6 +7,7 @@
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replication/replica/replica_limits.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/storage/state/state_engine.hpp"
@@ -19,13 +20,10 @@ namespace understudy {
 
 class redo_log;
 class transfer_budget;
-namespace raft {
-struct group_limits;
-}
 
 /// Changes limits of a leader-follower service for which the configuration has no key. With a tiny
 /// window or cache, a short simulation reaches the code for large backlogs.
-using limits_adjuster = std::function<void(raft::group_limits&)>;
+using limits_adjuster = std::function<void(replica_limits&)>;
 
 /// The parts of a program and of its configuration that all replicas of a node need.
 struct replica_environment {
@@ -41,9 +39,6 @@ struct replica_environment {
 /// Returns the settings of the service `name`, or the defaults if `config` does not list the
 /// service.
 service_config settings_of(const cluster_config& config, const std::string& name);
-
-/// Returns the limits of a whole service, before their division among the partitions.
-raft::group_limits limits_of(const cluster_config& config, const service_config& settings);
 
 /// Returns the merge rules of the records of `definition`.
 /// @throws std::invalid_argument if the merge annotations of a record type are invalid.

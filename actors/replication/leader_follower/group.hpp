@@ -6,9 +6,9 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
+#include "actors/replication/replica/replica_limits.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
-#include "runtime/config_file/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/telemetry/handler_timer.hpp"
@@ -24,53 +24,6 @@
 #include <vector>
 
 namespace understudy::raft {
-
-/// Size and rate limits of one Raft group.
-struct group_limits {
-  std::size_t window_bytes = 4u << 20;  ///< Maximum unacknowledged bytes in flight to one follower.
-  std::size_t append_bytes = 1u << 20;  ///< Maximum bytes of entries in one append request.
-  /// Maximum bytes of uncommitted entries. Beyond this limit, the leader rejects large
-  /// writes as overloaded.
-  std::size_t uncommitted_bytes = 64u << 20;
-  /// Bytes of applied entries that trigger a snapshot. If the previous snapshot is larger, the size
-  /// of that snapshot is the threshold instead.
-  std::uint64_t snapshot_bytes = 128u << 20;
-  /// Bytes per second at which a snapshot is written, or sent to one follower.
-  live_rate snapshot_rate = 64u << 20;
-  /// Bytes of a snapshot that are written or sent in one step.
-  std::size_t snapshot_chunk_bytes = 256u << 10;
-  /// Maximum number of snapshots that a leader sends concurrently.
-  std::size_t snapshot_transfers_max = 1;
-  /// How much of the log to keep even though a snapshot covers the entries.
-  log_retention retention{};
-  log_options log{};
-  /// Maximum size of the loss journal, the on-disk record of discarded writes.
-  std::uint64_t loss_journal_bytes = 64u << 20;
-  std::size_t frame_bytes = 64u << 20;  ///< Maximum size of a frame on a link between nodes.
-  /// Size at which the leader closes a log entry or a reply message and starts the next.
-  std::size_t entry_bytes = 16u << 20;
-  /// Maximum bytes of one request's record changes plus its reply. See request_bytes_max().
-  std::size_t request_bytes = 40u << 20;
-  /// The lifetime of the idempotency keys that this replica logs as a leader.
-  std::uint32_t idempotency_seconds = UINT32_MAX;
-};
-
-/// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit
-/// has a lower bound, so that a partition can still operate.
-inline group_limits partition_limits(group_limits limits, std::uint32_t partitions) {
-  if (partitions <= 1) return limits;
-  const auto share = [partitions](auto total, std::uint64_t minimum) {
-    return static_cast<decltype(total)>(
-        std::max<std::uint64_t>(total / partitions, std::min<std::uint64_t>(total, minimum)));
-  };
-  limits.log.segment_bytes = share(limits.log.segment_bytes, 64u << 10);
-  limits.log.cache_bytes = share(limits.log.cache_bytes, 256u << 10);
-  limits.snapshot_bytes = share(limits.snapshot_bytes, 64u << 10);
-  limits.retention.bytes = share(limits.retention.bytes, 0);
-  limits.loss_journal_bytes = share(limits.loss_journal_bytes, 64u << 10);
-  limits.uncommitted_bytes = share(limits.uncommitted_bytes, 8u << 20);
-  return limits;
-}
 
 /// Determines when the leader replies to a client. A request may override `mode`.
 struct acknowledge_policy {
@@ -92,7 +45,7 @@ struct group {
   std::string directory = {};   ///< The directory of the change log on the node's disk.
   actor_key replica = {};
   caf::actor monitor = {};  ///< This node's heartbeat monitor. May be null in tests.
-  group_limits limits = {};
+  replica_limits limits = {};
   acknowledge_policy acknowledge{};
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
   /// The node's cluster view, which provides the assignment and the election priorities.

@@ -26,7 +26,7 @@ std::string sibling_path(const std::string& log_directory, const char* name) {
 
 class store_loader {
  public:
-  store_loader(const ports& node_ports, std::string directory, const group_limits& limits,
+  store_loader(const ports& node_ports, std::string directory, const replica_limits& limits,
                const state_engine& engine)
       : ports_(node_ports), directory_(std::move(directory)), limits_(limits), engine_(engine) {}
 
@@ -129,7 +129,7 @@ class store_loader {
 
   const ports& ports_;
   std::string directory_;
-  const group_limits& limits_;
+  const replica_limits& limits_;
   const state_engine& engine_;
   std::unique_ptr<replica_store> store_ = std::make_unique<replica_store>();
 };
@@ -144,7 +144,7 @@ unsynced_tail unsynced_tail_of(disk& storage, const recovery_state& previous) {
 
 result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
                                                         const std::string& directory,
-                                                        const group_limits& limits,
+                                                        const replica_limits& limits,
                                                         const state_engine& engine) {
   return retry_if_corrupted([&]() -> result<std::unique_ptr<replica_store>> {
     try {
@@ -161,7 +161,7 @@ result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
 class startup_recovery {
  public:
   startup_recovery(const ports& node_ports, const std::string& directory,
-                   const group_limits& limits, const state_engine& engine, peer_replicas peers)
+                   const replica_limits& limits, const state_engine& engine, peer_replicas peers)
       : ports_(node_ports),
         directory_(directory),
         limits_(limits),
@@ -382,7 +382,7 @@ class startup_recovery {
 
   const ports& ports_;
   const std::string& directory_;
-  group_limits limits_;
+  replica_limits limits_;
   const state_engine& engine_;
   peer_replicas peers_;
   std::string recovery_path_;
@@ -412,7 +412,7 @@ std::string record_directory(const std::string& log_directory) {
 
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const std::string& directory,
-                                                  const group_limits& limits,
+                                                  const replica_limits& limits,
                                                   const engine_ptr& engine, peer_replicas peers) {
   auto store = startup_recovery{node_ports, directory, limits, *engine, peers}.run();
   if (!store) return store;

@@ -22,7 +22,7 @@ enum class peer_replicas : unsigned char { some, none };
 /// quarantine, newer_format, and disk errors.
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const std::string& directory,
-                                                  const group_limits& limits = {},
+                                                  const replica_limits& limits = {},
                                                   const engine_ptr& engine = memory_engine(),
                                                   peer_replicas peers = peer_replicas::some);
 

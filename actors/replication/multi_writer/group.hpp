@@ -5,10 +5,10 @@
 #include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replication/replica/replica_limits.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "messages/ids.hpp"
-#include "runtime/config_file/live_rate.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
@@ -22,25 +22,6 @@
 #include <vector>
 
 namespace understudy::multi_writer {
-
-/// The size limits of one replica, in bytes unless stated otherwise.
-struct limits {
-  log_options log{};
-  log_retention retain{};  ///< The entries that the log keeps although a snapshot covers them.
-  std::uint64_t snapshot_bytes = 128u << 20;  ///< The growth of the log between two snapshots.
-  live_rate snapshot_rate = 64u << 20;  ///< The bytes per second for writing or sending a snapshot.
-  std::uint64_t loss_journal_bytes = 64u << 20;  ///< The maximum size of the loss journal.
-  std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
-  std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.
-  std::size_t window_bytes = 4u << 20;  ///< The unacknowledged entries of one stream to a peer.
-  std::size_t entry_batch_bytes = 1u << 20;  ///< The size at which an entry batch is flushed.
-  /// The waiting requests, and separately the waiting replies. Further requests are rejected as
-  /// overloaded.
-  std::size_t pending_request_bytes = 64u << 20;
-  /// The changes and the reply of one request. See request_bytes_max().
-  std::size_t request_bytes = 40u << 20;
-  std::uint32_t idempotency_seconds = UINT32_MAX;
-};
 
 /// Returns the number of replicas, out of `replicas`, that must store a write at `level`.
 inline std::size_t required_acks(acknowledgement level, std::size_t replicas) {
@@ -60,7 +41,7 @@ inline assignment assignment_in(const cluster_view& view, std::string_view servi
 struct group {
   understudy::service service;
   partition_id partition = {};
-  multi_writer::limits limits = {};
+  replica_limits limits = {};
   /// The nodes of the partition. The replicas are in the order of preference for background work.
   understudy::assignment assignment = {};
   pattern_labels words = {};

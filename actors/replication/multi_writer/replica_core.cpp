@@ -315,7 +315,7 @@ void replica_core::track_disk_stall() {
   const bool is_full = open_->data->log().is_full();
   // The log may be idle only because other partitions have used up the memory for writes.
   if (!writing && !is_full && !missed_vector_ &&
-      open_->backlog.admits_write(group_.limits.chunk_bytes))
+      open_->backlog.admits_write(group_.limits.snapshot_chunk_bytes))
     return;
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
@@ -465,7 +465,7 @@ void replica_core::write_snapshot() {
   if (!snapshotting_) return;
   std::chrono::duration<double> pause{1};
   const auto& log = open_->data->log().changes();
-  if (!open_->backlog.has_room(group_.limits.chunk_bytes) ||
+  if (!open_->backlog.has_room(group_.limits.snapshot_chunk_bytes) ||
       (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk)) {
     pause = self_.node().timing.leader_heartbeat;
   } else if (!log.is_full()) {

@@ -146,7 +146,7 @@ std::size_t memory_claim::limit() const {
 }
 
 /// The idle sizes are estimates. A replica needs far more under load, when it fills the smallest
-/// cache of log entries (raft::partition_limits()).
+/// cache of log entries (partition_limits()).
 std::uint64_t rules::memory_limit_min(std::size_t replicas) {
   constexpr std::uint64_t idle_node_bytes = 25u << 20;
   constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;

@@ -141,7 +141,7 @@ class bench {
   std::shared_ptr<test::manual_executor> items_ = std::make_shared<test::manual_executor>();
   std::shared_ptr<test::log_clock> time_ = std::make_shared<test::log_clock>();
   understudy::ports ports_;
-  raft::group_limits limits_;
+  replica_limits limits_;
 };
 
 }  // namespace

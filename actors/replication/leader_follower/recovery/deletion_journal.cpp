@@ -19,7 +19,7 @@ struct deletion_journal_work {
   node_id self;
   loss common;  ///< The fields that all new losses share.
   std::string log_directory;
-  group_limits limits;
+  replica_limits limits;
   bool is_last_attempt;
 
   status operator()() const {
@@ -104,7 +104,7 @@ struct deletion_journal_work {
 std::function<status()> make_deletion_journal_work(const node_context& node,
                                                    const std::string& service,
                                                    const partition_id& partition,
-                                                   const group_limits& limits,
+                                                   const replica_limits& limits,
                                                    bool is_last_attempt) {
   deletion_journal_work item{node.ports,
                              node.metrics,

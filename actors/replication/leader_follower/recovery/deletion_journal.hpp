@@ -27,7 +27,7 @@ namespace understudy::raft {
 std::function<status()> make_deletion_journal_work(const node_context& node,
                                                    const std::string& service,
                                                    const partition_id& partition,
-                                                   const group_limits& limits,
+                                                   const replica_limits& limits,
                                                    bool is_last_attempt);
 
 }  // namespace understudy::raft

@@ -29,7 +29,7 @@ struct batch_limits {
   /// Bytes of changes that the leader may still accept before more entries commit. At 0, writes
   /// must fit into their user's part of a reserve (user_reserve.hpp).
   std::size_t available_bytes = 64u << 20;
-  /// The part of group_limits::uncommitted_bytes for which the memory account has no room.
+  /// The part of replica_limits::uncommitted_bytes for which the memory account has no room.
   std::size_t withheld_bytes = 0;
   bool may_overshoot = true;  ///< If true, the last write may exceed `available_bytes`.
   /// Size in bytes at which the leader finishes the log entry being built and starts the next.

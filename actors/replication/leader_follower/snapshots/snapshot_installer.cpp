@@ -73,8 +73,8 @@ status snapshot_installer::write_metadata_snapshot(const log_files& files,
   auto bytes = encode_snapshot_prefix(info, snapshot.sessions, snapshot.epochs, snapshot.members);
   info.bytes = 0;
   for (std::optional keys = snapshot.sessions.keys().begin_scan(); keys; bytes.clear()) {
-    keys = encode_snapshot_keys(info, snapshot.sessions, *keys, group_limits{}.snapshot_chunk_bytes,
-                                bytes, info.bytes);
+    keys = encode_snapshot_keys(info, snapshot.sessions, *keys,
+                                replica_limits{}.snapshot_chunk_bytes, bytes, info.bytes);
     if (!keys) encode_snapshot_end(info, bytes, info.bytes + bytes.size());
     if (auto written = (*opened)->write_at(info.bytes, std::as_bytes(std::span{bytes})); !written)
       return written;

@@ -99,7 +99,7 @@ snapshot_manager::~snapshot_manager() {
   if (owner_token_) owner_token_->self = nullptr;
 }
 
-void snapshot_manager::attach(caf::actor owner, replica_store& store, const group_limits& limits,
+void snapshot_manager::attach(caf::actor owner, replica_store& store, const replica_limits& limits,
                               std::shared_ptr<disk_limit> space) {
   if (owner_token_) owner_token_->self = nullptr;
   owner_token_ = std::make_shared<owner_token>(owner_token{this});

@@ -52,7 +52,7 @@ class snapshot_manager {
 
   /// Makes the role actor `owner` the receiver of all callbacks. Abandons any snapshot in progress
   /// and undoes all calls to pin() and hold_log(). `space` may be null.
-  void attach(caf::actor owner, replica_store& store, const group_limits& limits,
+  void attach(caf::actor owner, replica_store& store, const replica_limits& limits,
               std::shared_ptr<disk_limit> space = {});
   /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
   /// became durable.
@@ -128,7 +128,7 @@ class snapshot_manager {
   std::shared_ptr<owner_token> owner_token_;
   caf::actor owner_;
   replica_store* store_ = nullptr;
-  group_limits limits_;
+  replica_limits limits_;
   std::shared_ptr<disk_limit> space_;
   std::shared_ptr<void> reserved_space_;  ///< Held while a snapshot is in progress.
 

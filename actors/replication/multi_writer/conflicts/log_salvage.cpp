@@ -125,7 +125,7 @@ void log_salvage::read_segment(std::size_t file) {
 }
 
 void log_salvage::resume(std::size_t file) {
-  for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.chunk_bytes;) {
+  for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.snapshot_chunk_bytes;) {
     if (store_.log().is_full() || store_.is_merging()) break;
     bytes += (*batches_.front()).size();
     salvage_batch(batches_.front());

@@ -186,7 +186,7 @@ void lost_write_tracker::start_scan_if_due() {
   if (scan_ || !checkpoint_loaded_ || (unresolved_.empty() && audit_from_.is_none())) return;
   const bool compaction_is_near =
       !unresolved_.empty() && store_.log().directory().bytes_not_covered_by(scanned_applied_) >=
-                                  std::max(unscanned_bytes_min, group_.limits.retain.bytes / 2);
+                                  std::max(unscanned_bytes_min, group_.limits.retention.bytes / 2);
   const bool has_news = !audit_from_.is_none() || stable_vector_ != scanned_stable_;
   if (!compaction_is_near && (!has_news || self_.now() < next_scan_at_)) return;
   checkpoint_.dirty = checkpoint_.dirty || compaction_is_near;

@@ -99,7 +99,8 @@ void entry_sender::send_missing(stream& flow) {
       flow.next = flow.next.next();
     if (next_action != action::send) return;
     if (waits_for_budget(flow)) return;
-    const auto bytes_max = budget_for(flow) ? group_.limits.chunk_bytes : entries_frame_bytes;
+    const auto bytes_max =
+        budget_for(flow) ? group_.limits.snapshot_chunk_bytes : entries_frame_bytes;
     if (const auto cached = log.changes().read_cached(flow.next, bytes_max); !cached.empty()) {
       if (!send_frame(flow, cached)) return;
       continue;

@@ -157,7 +157,7 @@ void snapshot_fetcher::verify() {
 // -- 3. Merge
 
 void snapshot_fetcher::merge_next_block() {
-  if (!store_.has_room(group_.limits.chunk_bytes))
+  if (!store_.has_room(group_.limits.snapshot_chunk_bytes))
     return end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
   waits_for_log_ = !backlog_.is_short();
   if (waits_for_log_) return;

@@ -5,8 +5,8 @@
 
 namespace understudy::multi_writer {
 
-snapshot_stream::snapshot_stream(store& local_store, const limits& sizes, const snapshot_id& id,
-                                 crdt::version_vector receiver_vector)
+snapshot_stream::snapshot_stream(store& local_store, const replica_limits& sizes,
+                                 const snapshot_id& id, crdt::version_vector receiver_vector)
     : store_(local_store),
       limits_(sizes),
       id_(id),
@@ -38,7 +38,7 @@ void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback
   // A block holds whole records with all their siblings, and so can exceed a frame. The pause after
   // a chunk, which the rate limit requires, must stay well below the receiver's timeout.
   const auto bytes_max = std::min<std::size_t>(
-      {2 * limits_.chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate.get()});
+      {2 * limits_.snapshot_chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate.get()});
   if (offset >= block_offset_ && offset - block_offset_ < block_.size())
     return callback(
         snapshot_upload::chunk{block_.substr(offset - block_offset_, bytes_max), total_bytes_});
@@ -57,7 +57,7 @@ void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback
     set_block(offset, snapshot_block_kind::end, footer, position);
   } else {
     return store_.log().read(
-        position.next_entry, limits_.chunk_bytes,
+        position.next_entry, limits_.snapshot_chunk_bytes,
         [weak = weak_from_this(), offset, position, callback = std::move(callback),
          block_count = block_count_](result<std::vector<log_entry>> entries) {
           const auto self = weak.lock();

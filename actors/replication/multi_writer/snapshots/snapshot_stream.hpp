@@ -24,7 +24,7 @@ namespace understudy::multi_writer {
 class snapshot_stream : public std::enable_shared_from_this<snapshot_stream> {
  public:
   /// `receiver_vector` covers the entries that the receiver has applied.
-  snapshot_stream(store& local_store, const limits& sizes, const snapshot_id& id,
+  snapshot_stream(store& local_store, const replica_limits& sizes, const snapshot_id& id,
                   crdt::version_vector receiver_vector);
 
   const crdt::version_vector& receiver_vector() const { return receiver_vector_; }
@@ -52,7 +52,7 @@ class snapshot_stream : public std::enable_shared_from_this<snapshot_stream> {
                  const cursor& next);
 
   store& store_;
-  const limits& limits_;
+  const replica_limits& limits_;
   snapshot_id id_;
   crdt::version_vector receiver_vector_;
   std::uint64_t install_count_;  ///< The value of entry_log::install_count() at the start.

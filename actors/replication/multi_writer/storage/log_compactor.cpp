@@ -100,7 +100,7 @@ void log_compactor::compact() {
   if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
   log.compact_before(
       pinned_index_.is_none() ? synced_snapshot_ : std::min(synced_snapshot_, pinned_index_),
-      is_disk_tight() ? log_retention{0, {}} : limits_.retain);
+      is_disk_tight() ? log_retention{0, {}} : limits_.retention);
 }
 
 void log_compactor::pin(log_index first) {

@@ -13,7 +13,7 @@ namespace understudy::multi_writer {
 
 class log_compactor {
  public:
-  log_compactor(store& local_store, const limits& sizes, std::shared_ptr<clock> time,
+  log_compactor(store& local_store, const replica_limits& sizes, std::shared_ptr<clock> time,
                 std::shared_ptr<disk_limit> space)
       : store_(local_store), limits_(sizes), clock_(std::move(time)), space_(std::move(space)) {}
 
@@ -48,7 +48,7 @@ class log_compactor {
   entry_bytes make_chunk(std::uint32_t& slot);
 
   store& store_;
-  limits limits_;
+  replica_limits limits_;
   std::shared_ptr<clock> clock_;
   std::shared_ptr<disk_limit> space_;
   std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is on the disk.

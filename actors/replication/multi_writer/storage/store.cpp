@@ -309,7 +309,7 @@ std::uint32_t store::write_chunk(log_record_type type, std::uint32_t slot, std::
   flush_batch();
   out.push_back(static_cast<char>(type));
   scan_budget budget;
-  return records_.write_chunk(slot, limits_.chunk_bytes, budget, out);
+  return records_.write_chunk(slot, limits_.snapshot_chunk_bytes, budget, out);
 }
 
 void store::begin_merge() {

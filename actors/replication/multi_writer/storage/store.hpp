@@ -109,7 +109,7 @@ class store {
     return state::slot_of(key) / (state::slot_count / bucket_count);
   }
 
-  store(const ports& node_ports, std::string node, const limits& sizes)
+  store(const ports& node_ports, std::string node, const replica_limits& sizes)
       : node_(std::move(node)),
         limits_(sizes),
         random_(node_ports.random),
@@ -125,7 +125,7 @@ class store {
   void publish_changes(const crdt::entry& applied);
 
   std::string node_;
-  limits limits_;
+  replica_limits limits_;
   std::shared_ptr<random_source> random_;
   std::function<void(const failure&)> on_failure_;
   crdt::record_store records_;

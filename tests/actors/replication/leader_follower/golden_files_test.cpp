@@ -55,7 +55,7 @@ class GoldenFiles : public testing::Test {
   }
 
   void open() {
-    group_limits limits;
+    replica_limits limits;
     limits.log.segment_bytes = 1u << 16;
     auto opened = open_store(ports_, "kv/log", limits, memory_engine());
     if (!opened) throw std::runtime_error{opened.error().text};

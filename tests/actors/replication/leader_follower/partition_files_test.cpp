@@ -106,7 +106,7 @@ TEST_F(PartitionFiles, RejectNewerFormat) {
 }
 
 TEST_F(PartitionFiles, ShareLimitsOfService) {
-  group_limits all;
+  replica_limits all;
   EXPECT_EQ(partition_limits(all, 1).log.segment_bytes, all.log.segment_bytes);
   EXPECT_EQ(partition_limits(all, 4).log.segment_bytes, all.log.segment_bytes / 4);
   EXPECT_EQ(partition_limits(all, 4).retention.bytes, all.retention.bytes / 4);

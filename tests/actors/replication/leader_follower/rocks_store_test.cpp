@@ -138,7 +138,7 @@ class RocksStore : public testing::Test {
   std::shared_ptr<log_clock> time_ = std::make_shared<log_clock>();
   std::shared_ptr<event_recorder> log_lines_ = std::make_shared<event_recorder>();
   understudy::ports ports_;
-  group_limits limits_;
+  replica_limits limits_;
   const engine_ptr rocks_ = rocks_engine();
   std::unique_ptr<replica_store> store_;
   std::map<std::string, std::string> records_;

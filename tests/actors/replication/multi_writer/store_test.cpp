@@ -37,8 +37,8 @@ class node {
     ports_.log = std::make_shared<no_log>();
     ports_.random = std::make_shared<seeded_random>(static_cast<std::uint64_t>(name[0]));
     group_.limits.log = {.segment_bytes = 4096, .cache_bytes = 1024};
-    group_.limits.retain = {.bytes = 0};
-    group_.limits.chunk_bytes = 4096;
+    group_.limits.retention = {.bytes = 0};
+    group_.limits.snapshot_chunk_bytes = 4096;
     open();
   }
 

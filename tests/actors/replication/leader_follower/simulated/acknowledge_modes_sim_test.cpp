@@ -24,7 +24,7 @@ constexpr acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 60
 
 class AcknowledgeModes : public testing::Test {
  protected:
-  void start(acknowledge_policy acknowledge, group_limits limits = small_segments()) {
+  void start(acknowledge_policy acknowledge, replica_limits limits = small_segments()) {
     cluster.emplace(cluster_options{.seed = test_seed()}, limits, acknowledge);
     cluster->observe_truncations();
     ASSERT_TRUE(cluster->wait_for_leader(2s));

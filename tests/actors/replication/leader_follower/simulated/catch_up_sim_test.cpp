@@ -34,7 +34,7 @@ void put_file(disk& where, const std::string& directory, const std::string& name
 
 class CatchUp : public testing::Test {
  protected:
-  explicit CatchUp(group_limits limits = tiny_snapshots())
+  explicit CatchUp(replica_limits limits = tiny_snapshots())
       : cluster_({.seed = test_seed()}, limits) {}
 
   void SetUp() override {
@@ -156,7 +156,7 @@ TEST_F(CatchUp, EmptyAndStaleReplicasElectNoLeader) {
 
 class CatchUpWithoutSnapshots : public CatchUp {
  protected:
-  CatchUpWithoutSnapshots() : CatchUp(group_limits{}) {}
+  CatchUpWithoutSnapshots() : CatchUp(replica_limits{}) {}
 };
 
 // A byte of the log is corrupted while the node is down.

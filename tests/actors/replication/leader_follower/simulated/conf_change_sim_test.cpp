@@ -15,7 +15,7 @@ using node_names = std::vector<std::string>;
 
 class MembershipChange : public testing::Test {
  protected:
-  explicit MembershipChange(group_limits limits = small_segments(), std::size_t count = 3)
+  explicit MembershipChange(replica_limits limits = small_segments(), std::size_t count = 3)
       : run({.nodes = count, .seed = test_seed()}, limits) {}
 
   void SetUp() override {

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 class Lease : public testing::Test {
  protected:
-  void start(const acknowledge_policy& how, const group_limits& limits = small_segments()) {
+  void start(const acknowledge_policy& how, const replica_limits& limits = small_segments()) {
     cluster.emplace(cluster_options{.seed = test_seed()}, limits, how);
     cluster->work().stopped = true;
     ASSERT_TRUE(cluster->wait_for_leader(2s));

@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-group_limits kept_for(duration age) {
+replica_limits kept_for(duration age) {
   auto limits = tiny_snapshots();
   limits.retention = {.bytes = 1u << 30, .age = age};
   return limits;

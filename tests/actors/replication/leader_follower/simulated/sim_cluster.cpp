@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 
 /// Returns the program of an application, with limits that no configuration file allows, such as
 /// kilobyte-sized snapshots and a tiny log cache.
-node_program program_with(const cluster_options& how, const group_limits& limits,
+node_program program_with(const cluster_options& how, const replica_limits& limits,
                           const acknowledge_policy& acknowledge) {
   auto config = simulated_config("lists", how);
   config.log.segment_bytes = 32u << 10;  // The size of the redo log.
@@ -35,7 +35,7 @@ node_program program_with(const cluster_options& how, const group_limits& limits
   settings.read_lease = acknowledge.read_lease;
   settings.clock_drift_ppm = acknowledge.clock_drift_ppm;
   return make_program({.name = "lists", .services = {append_service()}}, config, {},
-                      [limits](group_limits& adjusted) { adjusted = limits; });
+                      [limits](replica_limits& adjusted) { adjusted = limits; });
 }
 
 std::string replica_name(const std::string& node, const partition_id& replica_group) {
@@ -44,7 +44,7 @@ std::string replica_name(const std::string& node, const partition_id& replica_gr
 
 }  // namespace
 
-sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_policy acknowledge)
+sim_cluster::sim_cluster(cluster_options how, replica_limits limits, acknowledge_policy acknowledge)
     : work_(std::make_shared<workload>()),
       cluster_(how, program_with(how, limits, acknowledge), "lists",
                make_partitioning(append_service(), how.partitions)) {

@@ -27,16 +27,16 @@ namespace understudy::test {
 
 /// Returns limits with small log segments. Simulated nodes restart often and read the whole last
 /// segment on each start.
-inline raft::group_limits small_segments() {
-  raft::group_limits limits;
+inline replica_limits small_segments() {
+  replica_limits limits;
   limits.log.segment_bytes = limits.snapshot_bytes = limits.retention.bytes = 256u << 10;
   return limits;
 }
 
 /// Returns limits that trigger a snapshot every few entries and retain almost no log behind the
 /// snapshot.
-inline raft::group_limits tiny_snapshots() {
-  raft::group_limits limits;
+inline replica_limits tiny_snapshots() {
+  replica_limits limits;
   limits.snapshot_bytes = 3000;
   limits.snapshot_chunk_bytes = 1000;
   limits.snapshot_rate = 4u << 20;
@@ -46,14 +46,14 @@ inline raft::group_limits tiny_snapshots() {
 }
 
 /// Returns `limits` with a log sync interval of 50 ms.
-inline raft::group_limits synced_at_intervals(raft::group_limits limits) {
+inline replica_limits synced_at_intervals(replica_limits limits) {
   limits.log.sync_interval = std::chrono::milliseconds{50};
   return limits;
 }
 
 class sim_cluster {
  public:
-  explicit sim_cluster(cluster_options how, raft::group_limits limits = small_segments(),
+  explicit sim_cluster(cluster_options how, replica_limits limits = small_segments(),
                        raft::acknowledge_policy acknowledge = {});
 
   simulated_cluster& cluster() { return cluster_; }

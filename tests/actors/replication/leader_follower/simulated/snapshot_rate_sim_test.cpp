@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t rate = 20'000;  // Bytes per second.
 
-group_limits slow_snapshots() {
+replica_limits slow_snapshots() {
   auto limits = tiny_snapshots();
   limits.snapshot_rate = rate;
   return limits;
@@ -34,7 +34,7 @@ duration at_rate(std::uint64_t bytes) {
 
 class SnapshotRate : public testing::Test {
  protected:
-  void start(std::size_t nodes, const group_limits& limits) {
+  void start(std::size_t nodes, const replica_limits& limits) {
     cluster.emplace(cluster_options{.nodes = nodes, .seed = test_seed()}, limits);
     cluster->work().stopped = true;
     ASSERT_TRUE(cluster->wait_for_leader(5s));

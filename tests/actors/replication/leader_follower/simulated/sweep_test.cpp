@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 
 /// Returns limits under which one small entry fills an AppendRequest and a few requests fill the
 /// in-flight window.
-group_limits tight() {
+replica_limits tight() {
   auto limits = small_segments();
   limits.window_bytes = 2048;
   limits.append_bytes = 1;
@@ -33,7 +33,7 @@ struct sweep_kind {
   const char* name;
   std::uint64_t seeds;
   cluster_options how;
-  group_limits limits;
+  replica_limits limits;
   acknowledge_policy acknowledge = {};
   std::vector<acknowledgement> modes = {};  ///< Per-request modes, chosen at random.
   bool transfers = false;  ///< Requests periodic leadership transfers to random nodes.

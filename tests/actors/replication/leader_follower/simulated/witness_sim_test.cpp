@@ -23,7 +23,7 @@ cluster_options with_a_witness() {
 // Nodes a and b are full replicas, and node c is the witness.
 class Witness : public testing::Test {
  protected:
-  explicit Witness(const group_limits& limits = small_segments(),
+  explicit Witness(const replica_limits& limits = small_segments(),
                    const cluster_options& how = with_a_witness())
       : cluster{how, limits} {}
   void SetUp() override {

@@ -19,7 +19,7 @@ PREFIX ?= /usr/local
 WERROR ?= ON
 PROGRAMS = kv auction orders chat counter embedded serials tags throttle workers guard balance lab
 
-# Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. Each target installs only what it needs.
+# Package names of Debian 12 and 13. Each target installs only what it needs.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools

@@ -19,6 +19,16 @@ for package; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing="$missing $package"
 done
 [ -n "$missing" ] || exit 0
+
+# On an old release, apt would install many packages before the build fails on a library's version. Derivatives such as
+# Linux Mint name their base in UBUNTU_CODENAME. The test replaces the file through OS_RELEASE.
+release=$(cat "${OS_RELEASE:-/etc/os-release}" 2>/dev/null || true)
+if echo "$release" | grep -qE '^(VERSION|UBUNTU)_CODENAME="?(buster|bullseye|bionic|focal|jammy)"?$'; then
+  echo "This system is too old to build Understudy, so nothing was installed. Ubuntu up to 22.04 and Debian up to 11" >&2
+  echo "lack Cap'n Proto 0.9 and fmt 9. Use Debian 12 or 13, for example in a container." >&2
+  exit 1
+fi
+
 echo "installing with apt:$missing"
 
 sudo=

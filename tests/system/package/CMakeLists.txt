@@ -1,3 +1,6 @@
+understudy_test_run(old_releases LABEL package
+                    COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/old_releases_test.sh ${PROJECT_SOURCE_DIR})
+
 # Builds apps/samples/starter with find_package(understudy) against an installation.
 if(TARGET us_app AND TARGET counter)
   understudy_test_run(package_test LABEL package COST 90 PROCESSORS 2 NEEDS lab package_libraries

@@ -25,9 +25,9 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 
 option(UNDERSTUDY_NODE "Build the libraries of a node. With OFF, builds only understudy::client, which needs no CAF" ON)
-option(UNDERSTUDY_ROCKSDB "Support state = rocksdb (needs RocksDB)" ON)
+option(UNDERSTUDY_ROCKSDB "Build the component understudy::rocks, for state = rocksdb (needs RocksDB)" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_DNS "Build the DNS server balance (needs ldns)" ${PROJECT_IS_TOP_LEVEL})
-option(UNDERSTUDY_VIRTUAL_ADDRESSES "Support virtual IP addresses (needs libnl)" ON)
+option(UNDERSTUDY_VIRTUAL_ADDRESSES "Build the component understudy::addresses (needs libnl)" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_CHARTS "Draw the charts of the dashboard (needs Chart.js)" ON)
 set(UNDERSTUDY_FIRST_TYPE_ID "" CACHE STRING "With CAF 1.x, the first of Understudy's CAF type ids (default: 4000)")
 option(UNDERSTUDY_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
@@ -42,8 +42,18 @@ if((UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS) AND NOT (PROJECT_IS_TOP_LEVEL AND
 endif()
 
 include(UnderstudyDependencies)
-if(UNDERSTUDY_NODE AND UNDERSTUDY_DNS)  # No installed library needs ldns.
-  understudy_find_library(ldns ldns/ldns.h ldns "install it, or build with UNDERSTUDY_DNS=OFF")
+if(UNDERSTUDY_NODE AND UNDERSTUDY_ROCKSDB)
+  understudy_find_library(rocksdb rocksdb/db.h rocksdb)
+  understudy_require(understudy::rocksdb "librocksdb is missing; install it, or build with UNDERSTUDY_ROCKSDB=OFF")
+endif()
+if(UNDERSTUDY_NODE AND UNDERSTUDY_VIRTUAL_ADDRESSES)
+  understudy_find_libnl()
+  understudy_require(PkgConfig::NLROUTE
+                     "libnl-route-3 or pkg-config is missing; install both, or build with UNDERSTUDY_VIRTUAL_ADDRESSES=OFF")
+endif()
+if(UNDERSTUDY_NODE AND UNDERSTUDY_DNS)
+  understudy_find_library(ldns ldns/ldns.h ldns)
+  understudy_require(understudy::ldns "libldns is missing; install it, or build with UNDERSTUDY_DNS=OFF")
 endif()
 include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
 include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.

@@ -22,8 +22,11 @@ PROGRAMS = kv auction orders chat counter embedded serials tags throttle workers
 # Package names of Debian 12 and 13. Each target installs only what it needs.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
-  libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
-TEST_PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
+  libnl-route-3-dev libmimalloc-dev libssl-dev libcurl4-openssl-dev libjs-chart.js redis-tools
+BALANCE_PACKAGES = libldns-dev
+EMBEDDED_PACKAGES = libcpp-httplib-dev
+TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(EMBEDDED_PACKAGES) \
+  libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
   libclang-rt-dev nftables nginx python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
@@ -48,7 +51,7 @@ endif
 
 # Ninja and ctest use all cores. Two targets side by side would share apt and a build directory.
 .NOTPARALLEL:
-.PHONY: help deps configured programs-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
+.PHONY: help deps configured programs-configured balance-configured embedded-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
 
 help:
 	@echo "make run       build kv and start three nodes on this machine, with PATTERN=$(PATTERN)"
@@ -77,10 +80,10 @@ help:
 deps:
 	@cmake/install-packages.sh $(SYSTEM_TEST_PACKAGES)
 
-# Configures the build. The first argument (ON or OFF) enables the tests. With OFF, the test dependencies may be missing.
-# The second argument (ON or OFF) makes warnings errors.
-configure = mkdir -p $(OUT) && { cmake -S . -B $(OUT) -G Ninja -DCMAKE_BUILD_TYPE=$(BUILD_TYPE) \
-  -DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_WERROR=$(2) -DUNDERSTUDY_BENCHMARKS=OFF \
+# Configures the build. The first argument (ON or OFF) enables the tests and balance. With OFF, their dependencies may be
+# missing. The second argument (ON or OFF) makes warnings errors.
+configure = $(call run_cmake,-DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_DNS=$(1) -DUNDERSTUDY_WERROR=$(2) -DUNDERSTUDY_BENCHMARKS=OFF)
+run_cmake = mkdir -p $(OUT) && { cmake -S . -B $(OUT) -G Ninja -DCMAKE_BUILD_TYPE=$(BUILD_TYPE) $(1) \
   >$(OUT)/configure.log 2>&1 || { cat $(OUT)/configure.log; exit 1; }; }
 has_setting = grep -qsx '$(1):[A-Z]*=$(2)' $(OUT)/CMakeCache.txt
 is_configured = [ -e $(OUT)/build.ninja ] && $(call has_setting,CMAKE_BUILD_TYPE,$(BUILD_TYPE))
@@ -89,6 +92,15 @@ compile = cmake --build $(OUT) -j $(JOBS)
 programs-configured:
 	@cmake/install-packages.sh $(RUN_PACKAGES)
 	@$(is_configured) || { $(call configure,OFF,OFF); }
+
+# These two programs each need a library that no other program needs. Adding one to the build recompiles nothing else.
+balance-configured: programs-configured
+	@cmake/install-packages.sh $(BALANCE_PACKAGES)
+	@$(call has_setting,UNDERSTUDY_DNS,ON) || { $(call run_cmake,-DUNDERSTUDY_DNS=ON); }
+
+embedded-configured: programs-configured
+	@cmake/install-packages.sh $(EMBEDDED_PACKAGES)
+	@$(call has_setting,HTTPLIB_FOUND,1) || { $(call run_cmake); }
 
 configured:
 	@cmake/install-packages.sh $(TEST_PACKAGES)
@@ -102,6 +114,8 @@ build: configured
 $(PROGRAMS): programs-configured
 	@[ -e $(OUT)/bin/$@ ] || echo "building $@: 5 to 8 minutes on two cores if it is the first program"
 	@$(compile) --target $@
+balance: balance-configured
+embedded: embedded-configured
 
 run: kv
 	@exec $(OUT)/bin/kv cluster --config $(CLUSTER)
@@ -115,7 +129,7 @@ install: programs-configured
 	@cmake --install $(OUT) --prefix $(PREFIX)
 
 package:
-	@$(MAKE) -s programs-configured BUILD_TYPE=Release
+	@$(MAKE) -s balance-configured BUILD_TYPE=Release
 	@cmake/install-packages.sh dpkg-dev file
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target kv guard balance lab package_libraries
 	@rm -rf $(BUILD)/packages

@@ -10,11 +10,6 @@ understudy_schemas(TARGET us_node_schemas
 set_target_properties(us_node_schemas PROPERTIES UNITY_BUILD ON)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 understudy_library(node LINK understudy::actors understudy::live us_node_schemas)
-foreach(optional rocks addresses)
-  if(TARGET us_${optional})
-    target_link_libraries(us_node PUBLIC understudy::${optional})
-  endif()
-endforeach()
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
                            UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}
                            UNDERSTUDY_VERSION_MINOR=${PROJECT_VERSION_MINOR}

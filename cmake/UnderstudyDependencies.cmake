@@ -1,17 +1,30 @@
-# Finds the libraries that Understudy links. The build and the installed package both include this file, after setting
-# UNDERSTUDY_NODE and the options for the optional parts.
+# Finds the libraries that every program links. The build and the installed package both include this file, after setting
+# UNDERSTUDY_NODE. Both then use the functions below to find the libraries of the components that they want.
 
-# Defines the imported target understudy::NAME for a library that not every system describes in a CMake package.
-function(understudy_find_library name header library advice)
+# Defines the imported target understudy::NAME for a library that not every system describes in a CMake package. Defines
+# nothing if the library is missing.
+function(understudy_find_library name header library)
   find_path(UNDERSTUDY_${name}_INCLUDE_DIR ${header})
   find_library(UNDERSTUDY_${name}_LIBRARY ${library})
-  if(NOT UNDERSTUDY_${name}_INCLUDE_DIR OR NOT UNDERSTUDY_${name}_LIBRARY)
-    message(FATAL_ERROR "lib${library} is missing; ${advice}")
-  endif()
-  if(NOT TARGET understudy::${name})
+  if(UNDERSTUDY_${name}_INCLUDE_DIR AND UNDERSTUDY_${name}_LIBRARY AND NOT TARGET understudy::${name})
     add_library(understudy::${name} UNKNOWN IMPORTED)
     set_target_properties(understudy::${name} PROPERTIES IMPORTED_LOCATION ${UNDERSTUDY_${name}_LIBRARY}
                           INTERFACE_INCLUDE_DIRECTORIES ${UNDERSTUDY_${name}_INCLUDE_DIR})
+  endif()
+endfunction()
+
+# Defines the imported target PkgConfig::NLROUTE, unless libnl or pkg-config is missing.
+function(understudy_find_libnl)
+  find_package(PkgConfig QUIET)
+  if(PKG_CONFIG_FOUND)
+    pkg_check_modules(NLROUTE QUIET IMPORTED_TARGET libnl-route-3.0)
+  endif()
+endfunction()
+
+# Stops with the message `error` unless `target` exists.
+function(understudy_require target error)
+  if(NOT TARGET ${target})
+    message(FATAL_ERROR "${error}")
   endif()
 endfunction()
 
@@ -30,20 +43,11 @@ endif()
 find_package(fmt 9 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(tomlplusplus REQUIRED)
-understudy_find_library(xxhash xxhash.h xxhash "install it")
+understudy_find_library(xxhash xxhash.h xxhash)
+understudy_require(understudy::xxhash "libxxhash is missing; install it")
 if(NOT UNDERSTUDY_NODE)
   return()
 endif()
 
 find_package(CAF REQUIRED MODULE)
 find_package(prometheus-cpp REQUIRED)
-if(UNDERSTUDY_ROCKSDB)
-  understudy_find_library(rocksdb rocksdb/db.h rocksdb "install it, or build with UNDERSTUDY_ROCKSDB=OFF")
-endif()
-if(UNDERSTUDY_VIRTUAL_ADDRESSES)
-  find_package(PkgConfig REQUIRED)
-  pkg_check_modules(NLROUTE QUIET IMPORTED_TARGET libnl-route-3.0)
-  if(NOT NLROUTE_FOUND)
-    message(FATAL_ERROR "libnl-route-3 is missing; install it, or build with UNDERSTUDY_VIRTUAL_ADDRESSES=OFF")
-  endif()
-endif()

@@ -10,12 +10,20 @@ set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
 
 # The libraries of the outside client are a set of their own, which a project can load without CAF.
 set(client_targets us_capnp us_schemas us_messages us_core us_client)
-foreach(library runtime live addresses rocks simulator checkers actors node_schemas node app testkit compare_schemas compare)
+foreach(library runtime live simulator checkers actors node_schemas node app testkit compare_schemas compare)
   if(TARGET us_${library})
     list(APPEND node_targets us_${library})
   endif()
 endforeach()
-foreach(target IN LISTS client_targets node_targets)
+# Each component is a set of its own too, so that only a project that asks for it needs its third-party library.
+foreach(component rocks addresses)
+  if(TARGET us_${component})
+    list(APPEND component_targets us_${component})
+    install(TARGETS us_${component} EXPORT understudy_${component}_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+    install(EXPORT understudy_${component}_targets NAMESPACE understudy:: DESTINATION ${package_dir})
+  endif()
+endforeach()
+foreach(target IN LISTS client_targets node_targets component_targets)
   string(REGEX REPLACE "^us_" "" name ${target})
   set_target_properties(${target} PROPERTIES EXPORT_NAME ${name})
 endforeach()
@@ -27,7 +35,7 @@ endif()
 target_compile_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_compile_options}>")
 target_link_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_link_options}>")
 
-add_custom_target(package_libraries DEPENDS ${client_targets} ${node_targets})  # Builds every installed library.
+add_custom_target(package_libraries DEPENDS ${client_targets} ${node_targets} ${component_targets})  # All installed libraries.
 
 install(TARGETS ${client_targets} EXPORT understudyClientTargets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(EXPORT understudyClientTargets NAMESPACE understudy:: DESTINATION ${package_dir})

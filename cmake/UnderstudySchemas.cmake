@@ -31,6 +31,7 @@ function(understudy_schemas)
     list(APPEND sources ${out}.c++)
   endforeach()
   add_library(${arg_TARGET} STATIC ${sources})
+  set_target_properties(${arg_TARGET} PROPERTIES POSITION_INDEPENDENT_CODE ON)  # For shared objects.
   target_include_directories(${arg_TARGET} SYSTEM PUBLIC $<BUILD_INTERFACE:${root}>)
   target_link_libraries(${arg_TARGET} PUBLIC understudy::capnp)
   if(UNDERSTUDY_SANITIZE)

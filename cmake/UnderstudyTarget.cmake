@@ -61,6 +61,12 @@ set(hardening_link_options "LINKER:-z,relro,-z,now")
 add_compile_options(${hardening_compile_options})
 add_link_options(${hardening_link_options})
 
+# The libraries are position-independent, so that a node or a client can go into a shared object. Programs and tests get the
+# same options, because they share precompiled headers with the libraries. Without the second option, the compiler could
+# not inline a function that has external linkage. In a program, the linker replaces the lookups of thread_local variables by
+# fixed offsets.
+add_compile_options(-fPIC -fno-semantic-interposition)
+
 function(understudy_compile_options target)
   understudy_warnings(${target})
   # GCC spends a tenth of its time on garbage collection unless its heap may grow to 768 MB first.
@@ -200,10 +206,14 @@ endif()
 
 # understudy_executable(name SOURCES ... [LINK ...] [LIBC_ALLOCATOR] [PRECOMPILED target])
 # LIBC_ALLOCATOR keeps glibc's allocator. Use the option if a program must not read the clock, which mimalloc does.
+# A program of this project that links understudy::app or understudy::embedded also gets all components that are built.
 function(understudy_executable name)
   cmake_parse_arguments(arg "LIBC_ALLOCATOR" "PRECOMPILED" "SOURCES;LINK" ${ARGN})
   if(NOT arg_PRECOMPILED)
     set(arg_PRECOMPILED us_precompiled)
+  endif()
+  if(understudy::app IN_LIST arg_LINK OR understudy::embedded IN_LIST arg_LINK)
+    list(APPEND arg_LINK $<TARGET_NAME_IF_EXISTS:us_rocks> $<TARGET_NAME_IF_EXISTS:us_addresses>)
   endif()
   understudy_groups(${name} ${UNDERSTUDY_GROUP_SIZE} groups ${arg_SOURCES})
   add_executable(${name} ${groups})

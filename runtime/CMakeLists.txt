@@ -10,11 +10,6 @@ endif()
 
 understudy_library(runtime LINK understudy::core CAF::io
                    LINK_PRIVATE understudy::xxhash OpenSSL::Crypto prometheus-cpp::core tomlplusplus::tomlplusplus)
-foreach(part ROCKSDB DNS VIRTUAL_ADDRESSES)
-  if(NOT UNDERSTUDY_${part})
-    target_compile_definitions(us_runtime PUBLIC UNDERSTUDY_WITHOUT_${part})
-  endif()
-endforeach()
 if(UNDERSTUDY_FIRST_TYPE_ID)
   target_compile_definitions(us_runtime PUBLIC UNDERSTUDY_FIRST_TYPE_ID=${UNDERSTUDY_FIRST_TYPE_ID})
 endif()
@@ -23,11 +18,16 @@ find_package(CURL 7.87 REQUIRED)  # Only for the headers: curl_transport.cpp loa
 find_path(BEAST_INCLUDE_DIR boost/beast/http/basic_parser.hpp REQUIRED)  # Only for request_parser.cpp.
 understudy_library(live LINK understudy::runtime LINK_PRIVATE CapnProto::kj-http OpenSSL::SSL ${CMAKE_DL_LIBS})
 target_include_directories(us_live SYSTEM PRIVATE ${BEAST_INCLUDE_DIR} ${CURL_INCLUDE_DIRS})
+
+# The components, which a program gets by linking them (actors/node/components.hpp). A node has only a weak reference to
+# each, so the linker would skip the library without the option --undefined.
 if(UNDERSTUDY_VIRTUAL_ADDRESSES)
   understudy_library(addresses LINK understudy::live LINK_PRIVATE PkgConfig::NLROUTE)
+  target_link_options(us_addresses INTERFACE LINKER:--undefined=understudy_addresses_component)
 endif()
 if(UNDERSTUDY_ROCKSDB)
   understudy_library(rocks LINK understudy::runtime LINK_PRIVATE understudy::rocksdb)
+  target_link_options(us_rocks INTERFACE LINKER:--undefined=understudy_rocks_component)
 endif()
 
 understudy_library(simulator LINK understudy::runtime LINK_PRIVATE understudy::xxhash tomlplusplus::tomlplusplus)

@@ -23,6 +23,7 @@
 #include "actors/heartbeat/crash_reporter.hpp"
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 #include "actors/node/cluster_id_actor.hpp"
+#include "actors/node/components.hpp"
 #include "actors/node/data_directory_monitor.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
@@ -36,7 +37,6 @@
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
-#include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -361,15 +361,14 @@ engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context
   constexpr std::size_t memtable_bytes_min = 128u << 10;
   const auto partitions = rocks_partition_count(config);
   if (partitions == 0) return nullptr;
+  const auto* rocks = linked_rocks();
+  if (rocks == nullptr) throw std::invalid_argument{validate_components(config).error().text};
+
   rocks_limits limits{.open_files = process_descriptor_budget().rocks_files};
   limits.cache_bytes = node.memory->buffer_bytes(limits.cache_bytes);
   const auto memtables = node.memory->buffer_bytes(partitions * limits.memtable_bytes);
   limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
-#ifdef UNDERSTUDY_WITHOUT_ROCKSDB
-  throw std::invalid_argument{validate_build(config).error().text};
-#else
-  return rocks_engine(limits);
-#endif
+  return rocks->make_engine(limits);
 }
 
 /// Returns true if browsers request `path` unchanged, without escaping or removing anything.
@@ -399,24 +398,6 @@ void validate_pages(const app& application) {
     if (file.content_type.empty() || !std::ranges::all_of(file.content_type, is_printable))
       throw std::invalid_argument{subject + "invalid content type; use a type such as text/html"};
   }
-}
-
-status validate_build(const cluster_config& config) {
-  [[maybe_unused]] const auto lacks = [&](const std::string& service, const char* key,
-                                          const char* option) {
-    return failure{errc::invalid_config, config.file + ": service." + service + "." + key +
-                                             ": this program was built with " + option +
-                                             "=OFF; change the setting, or the build"};
-  };
-  for ([[maybe_unused]] const auto& each : config.services) {
-#ifdef UNDERSTUDY_WITHOUT_ROCKSDB
-    if (each.state == state_kind::rocksdb) return lacks(each.name, "state", "UNDERSTUDY_ROCKSDB");
-#endif
-#ifdef UNDERSTUDY_WITHOUT_VIRTUAL_ADDRESSES
-    if (each.addresses) return lacks(each.name, "addresses", "UNDERSTUDY_VIRTUAL_ADDRESSES");
-#endif
-  }
-  return done{};
 }
 
 void validate_services(const app& application) {

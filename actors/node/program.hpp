@@ -47,9 +47,6 @@ node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager = {},
                           const limits_adjuster& adjust_limits = {});
 
-/// Fails if `config` needs an optional part that this build of Understudy lacks.
-status validate_build(const cluster_config& config);
-
 /// Throws std::invalid_argument if a service fails `service::validate()`.
 void validate_services(const app& application);
 

@@ -15,7 +15,7 @@ list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")
 understudy_groups(test_support ${UNDERSTUDY_GROUP_SIZE} groups ${sources})
 add_library(test_support STATIC ${groups})
 target_link_libraries(test_support PUBLIC understudy::app understudy::checkers understudy::kv_parts understudy::testkit test_schemas
-                                          GTest::gmock ${HIREDIS_LIBRARY})
+                                          understudy::addresses understudy::rocks GTest::gmock ${HIREDIS_LIBRARY})
 
 add_library(test_main STATIC test_main.cpp)
 target_link_libraries(test_main PUBLIC test_support)

@@ -1,6 +1,7 @@
 #include "actors/node/host/join_procedure.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
@@ -131,7 +132,7 @@ class join_procedure {
   /// node.
   status check_startable(const cluster_config& config, const cluster_view& view) {
     const auto& node = config.nodes.front();
-    if (auto supported = validate_build(config); !supported) return supported;
+    if (auto supported = validate_components(config); !supported) return supported;
     if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
       return claimable;
     for (const auto& name : missing_groups_of(view, config))

@@ -1,6 +1,7 @@
 #include "actors/node/host/node_configuration.hpp"
 
 #include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/node/components.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
@@ -85,7 +86,7 @@ bool listens_at(const node_config& node, const ip_prefix& address) {
 /// Runs those checks of a start whose result any node can know, for the first node of `config`.
 status check_start(const app& application, const cluster_config& config, bool checks_ports) try {
   validate_entities(application, config);
-  if (auto supported = validate_build(config); !supported) return supported;
+  if (auto supported = validate_components(config); !supported) return supported;
   return checks_ports ? validate_client_ports(config, config.nodes.front()) : done{};
 } catch (const std::exception& e) {
   return failure{errc::invalid_config, e.what()};

@@ -4,6 +4,7 @@
 #include "actors/admin/http/openapi.hpp"
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/cluster/metadata/metadata_group.hpp"
+#include "actors/node/components.hpp"
 #include "actors/node/host/name_waiter.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/host/shutdown_manager.hpp"
@@ -48,7 +49,7 @@ class app_assembly final : public node_assembly {
   // its own port, so the supervisor would otherwise keep retrying an error that only the operator
   // can fix.
   status open_sockets(live_node_options& options) override {
-    if (auto supported = validate_build(config_); !supported) return supported;
+    if (auto supported = validate_components(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
     options.threads = own_threads();
     for (const auto& [key, address] : local_.frontends) {

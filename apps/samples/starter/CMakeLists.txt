@@ -1,5 +1,6 @@
 cmake_minimum_required(VERSION 3.22)
 project(shop LANGUAGES CXX)
+# For state = "rocksdb", add COMPONENTS rocks here, and link shop with understudy::rocks.
 find_package(understudy REQUIRED)
 
 understudy_schemas(TARGET shop_schemas FILES shop.capnp)

@@ -32,12 +32,12 @@ if(NOT UNDERSTUDY_SANITIZE)
   foreach(way FetchContent add_subdirectory node)  # These ways compile the libraries a second time.
     set(${way}_options SOAK)
   endforeach()
-  foreach(way find_package FetchContent add_subdirectory node)
+  foreach(way find_package components FetchContent add_subdirectory node)
     understudy_test_run(package_${way}_test LABEL package COST 60 ${${way}_options}
                         COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
                                 -DCOMPILER=${CMAKE_CXX_COMPILER} "-DPREFIX_PATH=${CMAKE_PREFIX_PATH}"
                                 -P ${CMAKE_CURRENT_SOURCE_DIR}/ways_test.cmake)
   endforeach()
-  set_tests_properties(package_find_package_test PROPERTIES FIXTURES_REQUIRED starter)
+  set_tests_properties(package_find_package_test package_components_test PROPERTIES FIXTURES_REQUIRED starter)
   set_tests_properties(package_FetchContent_test package_add_subdirectory_test PROPERTIES RESOURCE_LOCK subproject)
 endif()

@@ -1,5 +1,6 @@
 # Installs the build, then builds a copy of apps/samples/starter outside the source tree, as a user would. Runs the
-# project's service, tests and `lab compare` program, and checks the compiler's errors for mistakes.cpp.
+# project's service, tests and `lab compare` program. Checks the compiler's errors for mistakes.cpp, and that the project
+# needs no component.
 set(prefix ${BUILD}/package/installed)
 set(shop ${BUILD}/package/shop)
 
@@ -66,5 +67,33 @@ execute_process(COMMAND build/shop status --config shop.toml WORKING_DIRECTORY $
 if(NOT result EQUAL 1)
   message(FATAL_ERROR "shop.toml: ${told}")
 endif()
+
+# The starter names no component, so it must neither search for their libraries nor link them.
+file(STRINGS ${shop}/build/CMakeCache.txt searches REGEX "^[A-Za-z0-9_]*(rocksdb|NLROUTE)[A-Za-z0-9_]*:")
+if(searches)
+  message(FATAL_ERROR "the starter has searched for the library of a component: ${searches}")
+endif()
+run(ldd build/shop)
+if(output MATCHES "librocksdb|libnl-")
+  message(FATAL_ERROR "the starter links ${CMAKE_MATCH_0}:\n${output}")
+endif()
+
+# Expects that a node with `settings` for its service refuses to start, and names `target`.
+function(expect_missing_component target settings)
+  run(python3 -B -c "import sys\nsys.path.append('${SOURCE}/tests/support')\nfrom cluster import free_port\nprint(free_port(), free_port())")
+  string(REGEX MATCH "([0-9]+) ([0-9]+)" ports "${output}")
+  file(WRITE ${shop}/component.toml
+       "[cluster]\nname = 'shop'\ninsecure = true\n"
+       "[service.shop]\nreplication = 'leader-follower'\n${settings}\n"
+       "[[node]]\nname = 'a'\naddress = '127.0.0.1:${CMAKE_MATCH_1}'\nadmin = '0.0.0.0:${CMAKE_MATCH_2}'\ndata = 'component'\n")
+  execute_process(COMMAND build/shop run --config component.toml --node a WORKING_DIRECTORY ${shop} TIMEOUT 60
+                  RESULT_VARIABLE result OUTPUT_VARIABLE told ERROR_VARIABLE told)
+  if(result EQUAL 0 OR NOT told MATCHES "link the program with the CMake target ${target},")
+    message(FATAL_ERROR "the starter does not ask for ${target}: ${result}\n${told}")
+  endif()
+endfunction()
+expect_missing_component(understudy::rocks "state = 'rocksdb'")
+expect_missing_component(understudy::addresses "failover = 'active-passive'\naddresses = ['10.77.0.100/24']\ninterface = 'lo'")
+
 run(build/shop --version)
 message(STATUS "the shop was built outside of the tree, version ${output}")

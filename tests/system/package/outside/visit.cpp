@@ -1,4 +1,5 @@
-// Awaits one call, through an embedded node or through the outside client, and prints the outcome.
+// A shared object that awaits one call, through an embedded node or through the outside client, and
+// prints the outcome.
 #include <understudy/entity.hpp>
 #ifdef IS_NODE
 #include <understudy/embedded.hpp>
@@ -27,15 +28,16 @@ understudy::coroutine<> visit_page(understudy::caller& cluster,
                                    : visited.error_message());
 }
 
-int main(int, char** argv) try {
+/// `argument` is the text of the node's configuration, or the address that the client calls.
+extern "C" void visit(const char* argument) try {
   std::promise<std::string> outcome;
 #ifdef IS_NODE
   understudy::embedded_node cluster{[] { return understudy::service{"site"}.add<page>("page"); },
-                                    {.config_text = argv[1], .name = "a"}};
+                                    {.config_text = argument, .name = "a"}};
   (void)cluster.wait_until_ready(std::chrono::minutes{1});
 #else
   auto cluster =
-      understudy::client::from_addresses({argv[1]}, {.timeout = std::chrono::seconds{1}});
+      understudy::client::from_addresses({argument}, {.timeout = std::chrono::seconds{1}});
 #endif
   cluster.spawn(visit_page, cluster, std::ref(outcome));
   std::cout << outcome.get_future().get() << '\n';

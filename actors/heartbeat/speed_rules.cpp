@@ -1,5 +1,7 @@
 #include "actors/heartbeat/speed_rules.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -103,7 +105,8 @@ bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_p
   const auto longest = hold_growth_max * first_hold_;
   const bool is_held = now < hold.until;
   if (is_slow && !is_held)
-    hold.length = now < hold.until + longest ? std::min(2 * hold.length, longest) : first_hold_;
+    hold.length =
+        now < hold.until + longest ? backoff{first_hold_, longest}.next(hold.length) : first_hold_;
   if (is_slow || (is_held && may_be_slow)) hold.until = now + hold.length;
   return now < hold.until;
 }

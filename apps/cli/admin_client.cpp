@@ -3,6 +3,7 @@
 #include "actors/admin/http/admin_responses.hpp"
 #include "apps/cli/output.hpp"
 #include "apps/cli/server_screen.hpp"
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
@@ -40,7 +41,8 @@ bool is_overloaded(const http_response& response) {
 template <class Call>
 result<http_response> call_until_admitted(const Call& call, std::chrono::milliseconds limit) {
   const auto deadline = std::chrono::steady_clock::now() + limit;
-  for (std::chrono::milliseconds pause{20};; pause *= 2) {
+  constexpr backoff pauses{std::chrono::milliseconds{20}};
+  for (auto pause = pauses.first;; pause = pauses.next(pause)) {
     auto response = call();
     if (!response || !is_overloaded(*response) ||
         std::chrono::steady_clock::now() + pause >= deadline)

@@ -76,7 +76,7 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
           return result;
         }
         last_error_ = std::move(last.text);
-        return pool.timer().afterDelay(pool.backoff(failures_++)).then([this, &pool, &access] {
+        return pool.timer().afterDelay(pool.retry_delay(failures_++)).then([this, &pool, &access] {
           return attempt_until_final(pool, access);
         });
       });

@@ -1,5 +1,6 @@
 #include "runtime/client/node_pool.hpp"
 
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/transport/kj_support.hpp"
 #include "runtime/core/transport/tls_stream.hpp"
 
@@ -116,8 +117,10 @@ void node_pool::learn_nodes(const std::vector<node_address>& listed) {
       add_node(each);
 }
 
-kj::Duration node_pool::backoff(unsigned failures) {
-  const auto limit_ms = std::min(500, 4 << std::min(failures, 7u));
+kj::Duration node_pool::retry_delay(unsigned failures) {
+  using std::chrono::milliseconds;
+  constexpr backoff limits{milliseconds{4}, milliseconds{500}};
+  const auto limit_ms = static_cast<int>(limits.delay(failures) / milliseconds{1});
   return std::uniform_int_distribution{limit_ms / 2, limit_ms}(random_)*kj::MILLISECONDS;
 }
 

@@ -70,7 +70,7 @@ class node_pool {
   /// If `node` is the home node, replaces it by the next ready node, or else by the next node.
   void move_home_from(const node_ref& node);
   /// Returns the delay before the next attempt: exponential backoff with jitter, at most 500 ms.
-  kj::Duration backoff(unsigned failures);
+  kj::Duration retry_delay(unsigned failures);
 
   /// Returns the request for `call`, or the reason why there is none. Asks the node of `at` for the
   /// service directory unless the cached directory is recent and has the receiver. `call` must

@@ -44,7 +44,7 @@ kj::Promise<void> watch_runner::reconnect_forever() {
         at_.close();
         at_.node = pool_.node_after(at_.node);
         if (!is_stale_) deliver(true);
-        return pool_.timer().afterDelay(pool_.backoff(failures_++));
+        return pool_.timer().afterDelay(pool_.retry_delay(failures_++));
       })
       .then([this] { return reconnect_forever(); });
 }

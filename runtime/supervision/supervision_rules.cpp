@@ -1,13 +1,15 @@
 #include "runtime/supervision/supervision_rules.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 
 namespace understudy::supervision {
 
-duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random) {
-  auto full = std::max(duration{0}, std::min(policy.backoff_min, policy.backoff_max));
-  for (std::size_t i = 1; i < attempt && full < policy.backoff_max; ++i)
-    full = full > policy.backoff_max / 2 ? policy.backoff_max : full * 2;
+duration restart_delay(const restart_policy& policy, std::size_t attempt, std::uint64_t random) {
+  const backoff series{std::max(policy.backoff_min, duration{0}),
+                       std::max(policy.backoff_max, duration{0})};
+  const auto full = series.delay(std::max<std::size_t>(attempt, 1) - 1);
   const auto half = full / 2;
   const auto jitter_max = static_cast<std::uint64_t>((full - half).count());
   return half + duration{static_cast<duration::rep>(random % (jitter_max + 1))};

@@ -47,7 +47,7 @@ namespace supervision {
 /// Returns how long to wait before restarting a child actor that has failed `attempt` times in a
 /// row (at least 1). The upper bound is min(backoff_min * 2^(attempt-1), backoff_max). `random`
 /// selects a delay between half of that bound and the full bound.
-duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
+duration restart_delay(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
 
 /// Returns true if an actor that has failed `attempt` times in a row *keeps failing*. One or two
 /// failures may come from a single bad request and its retry.
@@ -76,9 +76,9 @@ class failure_streak {
   /// Records that a child that started at `started_at` failed at `now`. Returns the number of the
   /// next restart attempt, counted from 1.
   std::size_t record_failure(const restart_policy& policy, time_point started_at, time_point now);
-  /// Returns the delay before the restart after the last failure. See backoff().
+  /// Returns the delay before the restart after the last failure. See restart_delay().
   duration delay(const restart_policy& policy, std::uint64_t random) const {
-    return backoff(policy, attempts_ - forgiven_, random);
+    return restart_delay(policy, attempts_ - forgiven_, random);
   }
   /// Lets the delays start over, because the actor has answered a request since its restart. A rare
   /// bad request would otherwise keep the actor down most of the time. The failures still count.

@@ -4,6 +4,7 @@
 #include "actors/admin/status/entities/entity_reports.hpp"
 #include "actors/client/gateway.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
@@ -116,7 +117,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// Backs off if all `count` partitions of the burst were overloaded, so that the queues can
   /// drain.
   void on_burst_ended(std::size_t count) {
-    const auto pause = overloaded_.size() < count ? 0ms : std::exchange(backoff_, backoff_ * 2);
+    duration pause{0};
+    if (overloaded_.size() >= count) pause = backoff{overload_backoff_min}.delay(backoff_count_++);
     auto& clock = *node_->ports.clock;
     if (overloaded_.empty() || overloaded_.size() + replies_.size() < places_.size() ||
         pause > overload_backoff_max || clock.now() + pause >= deadline_)
@@ -206,7 +208,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
   std::string failure_;                  ///< Describes the first partition that has failed.
   std::string refusal_;                  ///< Set if a partition has found the request invalid.
-  std::chrono::milliseconds backoff_ = overload_backoff_min;
+  unsigned backoff_count_ = 0;
   time_point deadline_;
 };
 

@@ -3,13 +3,13 @@
 #include <understudy/entity.hpp>
 
 #include "actors/application/entity/attempt_trace.hpp"
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 
 #include <algorithm>
-#include <cmath>
 
 namespace understudy::entities {
 
@@ -44,8 +44,7 @@ std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Rea
   const auto first = or_default(effect.getBackoffMillisMin(), effect_backoff_min);
   const auto longest =
       std::max(first, or_default(effect.getBackoffMillisMax(), effect_backoff_max));
-  return std::min(first * std::exp2(std::min(number - 1, 32u)), longest * 1.0) *
-         (1 - static_cast<double>(random % 256) / 1024);
+  return backoff{first, longest}.delay(number - 1) * (1 - static_cast<double>(random % 256) / 1024);
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "actors/failover/active_passive/election_rules.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 
 namespace understudy::active_passive::rules {
@@ -42,9 +44,10 @@ bool flap_damper::is_damped(time_point now) const {
 }
 
 void give_way_backoff::record_failure(time_point now) {
-  const bool is_repeated = ends_at_ && now - *ends_at_ < first_ * factor_max;
-  factor_ = is_repeated ? std::min(factor_ * 2, factor_max) : 1;
-  ends_at_ = now + first_ * factor_;
+  const backoff series{first_, factor_max * first_};
+  const bool is_repeated = ends_at_ && now - *ends_at_ < series.longest;
+  length_ = is_repeated ? series.next(length_) : series.first;
+  ends_at_ = now + length_;
 }
 
 }  // namespace understudy::active_passive::rules

@@ -104,7 +104,7 @@ class give_way_backoff {
   static constexpr int factor_max = 32;
 
   duration first_;
-  int factor_ = 1;
+  duration length_{};  ///< The length of the latest backoff.
   std::optional<time_point> ends_at_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <understudy/config.hpp>
 
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/ensure.hpp"
 
 #include <algorithm>
@@ -336,8 +337,8 @@ void role_base::record_fence(const fence_ended& outcome) {
   view().is_fencing = false;
   const auto first = timing().heartbeat_timeout();
   const bool is_repeated = !std::exchange(view().fence_error, outcome.error).empty();
-  view().fence_backoff = std::min(is_repeated ? view().fence_backoff * 2 : first,
-                                  std::max(first, timing().hook_timeout) * 2);
+  const backoff series{first, 2 * std::max(first, timing().hook_timeout)};
+  view().fence_backoff = is_repeated ? series.next(view().fence_backoff) : series.first;
   view().fence_retry_at = now() + view().fence_backoff;
   // A victim that was heard with a new nonce may have restarted after the fence.
   if (auto& peer = view().peers[outcome.victim];

@@ -5,6 +5,7 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
+#include "runtime/core/backoff.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/io_loop.hpp"
 #include "runtime/live/output/line_output.hpp"
@@ -24,15 +25,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds backoff_min{200};
-constexpr milliseconds backoff_max{5000};
+constexpr backoff restart_backoff{milliseconds{200}, milliseconds{5000}};
 constexpr milliseconds backoff_reset_after{10'000};
 constexpr milliseconds kill_timeout{12'000};
-
-milliseconds backoff(unsigned failures) {
-  auto doubled = backoff_min * (1u << std::min(failures, 10u));
-  return std::min(doubled, backoff_max);
-}
 
 std::vector<std::string> arguments_of(const cluster_config& config, const node_config& node,
                                       const logging_options& log) {
@@ -171,7 +166,7 @@ class launcher {
       print_line(fmt::format("{} cannot start ({}); stopping", name, describe_exit(status)));
       return stop(WEXITSTATUS(status) == exit_usage ? exit_usage : exit_failed);
     }
-    const auto delay = backoff(c.failures++);
+    const auto delay = clamp_to_ms(restart_backoff.delay(c.failures++));
     print_line(fmt::format("{} exited with {}; restarting in {} ms", name, describe_exit(status),
                            delay.count()));
     c.state = phase::backing_off;

@@ -1,5 +1,7 @@
 #include "runtime/node/loss_journal/loss_journal.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -245,7 +247,7 @@ void loss_journal::write_updates() {
 /// Retries a failed write of updates after a backoff. Waiting for the next update is not enough:
 /// that update may never come, and the replica takes no snapshot while updates are pending.
 void loss_journal::schedule_update_retry() {
-  update_backoff_ = std::clamp(2 * update_backoff_, update_backoff_min, update_backoff_max);
+  update_backoff_ = backoff{update_backoff_min, update_backoff_max}.next(update_backoff_);
   if (std::exchange(retry_scheduled_, true)) return;
   clock_->after(update_backoff_, attachment_->owner, task{[attached = attachment_] {
                   if (attached->self == nullptr) return;

@@ -22,28 +22,28 @@ restart_policy policy() {
 TEST(BackoffRules, DoubleUntilTheMaximum) {
   const std::vector<int> expected_half_ms{50, 100, 200, 400, 500, 500};
   for (std::size_t i = 0; i < expected_half_ms.size(); ++i)
-    EXPECT_EQ(backoff(policy(), i + 1, no_jitter), milliseconds{expected_half_ms[i]}) << i;
+    EXPECT_EQ(restart_delay(policy(), i + 1, no_jitter), milliseconds{expected_half_ms[i]}) << i;
 }
 
 TEST(BackoffRules, JitterStaysBetweenHalfAndFullDelay) {
   for (std::uint64_t random : {0ull, 1ull, 49'999'999ull, 50'000'000ull, 50'000'001ull, ~0ull}) {
-    EXPECT_GE(backoff(policy(), 1, random), milliseconds{50}) << random;
-    EXPECT_LE(backoff(policy(), 1, random), milliseconds{100}) << random;
+    EXPECT_GE(restart_delay(policy(), 1, random), milliseconds{50}) << random;
+    EXPECT_LE(restart_delay(policy(), 1, random), milliseconds{100}) << random;
   }
-  EXPECT_EQ(backoff(policy(), 1, 50'000'000), milliseconds{100});
+  EXPECT_EQ(restart_delay(policy(), 1, 50'000'000), milliseconds{100});
 }
 
 TEST(BackoffRules, HandleExtremeAttemptsAndPolicies) {
-  EXPECT_EQ(backoff(policy(), 1'000'000, no_jitter), milliseconds{500});
+  EXPECT_EQ(restart_delay(policy(), 1'000'000, no_jitter), milliseconds{500});
   auto huge = policy();
   huge.backoff_max = duration::max();
-  EXPECT_LE(backoff(huge, 1'000'000, ~0ull), duration::max());
-  EXPECT_GE(backoff(huge, 1'000'000, ~0ull), duration::max() / 2);
+  EXPECT_LE(restart_delay(huge, 1'000'000, ~0ull), duration::max());
+  EXPECT_GE(restart_delay(huge, 1'000'000, ~0ull), duration::max() / 2);
   auto none = policy();
   none.backoff_min = none.backoff_max = duration{0};
-  EXPECT_EQ(backoff(none, 1'000'000, ~0ull), duration{0});
+  EXPECT_EQ(restart_delay(none, 1'000'000, ~0ull), duration{0});
   none.backoff_min = milliseconds{-1};
-  EXPECT_EQ(backoff(none, 2, ~0ull), duration{0});
+  EXPECT_EQ(restart_delay(none, 2, ~0ull), duration{0});
 }
 
 TEST(RestartWindow, ToleratesTheMaximumWithinItsWindow) {

@@ -1,5 +1,7 @@
 #include "actors/failover/active_passive/addresses/address_fitness.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -13,7 +15,7 @@ void fitness_judge::set_obstacle(std::string obstacle, time_point now) {
 void fitness_judge::record_failure(std::string error, time_point now) {
   constexpr int growth_max = 64;
   // A leader that has no better successor retries by itself, which costs no transfer.
-  if (now >= unfit_until_) hold_ = std::clamp(2 * hold_, first_hold_, growth_max * first_hold_);
+  if (now >= unfit_until_) hold_ = backoff{first_hold_, growth_max * first_hold_}.next(hold_);
   unfit_until_ = now + hold_;
   error_ = std::move(error);
 }

@@ -1,5 +1,7 @@
 #include "actors/failover/active_passive/hooks/hook_rules.hpp"
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -60,9 +62,7 @@ void hook_schedule::on_ended(const std::string& error, time_point now) {
   if (ended.is_superseded) return;
   failures_ = error.empty() ? 0 : failures_.value_or(0) + 1;
   if (error.empty()) return;
-  auto delay = retry_min_;
-  for (unsigned i = 1; i < *failures_ && delay < retry_max_; ++i) delay *= 2;
-  due_at_ = now + std::min(delay, retry_max_);
+  due_at_ = now + backoff{retry_min_, retry_max_}.delay(*failures_ - 1);
 }
 
 std::optional<hook_kind> hook_schedule::running() const {

@@ -2,6 +2,7 @@
 
 #include "actors/replication/leader_follower/leader.hpp"
 #include "actors/replication/replica/snapshots/snapshot_upload.hpp"
+#include "runtime/core/backoff.hpp"
 
 #include <algorithm>
 #include <climits>
@@ -240,8 +241,8 @@ void leader_balancer::tick() {
   const auto delay = backoff_ + step * duration{self_->node().timing.leader_heartbeat};
   if (!is_rebalancing() || self_->now() - eligible_since_ < delay) return;
   eligible_since_ = self_->now();
-  backoff_ =
-      std::clamp(2 * backoff_, backoff_min, backoff_timeouts_max * election_timeout_min(*self_));
+  const backoff series{backoff_min, backoff_timeouts_max * election_timeout_min(*self_)};
+  backoff_ = series.next(backoff_);
   // A rejected transfer is retried after the backoff.
   (void)transfer.start_to(preferred, false);
 }

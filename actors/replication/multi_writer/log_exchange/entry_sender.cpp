@@ -1,6 +1,7 @@
 #include "actors/replication/multi_writer/log_exchange/entry_sender.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/core/backoff.hpp"
 
 #include <algorithm>
 
@@ -9,7 +10,7 @@ namespace understudy::multi_writer {
 namespace {
 
 constexpr int retransmit_after_heartbeats = 10;
-constexpr unsigned backoff_doublings_max = 6;
+constexpr int backoff_factor_max = 64;
 constexpr std::size_t slow_disk_bytes_per_us = 10;
 /// The target size of a frame. A larger entry batch is sent alone.
 constexpr std::size_t entries_frame_bytes = 1u << 20;
@@ -201,9 +202,9 @@ void entry_sender::retransmit_if_due(stream& flow) {
     return;
   }
   const std::chrono::microseconds write_time{flow.inflight_bytes / slow_disk_bytes_per_us};
-  const auto timeout =
-      (retransmit_after_heartbeats * self_.node().timing.leader_heartbeat + write_time) *
-      (1 << std::min(flow.retries, backoff_doublings_max));
+  const duration first =
+      retransmit_after_heartbeats * self_.node().timing.leader_heartbeat + write_time;
+  const auto timeout = backoff{first, backoff_factor_max * first}.delay(flow.retries);
   if (self_.now() - flow.last_progress_at < timeout) return;
   ++flow.retries;
   flow.last_progress_at = self_.now();

@@ -5,6 +5,8 @@
 /// time. The retry timer is independent of the attempt, because a new address of the peer
 /// starts an attempt while the timer is still running.
 
+#include "runtime/core/backoff.hpp"
+
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -55,7 +57,9 @@ class reconnect_state {
   ///   already running.
   std::optional<std::chrono::milliseconds> start_timer() {
     if (std::exchange(timer_running_, true)) return std::nullopt;
-    return std::exchange(backoff_, std::min(backoff_ * 2, backoff_max));
+    const auto delay = backoff_;
+    backoff_ = clamp_to_ms(backoff{backoff_min, backoff_max}.next(delay));
+    return delay;
   }
   void on_timer_expired() { timer_running_ = false; }
 

@@ -2,6 +2,7 @@
 
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/subscription.hpp"
+#include "runtime/core/token_bucket.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
@@ -317,14 +318,14 @@ class watch_hub final : public node_actor {
   /// Starts the batches of the waiting groups as fast as the rate limit allows.
   void grant_turns() {
     for (; !turns_.empty(); turns_.pop_front()) {
-      if (const auto excess = busy_until_ - now() - hub_burst; excess > 0s)
+      if (const auto excess = rate_limit_.delay(now()); excess > 0s)
         return after(excess + 2ms, [this] { grant_turns(); });
       start_batch(*turns_.front());
       charge(times(hub_cost_per_step, turns_.front()->running));
     }
   }
 
-  void charge(duration cost) { busy_until_ = std::max(busy_until_, now()) + cost; }
+  void charge(duration cost) { rate_limit_.consume(cost, now()); }
 
   void start_batch(read_group& group) {
     group.started_at = now();
@@ -528,9 +529,8 @@ class watch_hub final : public node_actor {
   gateway_client gateways_{*this};
   std::map<record_id, watched_record> records_;
   std::map<group_id, read_group> groups_;
-  std::deque<read_group*> turns_;  ///< The groups that wait for the rate limit.
-  /// The time at which the hub's past reads and notifications are paid for.
-  time_point busy_until_{};
+  std::deque<read_group*> turns_;       ///< The groups that wait for the rate limit.
+  token_bucket rate_limit_{hub_burst};  ///< Pays for the hub's reads and notifications.
   std::uint64_t tick_count_ = 0;
   metrics::gauge watchers_gauge_;
 };

@@ -29,12 +29,8 @@ bool tracer::draw_sample() {
 }
 
 bool tracer::take_token() {
-  constexpr duration burst = std::chrono::seconds{1};
-  const auto now = node_.ports.clock->now();
-  const auto full_at = std::max(bucket_full_at_, now) + burst / forced_per_second_max;
-  if (full_at > now + burst) return false;
-  bucket_full_at_ = full_at;
-  return true;
+  constexpr auto cost = duration{std::chrono::seconds{1}} / forced_per_second_max;
+  return forced_traces_.try_consume(cost, node_.ports.clock->now());
 }
 
 trace_context tracer::sample_call(std::string_view traceparent) {

@@ -6,6 +6,7 @@
 /// Any client can send that header, however. A token bucket therefore limits the traces that
 /// clients force, and the calls beyond that limit are sampled like calls without the header.
 
+#include "runtime/core/token_bucket.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/telemetry/trace_context.hpp"
 
@@ -59,8 +60,7 @@ class tracer {
   const node_context& node_;
   const double sample_;
   const span_hook hook_;
-  /// The time from which the bucket is full again (the generic cell rate algorithm).
-  time_point bucket_full_at_{};
+  token_bucket forced_traces_{std::chrono::seconds{1}};
   metrics::counter reported_;
   std::array<metrics::counter, 5> dropped_;  ///< By span_loss.
 };

@@ -19,7 +19,7 @@ snapshot_upload::snapshot_upload(node_actor& owner, const settings& options, sou
       read_(std::move(read)),
       held_memory_(&owner.node(), memory_use::links),
       started_at_(owner.now()),
-      next_send_at_(started_at_) {
+      rate_limit_(transfer_budget::burst, started_at_) {
   send({});
 }
 
@@ -85,8 +85,8 @@ void snapshot_upload::schedule_chunk() {
   if (awaited_ != awaited::window || !can_send()) return;
   awaited_ = awaited::rate_limit;
   const auto now = owner_.now();
-  const auto due =
-      std::max({now, next_send_at_, settings_.budget ? settings_.budget->available_at() : now});
+  const auto due = std::max(
+      {now, rate_limit_.available_at(), settings_.budget ? settings_.budget->available_at() : now});
   owner_.after(due - now, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->on_chunk_due();
   });
@@ -123,8 +123,7 @@ void snapshot_upload::send_held_chunk() {
   send(bytes);
   ++inflight_chunks_;
   inflight_bytes_ += bytes.size();
-  next_send_at_ = std::max(next_send_at_, owner_.now() - transfer_budget::burst) +
-                  settings_.rate.time_for(bytes.size());
+  rate_limit_.consume(settings_.rate.time_for(bytes.size()), owner_.now());
   if (settings_.budget) settings_.budget->consume(bytes.size(), owner_.now());
   schedule_chunk();
 }

@@ -14,6 +14,7 @@
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
 #include "runtime/config_file/live_rate.hpp"
+#include "runtime/core/token_bucket.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
@@ -103,7 +104,7 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   awaited awaited_ = awaited::window;
   time_point started_at_;
   time_point last_sent_at_;
-  time_point next_send_at_;  ///< The earliest time for the next chunk under the rate limit.
+  token_bucket rate_limit_;  ///< Starts empty, so that the first chunks keep the rate too.
 };
 
 }  // namespace understudy

@@ -10,9 +10,9 @@
 /// budget, and end their snapshot transfers, which would keep the logs from being compacted.
 
 #include "runtime/config_file/live_rate.hpp"
+#include "runtime/core/token_bucket.hpp"
 #include "runtime/ports/clock.hpp"
 
-#include <algorithm>
 #include <cstdint>
 
 namespace understudy {
@@ -25,16 +25,14 @@ class transfer_budget {
   explicit transfer_budget(live_rate rate) : rate_(std::move(rate)) {}
 
   /// Returns the time at which the bytes sent so far are paid for. May be in the past.
-  time_point available_at() const { return available_at_; }
+  time_point available_at() const { return bucket_.available_at(); }
 
   /// Records that the node has sent `bytes` for a move at the time `now`.
-  void consume(std::size_t bytes, time_point now) {
-    available_at_ = std::max(available_at_, now - burst) + rate_.time_for(bytes);
-  }
+  void consume(std::size_t bytes, time_point now) { bucket_.consume(rate_.time_for(bytes), now); }
 
  private:
   live_rate rate_;
-  time_point available_at_ = time_point::min();
+  token_bucket bucket_{burst};
 };
 
 }  // namespace understudy

@@ -4,6 +4,8 @@
 /// are time: the owner measures each handshake step, and defers further steps while delay() is
 /// positive. Not thread-safe.
 
+#include "runtime/core/token_bucket.hpp"
+
 #include <algorithm>
 #include <chrono>
 
@@ -19,20 +21,16 @@ class handshake_budget {
   static constexpr std::chrono::milliseconds burst{4};
 
   /// Returns how long the next handshake step must wait. Zero means that the step may run now.
-  std::chrono::nanoseconds delay(time_point now) const {
-    return std::max(repaid_at_ - now - parts * burst, std::chrono::nanoseconds{0});
-  }
+  std::chrono::nanoseconds delay(time_point now) const { return bucket_.delay(now); }
 
   /// Records a handshake step that ran from `start` to `end`. One step counts for at most `burst`,
   /// because a longer step was interrupted by the operating system.
   void charge(time_point start, time_point end) {
-    repaid_at_ = std::max(repaid_at_, start) +
-                 parts * std::min<std::chrono::nanoseconds>(end - start, burst);
+    bucket_.consume(parts * std::min<duration>(end - start, burst), start);
   }
 
  private:
-  /// The time at which the bucket is full again.
-  time_point repaid_at_;
+  token_bucket bucket_{parts * burst};
 };
 
 }  // namespace understudy

@@ -75,6 +75,8 @@ class coordinator final : public node_actor, public parent_actor {
     watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
     router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
     start_replica();
+
+    // Frames from clients and from the routers of other nodes.
     dispatch_table table{router_->handlers()};
     table.add(multi_writer::transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>(std::bind_front(&coordinator::route, this)));
@@ -82,6 +84,8 @@ class coordinator final : public node_actor, public parent_actor {
       if (router_->route_session(request, from)) post(replica_, request);
     }));
     table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
+
+    // Messages from the replica, and from the other actors of this node.
     return serve(std::move(table),
                  {[this](const replica_state& update) { on_replica_state(update); },
                   [this](const multi_writer::executed_batch& batch) { on_executed(batch); },
@@ -104,6 +108,24 @@ class coordinator final : public node_actor, public parent_actor {
 
   // -- 1. Route
 
+  void route(const frame& request, const understudy::sender& from) {
+    opened_frame opened{request};
+    const auto batch = opened.body<message::SubmitBatch>();
+
+    // A client that counts its own write quorum needs the acknowledgements of every replica,
+    // whichever of them executes the batch.
+    if (batch.getClientCoordinates() && is_serving())
+      client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
+                             state_.progress);
+
+    // A read with R = 1 needs no peer. But a replica with a full or stalled disk gets no new
+    // entries, so its data would be stale.
+    const bool prefers_local_read =
+        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.is_disk_degraded;
+    const bool is_local = router_->route(request, batch, from, prefers_local_read);
+    if (is_local) admit(request, batch, from);
+  }
+
   /// Returns the number of available replicas that can answer a read round. Over a one-way link, a
   /// peer seems available, but never receives the round.
   std::size_t count_readers() const {
@@ -125,28 +147,24 @@ class coordinator final : public node_actor, public parent_actor {
            });
   }
 
-  /// A slow local disk matters only with W = 1, because other replicas can complete a quorum.
+  /// Returns DEGRADED if this replica serves, but a ready one should be preferred as the executor.
   readiness local_readiness() const {
     if (!is_serving()) return readiness::UNAVAILABLE;
     const auto levels = service_levels();
-    const auto behind = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
-    const bool degraded = state_.is_disk_degraded || (levels.writes == 1 && has_slow_disk()) ||
-                          count_readers() < levels.reads ||
-                          availability_.available() < levels.writes ||
-                          (levels.reads > 1 && availability_.available() < levels.reads + behind);
-    return degraded ? readiness::DEGRADED : readiness::READY;
-  }
 
-  void route(const frame& request, const understudy::sender& from) {
-    opened_frame opened{request};
-    const auto batch = opened.body<message::SubmitBatch>();
-    if (batch.getClientCoordinates() && is_serving())
-      client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
-                             state_.progress);
-    // A replica with a full or stalled disk gets no new entries.
-    const bool prefers_local_read =
-        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.is_disk_degraded;
-    if (router_->route(request, batch, from, prefers_local_read)) admit(request, batch, from);
+    // A slow local disk matters only with W = 1, because other replicas can complete a quorum.
+    if (state_.is_disk_degraded || (levels.writes == 1 && has_slow_disk()))
+      return readiness::DEGRADED;
+
+    // Another replica may reach more peers than this one.
+    if (count_readers() < levels.reads || availability_.available() < levels.writes)
+      return readiness::DEGRADED;
+
+    // A peer that is far ahead counts for a read quorum only after this replica has caught up.
+    const auto ahead = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
+    if (levels.reads > 1 && availability_.available() < levels.reads + ahead)
+      return readiness::DEGRADED;
+    return readiness::READY;
   }
 
   // -- 2. Admit
@@ -162,21 +180,30 @@ class coordinator final : public node_actor, public parent_actor {
         .counted_by_client = batch.getClientCoordinates() && !group_.assignment.is_moving(),
         .deadline = deadline};
     set_levels(next, batch);
+
+    // The batch will also wait for the entries that its client has seen elsewhere.
     if (auto bytes = text_of(batch.getMinVector()); !bytes.empty()) {
       auto seen = crdt::version_vector::decode(bytes);
-      if (!seen)
-        return execute(next, {{message::Reason::MALFORMED, multi_writer::malformed_vector_text}});
+      if (!seen) {
+        execute(next, {{message::Reason::MALFORMED, multi_writer::malformed_vector_text}});
+        return;
+      }
       next.client_vector = std::move(*seen);
     }
-    if (!waiting_.has_room(request.size()))
-      return execute(next, {{message::Reason::OVERLOADED,
-                             "too many requests are waiting for a read quorum, try again"}});
+
+    if (!waiting_.has_room(request.size())) {
+      execute(next, {{message::Reason::OVERLOADED,
+                      "too many requests are waiting for a read quorum, try again"}});
+      return;
+    }
     queue_request(std::move(next), request.size(), deadline);
   }
 
   void set_levels(waiting_request& request, message::SubmitBatch::Reader batch) const {
     request.levels = levels_for(batch);
     auto& options = request.command.options;
+    // A quorum read must not return a version that a later quorum read could miss (ABD's
+    // write-back).
     options.required.reads_on_majority = request.levels.reads > 1;
     options.staleness = request.levels.reads > 1 ? duration{0} : staleness();
   }
@@ -184,7 +211,10 @@ class coordinator final : public node_actor, public parent_actor {
   /// Runs a periodic task on the first replica, under the same R and W as the service's requests.
   void schedule_task(std::size_t task, bool has_more) {
     after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
-      if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
+      if (router_->first_replica() != node().id || !is_serving()) {
+        schedule_task(task, false);
+        return;
+      }
       auto levels = service_levels();
       if (is_idle()) levels.reads = 1;
       applied_at_last_task_ = state_.progress.applied;
@@ -204,11 +234,17 @@ class coordinator final : public node_actor, public parent_actor {
   }
 
   void queue_request(waiting_request request, std::size_t bytes, time_point deadline) {
+    // Only a round that starts from now on finds all writes that were acknowledged before the
+    // request.
     request.round = round_ + 1;
-    if (try_execute(request, now() >= deadline)) return;
+    const bool is_settled = try_execute(request, now() >= deadline);
+    if (is_settled) return;
     waiting_.push(std::move(request), bytes, deadline);
-    if (std::exchange(round_wanted_, true)) return;
-    defer([this] { start_round_if_due(); });  // Batches in the mailbox join the same round.
+
+    // Defer the round, so that the batches in the mailbox join it.
+    if (round_wanted_) return;
+    round_wanted_ = true;
+    defer([this] { start_round_if_due(); });
     arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
   }
 
@@ -216,45 +252,68 @@ class coordinator final : public node_actor, public parent_actor {
 
   void start_round_if_due() {
     if (!round_wanted_) return;
+
+    // While the previous round is open, collect more batches for this one.
     const auto linger = round_started_at_ + round_linger_max - now();
-    if (linger > duration{0} && read_quorum_.confirmed(round_) < group_.majority())
-      return arm_timer(round_timer_armed_, linger);
+    if (linger > duration{0} && read_quorum_.confirmed(round_) < group_.majority()) {
+      arm_timer(round_timer_armed_, linger);
+      return;
+    }
+
     round_wanted_ = false;
     round_started_at_ = now();
-    post(replica_, start_round{++round_});
+    ++round_;
+    post(replica_, start_round{round_});
   }
 
   /// Executes or rejects `request` and returns true, or returns false if the request must wait.
   bool try_execute(waiting_request& request, bool overdue) {
+    // The answers so far belong to the previous assignment.
+    if (is_adopting() && !overdue) return false;
+    if (!is_serving()) {
+      execute(request, rerouted_rejection());
+      return true;
+    }
+
+    // A write waits for replicas in their grace period, because execute() would reject it now.
     const auto [reads, writes] = request.levels;
     const bool read_only = request.command.options.read_only;
-    const auto confirmed = reads > 1 ? read_quorum_.confirmed(request.round) : 1;
-    const bool has_client_vector = state_.progress.applied.covers(request.client_vector);
     const auto expected = availability_.expected(now());
     const bool awaits_replicas =
         !read_only && availability_.available() < writes && expected >= writes && !overdue;
-    if (is_adopting() && !overdue) return false;
-    if (!is_serving())
-      execute(request, rerouted_rejection());
-    else if (confirmed >= reads && has_client_vector && !awaits_replicas)
+    const auto confirmed = reads > 1 ? read_quorum_.confirmed(request.round) : 1;
+    const bool has_client_vector = state_.progress.applied.covers(request.client_vector);
+    if (confirmed >= reads && has_client_vector && !awaits_replicas) {
       execute(request, std::nullopt);
-    else if (confirmed < reads &&
-             (expected < reads || (overdue && availability_.available() < reads)))
+      return true;
+    }
+
+    // Reject at once if too few replicas can answer, and otherwise at the deadline.
+    const bool lacks_replicas = expected < reads || (overdue && availability_.available() < reads);
+    if (confirmed < reads && lacks_replicas) {
       execute(request, availability_.too_few(reads, availability_.available()));
-    else if (confirmed < reads && overdue)
+      return true;
+    }
+    if (confirmed < reads && overdue) {
       execute(request, {{message::Reason::UNREACHABLE,
                          "the read quorum timed out: " + std::to_string(confirmed) + " of " +
                              std::to_string(reads) + " replicas were in sync"}});
-    else if (overdue)
+      return true;
+    }
+    if (overdue) {
       execute(request, {{message::Reason::UNREACHABLE,
                          "no reachable replica has all writes that this client has seen"}});
-    else if ((reads > 1 || !read_only) && request.command.client.node == node().id &&
-             router_->executor() != node().id)
-      execute(request,
-              rerouted_rejection());  // The local replica is degraded, and another is ready.
-    else
-      return false;
-    return true;
+      return true;
+    }
+
+    // If the local replica is degraded and another is ready, a local client need not wait here.
+    const bool is_local_read = reads <= 1 && read_only;
+    const bool is_local_client = request.command.client.node == node().id;
+    if (!is_local_read && is_local_client && router_->executor() != node().id) {
+      execute(request, rerouted_rejection());
+      return true;
+    }
+    return false;
   }
 
   // -- 4. Execute
@@ -264,12 +323,22 @@ class coordinator final : public node_actor, public parent_actor {
   void execute(waiting_request& request, std::optional<rejection> reason) {
     const auto copies = request.levels.writes;
     auto reject_writes = availability_.check_write(copies, /*only_deletes=*/false);
-    if (request.task)
-      return reason || reject_writes ? schedule_task(*request.task, false)
-                                     : post(replica_, run_task{*request.task});
+
+    // A task has no client to tell. It skips this run instead.
+    if (request.task) {
+      if (reason || reject_writes)
+        schedule_task(*request.task, false);
+      else
+        post(replica_, run_task{*request.task});
+      return;
+    }
+
     auto& options = request.command.options;
     // The client resends a read by itself when the routing changes.
     if (options.read_only && reason && reason->reason == rerouted_rejection().reason) return;
+
+    // Only the handlers know which requests write or delete, so the replica gets a verdict for each
+    // kind.
     options.reject_all = std::move(reason);
     if (reject_writes)
       options.reject_deletes = availability_.check_write(copies, /*only_deletes=*/true);
@@ -286,6 +355,7 @@ class coordinator final : public node_actor, public parent_actor {
   void on_replica_state(const replica_state& update) {
     const bool started = update.serving && !state_.serving;
     state_ = update;
+    // Progress under the previous assignment lists other peers, and must not count.
     if (!is_adopting()) read_quorum_.update(state_.progress, now());
     if (started) availability_.restart_grace(now());
     if (state_.serving) client_acks_.on_progress(state_.incarnation, state_.progress);
@@ -294,11 +364,14 @@ class coordinator final : public node_actor, public parent_actor {
 
   /// Moves every waiting request as far as the known state allows.
   void advance() {
+    // Readiness depends on the available peers, and the routing on the readiness.
     availability_.update(
         state_.progress, [this](node_id id) { return router_->is_suspected(id); }, now());
     router_->set_local({.incarnation = state_.incarnation,
                         .readiness = local_readiness(),
                         .waiting_reason = state_.waiting_reason});
+
+    // Steps 3 to 5. The timer rejects overdue requests even if no report arrives.
     waiting_.release(now(), std::bind_front(&coordinator::try_execute, this));
     start_round_if_due();
     write_quorum_.release(state_.progress, now());
@@ -311,6 +384,9 @@ class coordinator final : public node_actor, public parent_actor {
     if (next == group_.assignment) return;
     group_.assignment = std::move(next);
     post(replica_, adopt_assignment{group_.assignment});
+
+    // R and W depend on the number of replicas, so the waiting requests start to count again. The
+    // callback releases none of them.
     read_quorum_ = {};
     waiting_.release(now(), [this](waiting_request& each, bool) {
       if (each.task) {
@@ -348,7 +424,8 @@ class coordinator final : public node_actor, public parent_actor {
 
   /// Calls advance() after `delay`, unless the timer that `armed` stands for is already running.
   void arm_timer(bool& armed, duration delay) {
-    if (std::exchange(armed, true)) return;
+    if (armed) return;
+    armed = true;
     after(delay, [this, &armed] {
       armed = false;
       advance();
@@ -358,16 +435,16 @@ class coordinator final : public node_actor, public parent_actor {
   void send_status(const understudy::sender& to) {
     const auto executor = router_->executor();
     const auto [reads, writes] = service_levels();
+
+    // The node rejects requests if it lacks a quorum, and has no better replica to forward them to.
     const auto needed = std::max(reads, writes);
     const auto available = count_readers() < reads ? count_readers() : availability_.available();
     const bool rejects = available < needed && executor == node().id;
     const auto reason =
         rejects ? multi_writer::quorum_unavailable_text(needed, group_.replicas().size(), available)
                 : "";
-    post(replica_, report_status{to,
-                                 {executor, reads, writes, rejects},
-                                 reason,
-                                 available >= writes && availability_.check_write(writes, false)});
+    const bool peer_disks_full = available >= writes && availability_.check_write(writes, false);
+    post(replica_, report_status{to, {executor, reads, writes, rejects}, reason, peer_disks_full});
   }
 
   bool is_serving() const { return state_.serving && !is_stopping(); }
@@ -411,11 +488,12 @@ multi_writer::proxy_settings proxy_settings_of(const settings& options,
   const auto reads = options.reads.mode;
   const bool reads_locally = reads == level::local ||
                              (reads == level::configured && acknowledge == acknowledgement::async);
-  return {options.client_coordinates,
-          reads == level::all ? acknowledgement::all
-          : reads_locally     ? acknowledgement::async
-                              : acknowledgement::quorum,
-          acknowledge};
+  auto read_level = acknowledgement::quorum;
+  if (reads == level::all)
+    read_level = acknowledgement::all;
+  else if (reads_locally)
+    read_level = acknowledgement::async;
+  return {options.client_coordinates, read_level, acknowledge};
 }
 
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,

@@ -19,11 +19,16 @@ void read_quorum::update(const multi_writer::replication_progress& progress, tim
     // A restarted peer may have lost the entries that its pending answers name.
     if (answers.incarnation != reported.incarnation) answers = {reported.incarnation};
     answers.reachable = reported.reachable;
+
+    // Queue a new answer. It must not simply replace the older ones: under constant writes, the
+    // newest answer always names an entry that is still on its way.
     if (reported.answered_round > answers.received_round) {
       answers.received_round = reported.answered_round;
       if (answers.pending.size() == pending_answers_max) answers.pending.pop_back();
       answers.pending.push_back({reported.answered_round, reported.answer, now});
     }
+
+    // Count the answers whose entries have arrived.
     while (!answers.pending.empty() && progress.applied.covers(answers.pending.front().durable)) {
       answers.counted_round = answers.pending.front().round;
       answers.pending.pop_front();

@@ -45,20 +45,20 @@ class replica final : public node_actor {
     core_.emplace(
         *this, group_,
         multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
+
+    // Frames from the other replicas, and the OpenSession frames that the coordinator passes on.
     dispatch_table table{core_->peer_handlers()};
     table.add(on<message::OpenSession>([this](auto request, const understudy::sender& from) {
       if (core_->is_serving()) core_->open_session(request, from);
     }));
+
+    // The commands of the coordinator.
     return serve(
         std::move(table),
         {[this](const execute_batch& command) { execute(command); },
          [this](const start_round& command) { core_->replication().start_round(command.round); },
-         [this](const run_task& command) {
-           requests_.submit(*this, {[this, command](const rejection*) { run(command.task); }});
-         },
-         [this](const adopt_assignment& command) {
-           core_->on_assignment_changed(std::exchange(group_.assignment, command.next));
-         },
+         [this](const run_task& command) { queue_task(command); },
+         [this](const adopt_assignment& command) { adopt(command.next); },
          [this](const export_snapshot& request) { core_->run_export_step(request); },
          [this](const report_status& command) { send_status(command); }});
   }
@@ -69,15 +69,21 @@ class replica final : public node_actor {
   bool can_execute() const { return core_->is_serving() && !core_->is_merging(); }
 
   void execute(const execute_batch& command) {
-    if (can_execute() && !command.options.reject_all)
-      return requests_.submit(*this, command.batch, command.client,
-                              std::bind_front(&replica::execute_slice, this, command.options));
+    // The queue runs the batch in slices, when it is the batch's turn.
+    if (can_execute() && !command.options.reject_all) {
+      requests_.submit(*this, command.batch, command.client,
+                       std::bind_front(&replica::execute_slice, this, command.options));
+      return;
+    }
+
+    // A rejection runs no handler, so it need not wait.
     opened_frame opened{command.batch};
     whole_batch slice{opened.body<message::SubmitBatch>(), command.client};
     execute_slice(command.options, slice);
   }
 
   void execute_slice(multi_writer::execute_options options, request_slice& slice) {
+    // The replica may have stopped serving while the batch was waiting.
     if (!can_execute()) {
       if (options.read_only) return;  // The client retries a read by itself.
       options.reject_all = multi_writer::rerouted_rejection();
@@ -86,6 +92,16 @@ class replica final : public node_actor {
     released_reply_bytes_ = std::max(released_reply_bytes_, options.released_reply_bytes);
     options.released_reply_bytes = released_reply_bytes_;
     post(coordinator_, core_->execute(slice, options));
+  }
+
+  void adopt(const assignment& next) {
+    const auto previous = std::exchange(group_.assignment, next);
+    core_->on_assignment_changed(previous);
+  }
+
+  /// A task takes its turn among the requests.
+  void queue_task(const run_task& command) {
+    requests_.submit(*this, {[this, command](const rejection*) { run(command.task); }});
   }
 
   void run(std::size_t task) {
@@ -102,15 +118,17 @@ class replica final : public node_actor {
 
   void send_status(const report_status& command) {
     const auto fill = [&](message::ServiceStatus::Builder status) {
+      // A replica that does not serve reports that, and not the missing quorum.
       auto routing = command.routing;
       routing.lacks_quorum &= core_->is_serving();
       core_->fill_status(status, routing);
       status.setPeerDisksFull(command.peer_disks_full || is_majority_at_disk_reserve());
       if (routing.lacks_quorum) {
         status.setRole(message::Role::REJECTING);
-        return status.setReason(command.rejection);
+        status.setReason(command.rejection);
+      } else if (!waiting_reason_.empty()) {
+        status.setReason(waiting_reason_);
       }
-      if (!waiting_reason_.empty()) status.setReason(waiting_reason_);
     };
     (void)send_frame<message::ServiceStatus>(command.client.reply_address(), {}, fill, 128);
   }
@@ -120,11 +138,17 @@ class replica final : public node_actor {
   void advance() {
     if (core_->phase() != replica_phase::stopping) update_phase();
     if (!can_execute()) requests_.flush();
+
+    // The last report releases the replies whose quorums were completed during the drain.
     if (core_->is_drained()) {
       publish();
-      return quit();
+      quit();
+      return;
     }
-    if (std::exchange(publish_scheduled_, true)) return;
+
+    // One report covers all messages that are now in the mailbox.
+    if (publish_scheduled_) return;
+    publish_scheduled_ = true;
     defer([this] {
       publish_scheduled_ = false;
       publish();
@@ -157,13 +181,17 @@ class replica final : public node_actor {
     core_->stop_serving();
   }
 
+  /// Stops serving after a rollback of the disk, and starts once the replica is safe to count.
   void update_phase() {
     const auto peers = core_->replication().peers().summarize();
     if (peers.rollback_reported && is_initialized())
       distrust_disk("a peer detected that the disk was restored from an older copy");
+
     if (!core_->is_serving() && !peers.rollback_reported &&
         (is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers)))
       (void)core_->try_start_serving(peers);
+
+    // A joining or retiring replica waits for its move, which is no problem to report.
     const bool is_moving =
         core_->role() != multi_writer::replica_role::replica || core_->is_switching_in();
     waiting_reason_ = is_initialized() || is_moving ? std::string{} : describe_wait(peers);
@@ -174,6 +202,7 @@ class replica final : public node_actor {
   /// waits for a majority to check its disk for a rollback. While the replica catches up, the
   /// coordinator forwards requests to a serving peer, if there is one.
   bool has_caught_up(const multi_writer::peer_table::summary& peers) const {
+    // After the timeout, a replica without serving peers starts alone.
     if (core_->time_in_phase() >= node().timing.heartbeat_timeout)
       return peers.caught_up_with_reachable || peers.serving == 0;
     return peers.caught_up_with_reachable && peers.acked + 1 >= group_.majority();

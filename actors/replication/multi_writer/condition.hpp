@@ -45,10 +45,14 @@ inline replica_condition condition_of(const replica_facts& replica) {
   if (replica.marker != cause::NONE) return make(service_state::REFUSES, replica.marker);
   if (replica.is_only_copy_lost) return make(service_state::REFUSES, cause::ONLY_COPY_LOST);
   if (routing.lacks_quorum) return make(service_state::REFUSES, cause::NO_QUORUM);
-  const auto why = vote == vote_state::UNKNOWN                               ? cause::OPENING
-                   : vote == vote_state::CURRENT || vote == vote_state::NONE ? cause::NONE
-                   : replica.is_left_behind                                  ? cause::DISK_FULL
-                                                                             : cause::CATCHING_UP;
+  auto why = cause::CATCHING_UP;
+  if (vote == vote_state::UNKNOWN)
+    why = cause::OPENING;
+  else if (vote == vote_state::CURRENT || vote == vote_state::NONE)
+    why = cause::NONE;
+  else if (replica.is_left_behind)
+    why = cause::DISK_FULL;
+
   if (routing.executor == replica.node) return make(service_state::SERVES, why);
   if (!routing.executor.is_none()) return make(service_state::FORWARDS, why);
   // A replica that a move has just started or ended has yet to hear from the others.

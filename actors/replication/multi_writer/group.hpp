@@ -25,9 +25,9 @@ namespace understudy::multi_writer {
 
 /// Returns the number of replicas, out of `replicas`, that must store a write at `level`.
 inline std::size_t required_acks(acknowledgement level, std::size_t replicas) {
-  return level == acknowledgement::async    ? 1
-         : level == acknowledgement::quorum ? replicas / 2 + 1
-                                            : replicas;
+  if (level == acknowledgement::async) return 1;
+  if (level == acknowledgement::quorum) return replicas / 2 + 1;
+  return replicas;
 }
 
 /// Returns the assignment of a partition. A service without a placement runs on all nodes.

@@ -18,6 +18,12 @@ namespace {
 /// The longest time that a running node needs to connect to a node that has just started.
 constexpr duration reconnect_time = std::chrono::seconds{2};
 
+/// The other nodes of a starting cluster appear within this time, so a shorter wait is not logged.
+constexpr duration quiet_wait_max = std::chrono::seconds{3};
+
+/// Heartbeats are frequent, and the metrics need not follow each of them.
+constexpr duration replica_metrics_interval = std::chrono::seconds{1};
+
 /// The records as a request handler would read them now.
 class resolved_records final : public committed_records {
  public:
@@ -68,14 +74,8 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
 /// Messages that arrive before the store is open are dropped. The peers repeat them. An empty
 /// status tells them meanwhile that this replica is loading, and not cut off (work_gate.hpp).
 std::vector<typed_handler> replica_core::peer_handlers() {
-  return {on<message::SyncStatus>([this](auto status, const sender& from) {
-            if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
-              (void)self_.send_frame<message::SyncStatus>(
-                  {from.node, self_.key()}, {}, [](auto) {}, 20);
-            if (!open_) return rebuild_if_possible(status, from);
-            open_->replication.handle_status(status, from);
-            notify();
-          }),
+  return {on<message::SyncStatus>(
+              [this](auto status, const sender& from) { handle_status(status, from); }),
           on_frame<message::EntryBatches>([this](const frame& entries, const sender& from) {
             if (open_ && !is_merging()) handle_entries(entries, from);
           }),
@@ -91,6 +91,21 @@ std::vector<typed_handler> replica_core::peer_handlers() {
           })};
 }
 
+void replica_core::handle_status(message::SyncStatus::Reader status, const sender& from) {
+  // An empty status has no incarnation. It gets no answer, or two loading replicas would answer
+  // each other forever.
+  if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
+    (void)self_.send_frame<message::SyncStatus>(
+        {from.node, self_.key()}, {}, [](auto) {}, 20);
+
+  if (!open_) {
+    rebuild_if_possible(status, from);
+    return;
+  }
+  open_->replication.handle_status(status, from);
+  notify();
+}
+
 void replica_core::log_event(const std::string& text) const {
   self_.node().ports.log->write(severity::event, text);
 }
@@ -103,12 +118,14 @@ void replica_core::enter(replica_phase next) {
 
 // -- Opening
 
+/// Opens the store off the event loop. If `quarantine` is true, first moves the old files aside.
 void replica_core::open(bool quarantine) {
   self_.run_on_lane(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
        replica_group = group_]() -> result<std::unique_ptr<store>> {
         const auto directory = parent_of(replica_group.directory);
+        // A crash may have interrupted an earlier quarantine.
         if (auto finished = finish_quarantine(*ports.disk, directory); !finished)
           return finished.error();
         if (quarantine) {
@@ -125,44 +142,39 @@ void replica_core::open(bool quarantine) {
 }
 
 void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
-  if (phase_ == replica_phase::stopping) return self_.quit();
-  const auto& node = self_.node().name;
+  // stop() leaves it to this function to end an actor whose store was still opening.
+  if (phase_ == replica_phase::stopping) {
+    self_.quit();
+    return;
+  }
+
+  // Peers can replace corrupted data. Any other error is left to the supervisor.
   if (!opened && opened.error().code == errc::corrupted) {
-    enter(replica_phase::damaged);
-    damage_ = opened.error().text;
-    if (group_.assignment.involved_nodes().size() > 1)
-      return log_event(node + ": the change log of " + name_ +
-                       " is damaged and will be rebuilt once a replica that has the data is "
-                       "reachable: " +
-                       damage_);
-    damage_ = "the change log of " + name_ +
-              " is damaged, and there is no other replica, so restore the data directory or a "
-              "backup if you can: " +
-              damage_;
-    return log_event(node + ": " + damage_);
+    on_damaged(opened.error().text);
+    return;
   }
   if (!opened) {
-    log_event(node + " cannot use its change log of " + name_ + ": " + opened.error().text);
-    return self_.fail(opened.error().text);
+    log_event(self_.node().name + " cannot use its change log of " + name_ + ": " +
+              opened.error().text);
+    self_.fail(opened.error().text);
+    return;
   }
-  const auto on_durable = [this] {
-    const auto& changes = open_->data->log().changes();
-    open_->backlog.release(changes.durable_index(), changes.last_index());
-    open_->compactor.compact();
-    open_->replication.on_durable();
-    open_->fetcher.on_durable();
-    notify();
-  };
+
+  // Connect the store to this actor, and pass on the conflicts that the replay has found.
   open_ = std::make_unique<components>(*this, std::move(*opened));
   open_->data->requests().keys().charge_to(memory_account_of(&self_.node()));
-  open_->data->attach(self_.handle(),
-                      {on_durable, [this](const failure& reason) { self_.fail(reason.text); },
-                       std::bind_front(&log_backlog::add, &open_->backlog)},
-                      &open_->feed);
+  open_->data->attach(
+      self_.handle(),
+      {[this] { on_durable(); }, [this](const failure& reason) { self_.fail(reason.text); },
+       std::bind_front(&log_backlog::add, &open_->backlog)},
+      &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
+
   // The original of a copied directory may have counted since the copy was made.
   if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
     log.mark_uninitialized();
+
+  // The first heartbeat introduces this replica to its peers.
   enter(replica_phase::catching_up);
   watch_progress(self_, replica_key(group_.service.name(), group_.partition), "log writes",
                  [this] { return write_progress_of(open_->data->log().changes()); });
@@ -170,6 +182,36 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
                  [this] { return open_->replication.send_progress(); });
   events_.on_opened();
   tick();
+}
+
+void replica_core::on_damaged(const std::string& damage) {
+  enter(replica_phase::damaged);
+  const auto& node = self_.node().name;
+
+  // The next status of a peer with data starts the repair (rebuild_if_possible()).
+  if (group_.assignment.involved_nodes().size() > 1) {
+    damage_ = damage;
+    log_event(node + ": the change log of " + name_ +
+              " is damaged and will be rebuilt once a replica that has the data is reachable: " +
+              damage_);
+    return;
+  }
+
+  damage_ = "the change log of " + name_ +
+            " is damaged, and there is no other replica, so restore the data directory or a "
+            "backup if you can: " +
+            damage;
+  log_event(node + ": " + damage_);
+}
+
+/// Tells the components that wait for the disk that the log has synced.
+void replica_core::on_durable() {
+  const auto& changes = open_->data->log().changes();
+  open_->backlog.release(changes.durable_index(), changes.last_index());
+  open_->compactor.compact();
+  open_->replication.on_durable();
+  open_->fetcher.on_durable();
+  notify();
 }
 
 /// Gives up a damaged log only if another replica has data. If all logs are damaged at once, an
@@ -185,17 +227,23 @@ void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const
 
 bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const auto& log = open_->data->log();
+  // Wait for the mark "initialized", and for a snapshot that is only partly installed.
   if (bootstrapping_ || is_merging() || log.is_installing()) return false;
   if (role() != replica_role::replica) return false;
+
+  // A directory that has its mark may serve. All other cases first have to earn the mark.
   if (log.is_initialized()) {
     enter(replica_phase::serving);
     log_event(self_.node().name + " is serving requests for " + name_);
     return true;
   }
+
+  // A move has made this node a replica. It needs the entries of the previous replicas.
   if (is_switching_in()) {
     if (open_->move.has_merged() || (peers.unmerged.empty() && peers.initialized > 0)) initialize();
     return false;
   }
+
   // After a restore of all directories, no replica is initialized, although the logs have data.
   // In a forced recovery, the operator has accepted that the survivors may have none.
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
@@ -203,22 +251,28 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   // entries.
   const bool is_new = !log.was_initialized() && log.last_index().is_none();
   const bool lacks_data = group_.existing && !is_recovered && is_new;
-  if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
-    bootstrap();
+
+  // Either take the data from a peer that has some, or start empty once all peers have confirmed
+  // that they have none.
+  const bool may_start_empty = !lacks_data && peers.uncontacted.empty();
+  if (peers.caught_up && (peers.initialized > 0 || may_start_empty)) bootstrap();
   return false;
 }
 
+/// Initializes a new directory, and tells the operator if the partition is empty or has lost data.
 void replica_core::bootstrap() {
   const auto& node = self_.node();
   if (open_->data->records().applied().empty()) {
     // One event covers all partitions that have the same replicas.
-    const bool spread = group_.replicas().size() < node.nodes().size();
-    const bool reports = group_.partition.index < (spread ? node.nodes().size() : 1) &&
-                         group_.replicas().front() == node.id;
+    const bool is_spread = group_.replicas().size() < node.nodes().size();
+    const auto reporting_partitions = is_spread ? node.nodes().size() : 1;
+    const bool reports =
+        group_.partition.index < reporting_partitions && group_.replicas().front() == node.id;
     node.ports.log->write(reports ? severity::event : severity::info,
-                          starts_empty_text(spread ? name_ : group_.service.name()));
+                          starts_empty_text(is_spread ? name_ : group_.service.name()));
   } else if (const auto with_data = open_->replication.peers().summarize().initialized;
              with_data > 0 && group_.replicas().size() >= group_.majority() + with_data) {
+    // The replicas without data are a majority, so they may have been a whole write quorum.
     log_event(node.name + ": a majority of the disks of " + name_ +
               " is new or was lost. Writes that only those disks had are lost, even if "
               "acknowledged; the service continues with the data of the remaining replicas");
@@ -240,8 +294,10 @@ void replica_core::stop_serving() {
 
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
   const auto& log = open_->data->log();
+  // Only a new directory without any initialized peer depends on the other nodes.
   if (role() != replica_role::replica || is_switching_in()) return {};
   if (log.is_initialized() || peers.initialized > 0) return {};
+
   const bool empty = log.last_index().is_none();
   if (peers.uncontacted.empty())
     return group_.existing && empty ? no_data_text(group_.service.name()) : std::string{};
@@ -251,10 +307,9 @@ std::string replica_core::bootstrap_reason(const peer_table::summary& peers) con
                                         "a restored cluster starts once all nodes are reachable");
 }
 
-/// Waits before logging, because the other nodes of a starting cluster appear within moments. Only
-/// the first partition logs, because all partitions of a node have the same reason.
+/// Only the first partition logs, because all partitions of a node have the same reason.
 void replica_core::log_waiting_reason(const std::string& reason) {
-  if (reason == logged_waiting_reason_ || time_in_phase() < std::chrono::seconds{3}) return;
+  if (reason == logged_waiting_reason_ || time_in_phase() < quiet_wait_max) return;
   logged_waiting_reason_ = reason;
   if (!reason.empty() && group_.partition.index == 0) log_event(self_.node().name + ": " + reason);
 }
@@ -262,9 +317,12 @@ void replica_core::log_waiting_reason(const std::string& reason) {
 // -- Moves
 
 void replica_core::on_assignment_changed(const assignment& previous) {
+  // The lag of a former replica would otherwise keep its last value forever.
   for (const auto each : previous.replicas)
     if (each != self_.node().id && !group_.assignment.has_replica(each))
       clear_peer_metrics(self_.node(), group_, each);
+
+  // A store that is still opening will start with the new assignment.
   if (!open_) return;
   open_->replication.on_assignment_changed();
   open_->move.on_assignment_changed();
@@ -275,11 +333,15 @@ void replica_core::on_assignment_changed(const assignment& previous) {
 // -- Heartbeats
 
 void replica_core::tick() {
+  // An early tick supersedes the timer of the previous one, which then finds another number.
   const auto number = ++tick_count_;
   quiescent_ = false;
   auto& peers = open_->replication.peers();
   const auto& log = open_->data->log();
   open_->replication.tick();
+
+  // Snapshots: fetch one if the peers' logs do not suffice, serve those of others, and write our
+  // own.
   if (log.is_installing()) peers.clear_snapshot_offers();
   if (role() == replica_role::joining && self_.node().view()->are_moves_paused)
     open_->fetcher.pause();
@@ -288,12 +350,17 @@ void replica_core::tick() {
   open_->provider.tick(peers);
   open_->data->requests().keys().expire(self_.node().cluster_time_ms());
   if (!snapshotting_) write_snapshot();
+
+  // The records are inconsistent during a merge, so nothing may be decided from them.
   if (!is_merging()) open_->lost_writes.tick();
   if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());
+
   track_disk_stall();
   report_disk_and_metrics();
   events_.on_progress();
   track_catch_up();
+
+  // An idle partition sends its heartbeats less often.
   quiescent_ = is_serving() && open_->replication.is_quiescent();
   self_.after(quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat,
               [this, number] {
@@ -309,21 +376,33 @@ void replica_core::tick() {
 /// up, because they would otherwise read values that are older than their own writes.
 void replica_core::track_disk_stall() {
   const auto& node = self_.node();
+
+  // Count the heartbeats during which a write was pending, and made no progress.
   const auto writing = write_progress_of(open_->data->log().changes());
-  stalled_ticks_ =
-      std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
+  const bool is_stuck = writing && writing == write_mark_;
+  stalled_ticks_ = is_stuck ? stalled_ticks_ + 1 : 0;
+  write_mark_ = writing;
+
   const bool is_full = open_->data->log().is_full();
   // The log may be idle only because other partitions have used up the memory for writes.
   if (!writing && !is_full && !missed_vector_ &&
       open_->backlog.admits_write(group_.limits.snapshot_chunk_bytes))
     return;
+
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
   const auto own = node.observed->speeds.of(node.id);
-  const bool is_stalled = is_full || (wait > limit && is_much_slower(wait, own.sync)) ||
-                          (own.is_impaired && own.sync > limit);
-  if (!is_stalled && (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_)))
-    return missed_vector_.reset();
+  const bool is_write_overdue = wait > limit && is_much_slower(wait, own.sync);
+  const bool are_syncs_too_slow = own.is_impaired && own.sync > limit;
+  const bool is_stalled = is_full || is_write_overdue || are_syncs_too_slow;
+  const bool is_behind =
+      missed_vector_ && !open_->data->records().applied().covers(*missed_vector_);
+  if (!is_stalled && !is_behind) {
+    missed_vector_.reset();
+    return;
+  }
+
+  // Remember what the peers have now. The replica is degraded until it has applied that.
   missed_vector_.emplace();
   const auto& peers = open_->replication.peers();
   for (const auto& each : peers.all())
@@ -336,11 +415,16 @@ void replica_core::track_catch_up() {
   const auto& peers = open_->replication.peers();
   const auto summary = peers.summarize();
   const bool needs_snapshot = peers.snapshot_source().has_value();
-  if (!is_serving() || needs_snapshot || !summary.caught_up_with_reachable)
-    return catch_up_.restart();
+  if (!is_serving() || needs_snapshot || !summary.caught_up_with_reachable) {
+    catch_up_.restart();
+    return;
+  }
+
   const bool awaits_peers = !summary.uncontacted.empty() &&
                             time_in_phase() < reconnect_time + contact_timeout(self_.node().timing);
   if (catch_up_.is_caught_up() || awaits_peers) return;
+
+  // The replica has caught up once its own disk has what the reachable replicas have stored.
   crdt::version_vector wanted;
   for (const auto& each : peers.all())
     if (peers.is_reachable(each) && each.role == replica_role::replica)
@@ -354,6 +438,8 @@ std::string replica_core::catch_up_reason() const {
   const auto& node = self_.node();
   const auto& peers = open_->replication.peers();
   const auto& applied = open_->data->records().applied();
+
+  // Name the first peer that is ahead. If there is none, name the peers that have not answered yet.
   for (const auto& each : peers.all()) {
     if (!peers.is_reachable(each) || applied.covers(each.durable_vector)) continue;
     auto wanted = applied;
@@ -377,15 +463,20 @@ void replica_core::report_disk_and_metrics() {
   node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
                                     records.usage().bytes, records.size(),
                                     open_->data->log().changes().disk_bytes());
-  if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
-      was_full != disk_full_)
+
+  // Log each change between a full disk and one with space.
+  const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
+  if (was_full != disk_full_)
     log_event("the disk of " + node.name +
               (disk_full_ ? " is full: " + name_ + " rejects all writes except deletes"
                           : " has space again"));
-  if (self_.now() - metrics_updated_at_ < std::chrono::seconds{1}) return;
+
+  if (self_.now() - metrics_updated_at_ < replica_metrics_interval) return;
   metrics_updated_at_ = self_.now();
   update_metrics(node, group_, *open_->data, open_->replication.peers(),
                  open_->lost_writes.unresolved_count());
+
+  // A snapshot lets the log delete segments, which frees space.
   if (disk_full_) open_->compactor.snapshot_if_fits();
 }
 
@@ -393,8 +484,11 @@ void replica_core::report_disk_and_metrics() {
 /// While a flush is scheduled, the flush reports the progress: entries then leave before replies,
 /// and the disks work while the replies are written to the clients' sockets.
 void replica_core::notify() {
-  if (quiescent_ && !(is_serving() && open_->replication.is_quiescent())) return tick();
-  if (!flush_scheduled_) events_.on_progress();
+  const bool leaves_quiescence = quiescent_ && !(is_serving() && open_->replication.is_quiescent());
+  if (leaves_quiescence)
+    tick();
+  else if (!flush_scheduled_)
+    events_.on_progress();
 }
 
 void replica_core::record_activity() {
@@ -408,7 +502,7 @@ void replica_core::open_session(message::OpenSession::Reader request, const send
   const auto& node = self_.node();
   const auto fill = [&](message::SessionOpened::Builder opened) {
     opened.setNonce(request.getNonce());
-    opened.setSession(node.ports.random->next() | 1);
+    opened.setSession(node.ports.random->next() | 1);  // Never 0.
     opened.setHlcTimestamp(open_->data->clock().last().value + 1);
   };
   const understudy::address source{node.id, replica_key(group_.service.name(), group_.partition)};
@@ -423,6 +517,9 @@ executed_batch replica_core::execute(request_slice& slice, const execute_options
   auto result = open_->executor.execute(slice, options, replication.stable_vector());
   replication.allow_on_full_disks(open_->executor.last_delete_index());
   open_->move.record_request();
+
+  // Ask for prompt acknowledgements of the entries that the reply waits for: its writes, and for a
+  // quorum read the versions that it has read.
   if (options.required.level != acknowledgement::async)
     replication.await_durability(result.write_index);
   if (options.required.reads_on_majority &&
@@ -434,12 +531,16 @@ executed_batch replica_core::execute(request_slice& slice, const execute_options
 bool replica_core::run_periodic_task(const service::periodic_task& task) {
   if (is_merging() || !replication().may_start_work()) return false;
   const bool has_more = open_->executor.run_periodic_task(task, replication().horizons().all());
+
+  // A run that changed nothing must not wake an idle partition.
   if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
   return has_more;
 }
 
+/// Group commit: one flush covers all requests that are now in the mailbox.
 void replica_core::schedule_flush() {
-  if (std::exchange(flush_scheduled_, true)) return;
+  if (flush_scheduled_) return;
+  flush_scheduled_ = true;
   self_.defer([this] {
     flush_scheduled_ = false;
     open_->replication.flush();
@@ -463,12 +564,16 @@ void replica_core::write_snapshot() {
   auto& compactor = open_->compactor;
   snapshotting_ = compactor.has_work(open_->replication.take_snapshot_turn(compactor.wants_turn()));
   if (!snapshotting_) return;
+
   std::chrono::duration<double> pause{1};
   const auto& log = open_->data->log().changes();
-  if (!open_->backlog.has_room(group_.limits.snapshot_chunk_bytes) ||
-      (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk)) {
+  const bool is_disk_busy = !open_->backlog.has_room(group_.limits.snapshot_chunk_bytes) ||
+                            (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk);
+  if (is_disk_busy) {
     pause = self_.node().timing.leader_heartbeat;
   } else if (!log.is_full()) {
+    // Pause for as long as the chunk takes at the configured rate. A full disk keeps the whole
+    // second.
     pause *= static_cast<double>(compactor.append_chunk()) /
              static_cast<double>(group_.limits.snapshot_rate.get());
     open_->last_chunk = log.last_index();
@@ -488,8 +593,10 @@ void replica_core::on_merge_ended(bool installed) {
 void replica_core::run_export_step(const export_snapshot& request) {
   const bool is_retiring = role() == replica_role::retiring && open_ && !is_merging() &&
                            open_->data->log().is_initialized();
-  if (!is_serving() && !is_retiring)
-    return request.completion->finish(failure{errc::unreachable, "the replica is not serving"});
+  if (!is_serving() && !is_retiring) {
+    request.completion->finish(failure{errc::unreachable, "the replica is not serving"});
+    return;
+  }
   request.completion->finish(
       request.step(open_->feed, {.vector = open_->data->records().applied()}));
 }
@@ -507,14 +614,20 @@ replica_facts replica_core::collect_facts(const routing_facts& routing) const {
                       .is_caught_up = catch_up_.is_caught_up(),
                       .routing = routing};
   if (!open_) return facts;
+
+  // A replica counts as joining until it has completed the switch.
   facts.role =
       role() == replica_role::replica && is_switching_in() ? replica_role::joining : role();
+
+  // A full disk leaves this replica behind if the others can form write quorums without it.
   const auto& peers = open_->replication.peers();
   const std::size_t with_room = std::ranges::count_if(peers.all(), [&](const peer_state& each) {
     return each.role == replica_role::replica && peers.is_reachable(each) && !each.disk_full;
   });
   facts.is_left_behind = open_->data->log().changes().is_full() && routing.write_quorum > 1 &&
                          with_room >= routing.write_quorum;
+
+  // Only a replica that serves has a current copy of the marker of a backup or a restore.
   if (facts.phase == replica_phase::serving && facts.role == replica_role::replica)
     facts.marker = marker_cause(open_->data->records().get(restore_marker_key).value);
   return facts;
@@ -537,6 +650,8 @@ void replica_core::fill_status(message::ServiceStatus::Builder status,
     default: status.setRole(message::Role::CATCHING_UP);
   }
   if (!open_) return;
+
+  // The rest needs an open store.
   fill_state(status, self_.node(), *open_->data, open_->replication.peers());
   status.setOutdated(open_->replication.is_outdated());
   status.setIncomplete(!open_->data->log().is_initialized());
@@ -546,6 +661,8 @@ void replica_core::fill_status(message::ServiceStatus::Builder status,
     status.setCaughtUp(true);  // The node forwards its requests.
     return;
   }
+
+  // The status has room for one reason. Each of these replaces the less specific one before it.
   status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
   if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
     status.setReason(catch_up_reason());
@@ -558,9 +675,16 @@ void replica_core::fill_status(message::ServiceStatus::Builder status,
 
 /// If the store is still opening, on_opened() terminates the actor.
 void replica_core::stop() {
-  if (phase_ == replica_phase::damaged) return self_.quit();
+  // A damaged replica has nothing to drain.
+  if (phase_ == replica_phase::damaged) {
+    self_.quit();
+    return;
+  }
   enter(replica_phase::stopping);
   if (!open_) return;
+
+  // Hurry the remaining entries to the peers. The timer makes the owner check is_drained() even if
+  // no peer answers.
   drain_vector_ = open_->data->records().applied();
   open_->replication.await_durability(open_->data->latest_index());
   schedule_flush();

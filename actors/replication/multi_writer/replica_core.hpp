@@ -82,8 +82,8 @@ class replica_core {
   bool is_switching_in() const { return open_->move.is_switching_in(); }
 
   /// Starts to serve, unless the node is joining or retiring, or the directory is new and the peers
-  /// do not allow that yet. A new
-  /// directory is first marked as initialized; call the function again after the next progress.
+  /// do not allow that yet. A new directory is first marked as initialized; call the function again
+  /// after the next progress.
   /// Returns true if the replica is now serving. Requires the phase `catching_up`.
   bool try_start_serving(const peer_table::summary& peers);
   /// Returns to the phase `catching_up`.
@@ -122,8 +122,11 @@ class replica_core {
     log_index last_chunk;  ///< The newest chunk of a local snapshot.
   };
 
+  void handle_status(message::SyncStatus::Reader status, const sender& from);
   void open(bool quarantine);
   void on_opened(result<std::unique_ptr<store>> opened);
+  void on_damaged(const std::string& damage);
+  void on_durable();
   void rebuild_if_possible(message::SyncStatus::Reader status, const sender& from);
   void enter(replica_phase next);
   void bootstrap();

@@ -9,17 +9,29 @@
 
 namespace understudy::multi_writer {
 
+namespace {
+
+/// Returns the role that the simulator shows for a replica.
+const char* inspected_role(bool is_merging, bool is_serving, replica_role role) {
+  if (is_merging) return "merging";
+  if (is_serving) return "leader";
+  if (role == replica_role::joining) return "joining";
+  if (role == replica_role::retiring) return "retiring";
+  return "catching up";
+}
+
+}  // namespace
+
 inspected_replica replica_inspection::view() const {
   const auto& applied = store_.records().applied();
   std::string vector;
   applied.encode(vector);
   const auto role = role_in(group_.assignment, self_);
+
+  // There is no total order, so the count of entries stands in for an index, and the digest of the
+  // version vector (never 0) tells whether two replicas have applied the same entries.
   return {.service = name_,
-          .role = store_.is_merging()              ? "merging"
-                  : is_serving_()                  ? "leader"
-                  : role == replica_role::joining  ? "joining"
-                  : role == replica_role::retiring ? "retiring"
-                                                   : "catching up",
+          .role = inspected_role(store_.is_merging(), is_serving_(), role),
           .epoch = {group_.assignment.version},
           .leader = self_,
           .commit_index = {},
@@ -33,6 +45,7 @@ inspected_replica replica_inspection::view() const {
 void replica_inspection::check_invariants() const {
   const auto& applied = store_.records().applied();
   const auto& log = store_.log();
+  // An entry is applied before it is logged, so the records are never behind the log.
   ensure(applied.covers(log.durable_vector()));
   ensure(log.directory().last() == log.last_index());
   ensure(applied.covers(log.directory().compacted_vector()));
@@ -42,6 +55,7 @@ std::uint64_t replica_inspection::state_digest() const {
   std::uint64_t sum = 0;
   scan_budget all{std::numeric_limits<std::size_t>::max()};
   const auto& records = store_.records();
+  // A sum does not depend on the order of the scan, which differs between replicas.
   (void)records.scan(0, all, [&](std::string_view key, const auto&) {
     const auto text = std::string{key} + '\0' + records.fingerprint(key);
     sum += XXH3_64bits(text.data(), text.size());

@@ -57,22 +57,28 @@ void update_lag_metrics(const node_context& node, const group& replica_group,
                         const store& local_store, const peer_table& peers, const peer_state& peer) {
   const auto name = node.name_of(peer.id);
   auto gauges = lag_gauges_of(node, replica_group, peer.id);
+
   const auto entries = count_missing(peer.durable_vector, local_store.records().applied());
   gauges.entries.set(static_cast<double>(entries));
   gauges.bytes.set(
       static_cast<double>(local_store.log().directory().bytes_not_covered_by(peer.durable_vector)));
-  auto& seconds = gauges.seconds;
+
+  // The gauge still holds the previous lag, which shows whether the threshold has been crossed.
   const auto threshold = std::chrono::duration<double>(lag_warning_threshold).count();
-  const auto before = seconds.value();
-  const auto now = std::chrono::duration<double>(peers.lag_of(peer)).count();
-  seconds.set(now);
-  if (!peers.is_reachable(peer) || (before >= threshold) == (now >= threshold)) return;
+  const auto lag_seconds = std::chrono::duration<double>(peers.lag_of(peer)).count();
+  const bool was_lagging = gauges.seconds.value() >= threshold;
+  const bool is_lagging = lag_seconds >= threshold;
+  gauges.seconds.set(lag_seconds);
+
+  // The heartbeat monitor already reports an unreachable peer.
+  if (!peers.is_reachable(peer) || was_lagging == is_lagging) return;
   const auto subject = node.name + " in " + replica_group.name();
-  node.ports.log->write(severity::event, now >= threshold
-                                             ? name + " has lagged behind " + subject +
-                                                   " for 10 s, now by " + std::to_string(entries) +
-                                                   " writes"
-                                             : name + " has caught up with " + subject);
+  if (is_lagging)
+    node.ports.log->write(severity::event, name + " has lagged behind " + subject +
+                                               " for 10 s, now by " + std::to_string(entries) +
+                                               " writes");
+  else
+    node.ports.log->write(severity::event, name + " has caught up with " + subject);
 }
 
 }  // namespace
@@ -97,6 +103,8 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
                    const group& replica_group) {
   understudy::fill_settings(status, replica_group.service.name(), replica_group.partition,
                             replica_group.acknowledge, replica_group.limits.log.sync_interval);
+
+  // The members come from the cluster view, which is always committed.
   status.setMembersCommitted(true);
   auto members = status.initMembers(static_cast<unsigned>(replica_group.replicas().size()));
   for (unsigned i = 0; i < members.size(); ++i) {
@@ -109,10 +117,13 @@ void fill_state(message::ServiceStatus::Builder status, const node_context& node
                 store& local_store, const peer_table& peers) {
   fill_disk_status(status, local_store.log().changes(), &local_store.losses());
   fill_key_usage(status, local_store.requests().keys(), node.cluster_time_ms());
+
+  // The log has no total order, so counts of entries stand in for the indexes.
   const auto& applied = local_store.records().applied();
   status.setAppliedIndex(entry_count(applied));
   status.setCommitIndex(entry_count(local_store.log().durable_vector()));
   status.setRecords(local_store.records().size());
+
   const auto count = std::ranges::count(peers.all(), replica_role::replica, &peer_state::role);
   auto list = status.initReplicas(static_cast<unsigned>(count));  // The replicas come first.
   for (unsigned i = 0; i < list.size(); ++i) {

@@ -13,6 +13,7 @@ namespace {
 /// Limits the observed siblings of a record, and the concurrent versions of each sibling.
 constexpr std::size_t observations_max = 16;
 
+/// Appends `item`, and drops the oldest item of a full list.
 template <class T>
 void push_bounded(std::vector<T>& list, T item) {
   if (list.size() == observations_max) list.erase(list.begin());
@@ -42,6 +43,8 @@ void conflict_history::add_sibling(const crdt::dot& id, crdt::hlc_timestamp time
                                    const std::vector<crdt::dot>& siblings) {
   if (std::ranges::count(siblings_, id, &observed_sibling::id) == 0)
     push_bounded(siblings_, {id, timestamp, node, {}});
+
+  // Repeated observations add up, because each may show other versions beside this one.
   auto& concurrent = std::ranges::find(siblings_, id, &observed_sibling::id)->concurrent;
   for (const auto& each : siblings)
     if (each != id && std::ranges::count(concurrent, each) == 0) push_bounded(concurrent, each);
@@ -50,9 +53,11 @@ void conflict_history::add_sibling(const crdt::dot& id, crdt::hlc_timestamp time
 conflict_history::decision conflict_history::decide(const crdt::version_vector& stable_vector,
                                                     std::optional<crdt::dot> winner) {
   sort_and_deduplicate();
+  // A write can be decided once it is causally stable, because no concurrent write can then arrive.
   const auto count = count_stable(writes_, stable_vector);
   decision result{{}, has_gap()};
   if (has_gap()) {
+    // The unknown writes must be stable too, and must have a known outcome.
     winner = winner_after(count, winner);
     if (!winner || !stable_vector.covers(gap_)) return {};
     const auto known = trace_lineage(count, *winner);
@@ -61,6 +66,8 @@ conflict_history::decision conflict_history::decide(const crdt::version_vector& 
   } else if (count > 0) {
     result.lost = to_requests(find_lost_writes(writes_, count));
   }
+
+  // Forget what has been decided.
   writes_.erase(writes_.begin(), writes_.begin() + static_cast<std::ptrdiff_t>(count));
   std::erase_if(siblings_, [&](const auto& each) {
     return stable_vector.covers(each.id) &&
@@ -84,6 +91,8 @@ std::optional<crdt::dot> conflict_history::winner_after(std::size_t count,
   if (later.empty()) return current;
   if (!std::ranges::all_of(later, [&](const auto& each) { return each.context.covers(gap_); }))
     return std::nullopt;
+
+  // The first later write has seen all decided writes, so its base was their winner.
   return later.front().resolves_siblings ? crdt::dot{} : later.front().base;
 }
 
@@ -92,10 +101,11 @@ std::optional<crdt::dot> conflict_history::winner_after(std::size_t count,
 conflict_history::lineage conflict_history::trace_lineage(std::size_t count,
                                                           crdt::dot winner) const {
   lineage known{std::vector<bool>(count), nullptr, winner};
-  for (auto i = count; i-- > 0 && !known.unknown_base.none();) {
-    const auto& write = writes_[i];
+  // The writes are sorted by time, so one backward pass meets each base after its successor.
+  for (auto end = count; end > 0 && !known.unknown_base.none(); --end) {
+    const auto& write = writes_[end - 1];
     if (write.id != known.unknown_base || !write.path.empty()) continue;
-    known.contains[i] = true;
+    known.contains[end - 1] = true;
     known.oldest = &write;
     known.unknown_base = write.resolves_siblings ? crdt::dot{} : write.base;
   }
@@ -109,9 +119,11 @@ conflict_history::lineage conflict_history::trace_lineage(std::size_t count,
 bool conflict_history::may_precede(const crdt::dot& id, const lineage& known) const {
   if (known.oldest != nullptr && !known.oldest->context.covers(id)) return false;
   if (known.unknown_base.none() || id == known.unknown_base) return true;
+  if (!gap_.covers(id)) return false;
   const auto observed = std::ranges::find(siblings_, id, &observed_sibling::id);
-  return gap_.covers(id) && (observed == siblings_.end() ||
-                             std::ranges::count(observed->concurrent, known.unknown_base) == 0);
+  const bool was_concurrent = observed != siblings_.end() &&
+                              std::ranges::count(observed->concurrent, known.unknown_base) > 0;
+  return !was_concurrent;
 }
 
 std::vector<lost_write> conflict_history::find_lost_despite_gap(std::size_t count,
@@ -122,10 +134,12 @@ std::vector<lost_write> conflict_history::find_lost_despite_gap(std::size_t coun
   std::erase_if(lost, [&](const lost_write& each) {
     return writes_[each.index].path.empty() || gap_.covers(writes_[each.index].id);
   });
+
+  // A write of the whole record is lost if it is certainly outside the winner's lineage.
   for (std::size_t i = 0; i < count; ++i) {
     const auto& write = writes_[i];
-    if (write.path.empty() && write.kind != crdt::change_kind::clear && !known.contains[i] &&
-        !may_precede(write.id, known))
+    const bool writes_record = write.path.empty() && write.kind != crdt::change_kind::clear;
+    if (writes_record && !known.contains[i] && !may_precede(write.id, known))
       lost.push_back({i, writes_.size()});
   }
   return lost;
@@ -134,10 +148,12 @@ std::vector<lost_write> conflict_history::find_lost_despite_gap(std::size_t coun
 /// Appends the lost siblings whose log entries are unknown.
 void conflict_history::append_lost_siblings(const lineage& known,
                                             std::vector<lost_request>& out) const {
-  for (const auto& each : siblings_)
-    if (gap_.covers(each.id) && !may_precede(each.id, known) &&
-        std::ranges::count(writes_, each.id, &concurrent_write::id) == 0)
+  for (const auto& each : siblings_) {
+    const bool is_unknown =
+        gap_.covers(each.id) && std::ranges::count(writes_, each.id, &concurrent_write::id) == 0;
+    if (is_unknown && !may_precede(each.id, known))
       out.push_back({{each.id, each.timestamp, each.node, {}, {}}, {}});
+  }
 }
 
 /// Converts `lost` to requests. An `overwritten_by` beyond `writes_` stands for an unknown write.
@@ -160,8 +176,10 @@ std::size_t conflict_history::bytes() const {
   return sum;
 }
 
+/// The encoding has three parts: the gap, the writes and the siblings.
 void conflict_history::encode(std::string& out) const {
   gap_.encode(out);
+
   crdt::put_varint(writes_.size(), out);
   for (const auto& each : writes_) {
     put_dot(each.id, out);
@@ -174,6 +192,7 @@ void conflict_history::encode(std::string& out) const {
     crdt::put_text(each.metadata, out);
     each.context.encode(out);
   }
+
   crdt::put_varint(siblings_.size(), out);
   for (const auto& each : siblings_) {
     put_dot(each.id, out);
@@ -186,10 +205,13 @@ void conflict_history::encode(std::string& out) const {
 
 bool conflict_history::merge_encoded(std::string_view& input, const crdt::version_vector& applied) {
   crdt::varint_reader in{input};
+  // The gap. `in` and decode() both advance `input`.
   auto gap = crdt::version_vector::decode(input);
   if (!gap) return false;
   gap->intersect(applied);
   add_gap(*gap);
+
+  // The writes.
   for (auto count = in.varint(); count > 0 && in.ok(); --count) {
     concurrent_write write{read_dot(in), {in.fixed64()}, std::string{in.text()}, read_dot(in), {}};
     write.kind = static_cast<crdt::change_kind>(in.byte());
@@ -202,6 +224,8 @@ bool conflict_history::merge_encoded(std::string_view& input, const crdt::versio
     write.context.rebase(applied.base());
     if (applied.covers(write.id)) writes_.push_back(std::move(write));
   }
+
+  // The siblings, each with the versions that it is concurrent with.
   for (auto count = in.varint(); count > 0 && in.ok(); --count) {
     observed_sibling sibling{read_dot(in), {in.fixed64()}, std::string{in.text()}, {}};
     for (auto others = in.varint(); others > 0 && in.ok(); --others)

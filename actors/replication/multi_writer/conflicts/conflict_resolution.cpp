@@ -15,6 +15,7 @@ namespace {
 
 using index_list = std::vector<std::size_t>;
 
+/// Last-write-wins. The node and the origin break ties in the same way on every replica.
 bool is_newer(const concurrent_write& a, const concurrent_write& b) {
   return std::tie(a.timestamp, a.node, a.id.origin) > std::tie(b.timestamp, b.node, b.id.origin);
 }
@@ -28,10 +29,12 @@ class causal_history {
 
   /// Returns the writes that no other write has seen.
   index_list siblings() const {
+    // An origin's last write has seen its earlier ones, so only the last can be a sibling.
     index_list last;
     for (const auto& [origin, origin_writes] : by_origin_) last.push_back(origin_writes.back());
     return not_superseded(last);
   }
+
   /// Returns the siblings that the record had when `child` was executed.
   index_list siblings_seen_by(const concurrent_write& child) const {
     index_list last;
@@ -39,20 +42,27 @@ class causal_history {
       if (const auto seen = last_up_to(origin_writes, child.context[origin])) last.push_back(*seen);
     return not_superseded(last);
   }
+
+  /// Returns the index of the write `id`, or nullopt if it is unknown.
   std::optional<std::size_t> find(const crdt::dot& id) const {
     const auto origin_writes = by_origin_.find(id.origin);
     if (origin_writes == by_origin_.end()) return std::nullopt;
     const auto at = last_up_to(origin_writes->second, id.number);
     return at && writes_[*at].id == id ? at : std::nullopt;
   }
+
   /// Returns the known writes on which `child` was built.
   index_list parents_of(const concurrent_write& child) const {
+    // The usual case: the write names its base.
     if (!child.resolves_siblings && !child.base.none()) {
       const auto base = find(child.base);
       return base ? index_list{*base} : index_list{};
     }
+
     auto found = siblings_seen_by(child);
     if (child.resolves_siblings) return found;
+
+    // The handler found no record, so the write descends from the newest delete that it has seen.
     std::erase_if(found, [&](std::size_t each) { return writes_[each].is_put(); });
     if (found.empty()) return found;
     return {*std::ranges::max_element(
@@ -60,12 +70,15 @@ class causal_history {
   }
 
  private:
+  /// Returns the last of `origin_writes` whose entry number is at most `number`.
   std::optional<std::size_t> last_up_to(const index_list& origin_writes,
                                         std::uint64_t number) const {
     const auto after = std::ranges::upper_bound(
         origin_writes, number, {}, [&](std::size_t each) { return writes_[each].id.number; });
     return after == origin_writes.begin() ? std::nullopt : std::optional{*std::prev(after)};
   }
+
+  /// Returns the writes of `subset` that no other write of `subset` has seen.
   index_list not_superseded(const index_list& subset) const {
     index_list left;
     std::ranges::copy_if(subset, std::back_inserter(left), [&](std::size_t each) {
@@ -83,12 +96,13 @@ class causal_history {
 std::vector<bool> lineage_of(const std::vector<concurrent_write>& writes, std::size_t count,
                              const causal_history& before, std::size_t last) {
   std::vector<bool> in_lineage(count, false);
-  for (index_list left{last}; !left.empty();) {
-    const auto next = left.back();
-    left.pop_back();
+  index_list unvisited{last};
+  while (!unvisited.empty()) {
+    const auto next = unvisited.back();
+    unvisited.pop_back();
     if (in_lineage[next]) continue;
     in_lineage[next] = true;
-    for (const auto parent : before.parents_of(writes[next])) left.push_back(parent);
+    for (const auto parent : before.parents_of(writes[next])) unvisited.push_back(parent);
   }
   return in_lineage;
 }
@@ -151,9 +165,13 @@ void sort_by_time(std::vector<concurrent_write>& writes) {
 
 std::size_t count_stable(const std::vector<concurrent_write>& writes,
                          const crdt::version_vector& stable_vector) {
+  // Start with the longest prefix that every replica has.
   std::size_t count = 0;
   while (count < writes.size() && stable_vector.covers(writes[count].id)) ++count;
   if (count == writes.size()) return count;
+
+  // Summarize both sides of that boundary: what all later writes have seen, and what the prefix has
+  // of each origin.
   auto seen_by_rest = writes[count].context;
   for (auto i = count + 1; i < writes.size(); ++i) seen_by_rest.intersect(writes[i].context);
   std::map<crdt::origin_id, std::vector<std::uint64_t>> before;  // Ascending entry numbers.
@@ -163,6 +181,7 @@ std::size_t count_stable(const std::vector<concurrent_write>& writes,
     return !origin_writes.second.empty() &&
            seen_by_rest[origin_writes.first] < origin_writes.second.back();
   };
+
   // Shrink the prefix until every write after the prefix has seen every write in the prefix.
   while (std::ranges::any_of(before, unseen)) {
     --count;
@@ -174,6 +193,8 @@ std::size_t count_stable(const std::vector<concurrent_write>& writes,
 
 conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, std::size_t count) {
   const causal_history before{writes, count};
+
+  // The winner is the newest sibling, except that any put beats a concurrent delete.
   const auto siblings = before.siblings();
   std::size_t winner = count - 1;
   if (!siblings.empty())
@@ -181,21 +202,29 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
       if (writes[a].is_put() != writes[b].is_put()) return writes[b].is_put();
       return is_newer(writes[b], writes[a]);
     });
+
   const auto in_lineage = lineage_of(writes, count, before, winner);
   const auto erasers = erases_in_lineage(writes, in_lineage);
-  conflict_outcome found{winner, {}, {}};
   index_list lineage;
   for (std::size_t i = 0; i < count; ++i)
     if (in_lineage[i]) lineage.push_back(i);
+
+  // A write outside the lineage is lost, unless the record looks as if the write had happened.
+  conflict_outcome found{winner, {}, {}};
   for (std::size_t i = 0; i < count; ++i) {
-    const auto& one = writes[i];
-    const bool counts =
-        one.kind != crdt::change_kind::clear && (one.is_put() || writes[winner].is_put());
-    const bool erased =
-        std::ranges::any_of(erasers, [&](std::size_t each) { return writes[each].has_seen(one); });
-    if (in_lineage[i] || !counts || erased) continue;
+    const auto& write = writes[i];
+    if (in_lineage[i] || write.kind == crdt::change_kind::clear) continue;
+
+    // A delete that lost to another delete still has its effect.
+    if (!write.is_put() && !writes[winner].is_put()) continue;
+
+    // A delete in the lineage that has seen the write would have removed it anyway.
+    const bool was_erased = std::ranges::any_of(
+        erasers, [&](std::size_t each) { return writes[each].has_seen(write); });
+    if (was_erased) continue;
+
     found.lost.push_back(i);
-    found.overwritten_by.push_back(last_concurrent_write(writes, lineage, one).value_or(winner));
+    found.overwritten_by.push_back(last_concurrent_write(writes, lineage, write).value_or(winner));
   }
   return found;
 }
@@ -204,18 +233,25 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
                                          std::size_t count) {
   std::map<std::string_view, index_list> by_path;
   for (std::size_t i = 0; i < count; ++i) by_path[writes[i].path].push_back(i);
+
   std::vector<lost_write> lost;
   std::set<crdt::dot> reported;
   for (const auto& each : by_path) {
+    // Decide this field together with the writes that overlap it, such as a delete of the record.
     const auto subset_indexes = writes_overlapping(each.first, by_path);
     std::vector<concurrent_write> subset;
     for (const auto i : subset_indexes) subset.push_back(writes[i]);
     const auto outcome = resolve_conflict(subset, subset.size());
-    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
-      if (const auto& one = subset[outcome.lost[i]];
-          one.path == each.first && reported.insert(one.id).second)
+
+    // The overlapping writes are reported with their own path, and each entry only once.
+    for (std::size_t i = 0; i < outcome.lost.size(); ++i) {
+      const auto& write = subset[outcome.lost[i]];
+      if (write.path != each.first) continue;
+      const bool is_first_report = reported.insert(write.id).second;
+      if (is_first_report)
         lost.push_back(
             {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
+    }
   }
   return lost;
 }

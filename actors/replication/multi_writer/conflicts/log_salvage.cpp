@@ -15,6 +15,8 @@ using namespace std::chrono_literals;
 
 /// The delay after each limits::chunk_bytes, which lets other work run.
 constexpr duration pause = 1ms;
+/// The delay while the store accepts no entries, because the disk is full or a snapshot arrives.
+constexpr duration blocked_store_pause = 1s;
 constexpr duration journal_retry_interval = 10s;
 
 /// Calls `f` for each entry of `batch` that `known` does not cover. The entries' contexts may be
@@ -41,12 +43,17 @@ result<std::optional<salvaged_segment>> read_uncovered_batches(disk& storage,
   auto read = salvage_entries(storage, log, file);
   if (!read) return read.error();
   if (!*read) return std::optional<salvaged_segment>{};
+
   salvaged_segment found;
   for (auto& each : **read) {
     const auto type = record_type_of(*each);
+
+    // Snapshot chunks are not salvaged. Their vectors show later whether anything is missing.
     if (type == log_record_type::snapshot_chunk || type == log_record_type::received_chunk)
       if (const auto included = crdt::vector_of_chunk(std::string_view{*each}.substr(1)))
         found.snapshot_vector.merge(*included);
+
+    // Keep only the batches that are of use, to bound the memory.
     bool has_new_entries = false;
     if (type == log_record_type::entry_batch)
       for_each_uncovered(*each, known, [&](const crdt::entry&) { has_new_entries = true; });
@@ -68,8 +75,12 @@ void log_salvage::tick() {
   // reaches that state, and must salvage its writes before its data is deleted.
   if (!store_.log().is_initialized() && peers_.local_role() != replica_role::retiring) return;
   if (self_.now() < retry_at_) return;
+
+  // After a pass that lacked dependencies, one more pass suffices: once no peer has more to give.
   final_pass_ = has_all_peer_entries();
   if (phase_ == phase::waiting && !final_pass_) return;
+
+  // Find the logs that no earlier pass has concluded, and read them one after the other.
   phase_ = phase::reading;
   after_pass_ = phase::finished;
   self_.run_on_lane(
@@ -79,8 +90,10 @@ void log_salvage::tick() {
       },
       [this](result<std::vector<quarantine>> found) {
         logs_.clear();
-        if (!found) report_unread_log(self_, group_, found.error());
-        if (found) logs_.assign(found->begin(), found->end());
+        if (found)
+          logs_.assign(found->begin(), found->end());
+        else
+          report_unread_log(self_, group_, found.error());
         std::erase_if(logs_, [](const quarantine& each) {
           return each.state != quarantine_state::unexamined;
         });
@@ -89,7 +102,10 @@ void log_salvage::tick() {
 }
 
 void log_salvage::read_next_log() {
-  if (logs_.empty()) return void(phase_ = after_pass_);
+  if (logs_.empty()) {
+    phase_ = after_pass_;
+    return;
+  }
   unrecovered_count_ = 0;
   snapshot_vector_ = {};
   read_segment(0);
@@ -99,8 +115,9 @@ void log_salvage::read_next_log() {
 bool log_salvage::has_all_peer_entries() const {
   return std::ranges::all_of(peers_.all(), [this](const peer_state& each) {
     if (each.role != replica_role::replica) return true;
-    return peers_.is_reachable(each) && each.vector_known_since && each.serving &&
-           each.acked_heartbeat > 0 && store_.records().applied().covers(each.applied_vector);
+    const bool is_known = each.vector_known_since && each.acked_heartbeat > 0;
+    const bool is_serving = peers_.is_reachable(each) && each.serving;
+    return is_known && is_serving && store_.records().applied().covers(each.applied_vector);
   });
 }
 
@@ -112,30 +129,44 @@ void log_salvage::read_segment(std::size_t file) {
         return read_uncovered_batches(*disk, log, file, known);
       },
       [this, file](result<std::optional<salvaged_segment>> found) {
+        // An unreadable log stays unexamined, so the next start tries again.
         if (!found) {
           report_unread_log(self_, group_, found.error());
           logs_.pop_front();
-          return read_next_log();
+          read_next_log();
+          return;
         }
-        if (!*found) return finish_log();
+        const bool is_end_of_log = !found->has_value();
+        if (is_end_of_log) {
+          finish_log();
+          return;
+        }
         batches_ = std::move((*found)->batches);
         snapshot_vector_.merge((*found)->snapshot_vector);
         resume(file);
       });
 }
 
+/// Applies the batches of segment `file`, one portion at a time.
 void log_salvage::resume(std::size_t file) {
-  for (std::size_t bytes = 0; !batches_.empty() && bytes < group_.limits.snapshot_chunk_bytes;) {
-    if (store_.log().is_full() || store_.is_merging()) break;
+  const auto is_store_blocked = [this] { return store_.log().is_full() || store_.is_merging(); };
+  std::size_t bytes = 0;
+  while (!batches_.empty() && bytes < group_.limits.snapshot_chunk_bytes && !is_store_blocked()) {
     bytes += (*batches_.front()).size();
     salvage_batch(batches_.front());
     batches_.pop_front();
   }
-  if (!batches_.empty())
-    return self_.after(store_.log().is_full() || store_.is_merging() ? 1s : pause,
-                       [this, file] { resume(file); });
+  if (!batches_.empty()) {
+    self_.after(is_store_blocked() ? blocked_store_pause : pause, [this, file] { resume(file); });
+    return;
+  }
+
+  // Go on only once this segment's losses are durable. Otherwise begin again later.
   callbacks_.journal_losses([this, file](bool done) {
-    if (done) return read_segment(file + 1);
+    if (done) {
+      read_segment(file + 1);
+      return;
+    }
     phase_ = phase::unread;
     retry_at_ = self_.now() + journal_retry_interval;
   });
@@ -146,13 +177,16 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
   std::vector<crdt::conflict> conflicts;
   (void)store_.apply_remote_batch(batch, conflicts);
   for (const auto& each : conflicts) callbacks_.on_conflict(each);
-  const auto& now = store_.records().applied();
+
+  // The applied vector shows which of the missing entries the store has accepted.
+  const auto& after = store_.records().applied();
   for_each_uncovered(*batch, before, [&](const crdt::entry& each) {
-    if (now.covers(each.id)) {
+    if (after.covers(each.id)) {
       ++recovered_count_;
       salvaged_vector_.advance_to(each.id);
       return;
     }
+    // An entry without a request, such as that of a periodic task, was promised to no client.
     if (!decode_metadata(each.metadata)) return;
     ++unrecovered_count_;
     if (final_pass_) callbacks_.on_lost(each);
@@ -166,8 +200,11 @@ void log_salvage::finish_log() {
   if (!is_replaced && !final_pass_) {
     if (unrecovered_count_ > 0) after_pass_ = phase::waiting;
     logs_.pop_front();
-    return read_next_log();
+    read_next_log();
+    return;
   }
+
+  // The outcome is final. Tell the operator what was saved, and what must be kept.
   const auto& node = self_.node();
   if (recovered_count_ + unrecovered_count_ > 0)
     node.ports.log->write(severity::event,
@@ -186,9 +223,11 @@ void log_salvage::finish_log() {
 
 /// Records the outcome once the entries `applied` are durable, because no pass reads the log again.
 void log_salvage::conclude(quarantine_state outcome, const crdt::version_vector& applied) {
-  if (!store_.log().durable_vector().covers(applied))
-    return self_.after(self_.node().timing.leader_heartbeat,
-                       [this, outcome, applied] { conclude(outcome, applied); });
+  if (!store_.log().durable_vector().covers(applied)) {
+    self_.after(self_.node().timing.leader_heartbeat,
+                [this, outcome, applied] { conclude(outcome, applied); });
+    return;
+  }
   self_.run_on_lane(
       lane::bulk,
       [disk = self_.node().ports.disk, files = logs_.front(), outcome] {

@@ -91,6 +91,9 @@ lost_write_tracker::unresolved_conflict* lost_write_tracker::track(const std::st
     ++incomplete_count_;
     return nullptr;
   }
+
+  // Choose where the search for the record's writes begins. Stable writes can be skipped, because a
+  // new write is not concurrent with them.
   const auto [position, added] = unresolved_.try_emplace(key);
   auto& conflict = position->second;
   const auto& directory = store_.log().directory();
@@ -98,6 +101,8 @@ lost_write_tracker::unresolved_conflict* lost_write_tracker::track(const std::st
     rewind(conflict);
   else if (added)
     conflict.next_index = std::max(stable_index_.next(), directory.first());
+
+  // The siblings are noted now, because a later write may replace them before the scan.
   conflict.updated_during_scan = true;
   (void)observe_siblings(key, conflict.history);
   checkpoint_.dirty = checkpoint_.dirty || conflict.history.has_gap();
@@ -109,6 +114,8 @@ void lost_write_tracker::rewind(unresolved_conflict& conflict) const {
   const auto& directory = store_.log().directory();
   conflict.next_index = directory.first();
   conflict.in_scan = false;
+
+  // Undecided writes may have been compacted, so the history cannot be complete.
   if (!resolved_vector_.covers(directory.compacted_vector()))
     conflict.history.add_gap(directory.compacted_vector());
 }
@@ -128,13 +135,15 @@ crdt::dot lost_write_tracker::observe_siblings(std::string_view key,
   const auto cells = records.cells_of(key);
   const auto* whole = cells.find({});
   if (whole == nullptr || whole->siblings.empty()) return {};
+
   const auto dot_of = records.tag_resolver();
   std::vector<crdt::dot> ids;
   for (const auto& each : whole->siblings) ids.push_back(dot_of(each.tag));
+  // A single version is no conflict. Other nodes report their own losses.
   for (const auto& each : whole->siblings)
     if (ids.size() > 1 && std::string{records.info_of(each.tag).node} == self_.node().name)
       history.add_sibling(dot_of(each.tag), each.timestamp, self_.node().name, ids);
-  return ids.front();
+  return ids.front();  // The winner comes first.
 }
 
 void lost_write_tracker::on_snapshot_installed() {
@@ -155,14 +164,20 @@ void lost_write_tracker::request_audit() {
 void lost_write_tracker::tick() {
   salvage_.tick();
   update_stable_vector();
+
+  // After a compaction, the histories may hold the only copy of some writes.
   const auto& directory = store_.log().directory();
-  if (std::exchange(log_start_, directory.first()) != directory.first() && !unresolved_.empty())
-    checkpoint_.dirty = true;
+  if (log_start_ != directory.first() && !unresolved_.empty()) checkpoint_.dirty = true;
+  log_start_ = directory.first();
   journal_decided_losses();
-  if (checkpoint_loaded_ && !scan_ && audit_from_.is_none() && unjournaled_.empty()) {
+
+  // Progress is recorded only while no loss is on its way to the journal, or a crash would drop it.
+  const bool is_searching = scan_ || !audit_from_.is_none();
+  if (checkpoint_loaded_ && !is_searching && unjournaled_.empty()) {
     if (unresolved_.empty()) resolved_vector_.merge(stable_vector_);
     save_checkpoint();
   }
+
   lacks_undecided_entries_ = !resolved_vector_.covers(directory.compacted_vector());
   save_conflict_list();
   start_scan_if_due();
@@ -173,6 +188,8 @@ void lost_write_tracker::update_stable_vector() {
   if (!stable) return;
   stable_vector_ = std::move(*stable);
   store_.set_stable_vector(stable_vector_);
+
+  // Translate the vector into a position in the local log.
   const auto& directory = store_.log().directory();
   stable_index_ = std::max(stable_index_, directory.first().previous());
   while (stable_index_ < directory.last() &&
@@ -183,7 +200,11 @@ void lost_write_tracker::update_stable_vector() {
 // -- scanning the log
 
 void lost_write_tracker::start_scan_if_due() {
-  if (scan_ || !checkpoint_loaded_ || (unresolved_.empty() && audit_from_.is_none())) return;
+  const bool has_work = !unresolved_.empty() || !audit_from_.is_none();
+  if (scan_ || !checkpoint_loaded_ || !has_work) return;
+
+  // Scan at once if the unscanned entries fill half of the retention. Otherwise scan only if there
+  // may be something new to decide.
   const bool compaction_is_near =
       !unresolved_.empty() && store_.log().directory().bytes_not_covered_by(scanned_applied_) >=
                                   std::max(unscanned_bytes_min, group_.limits.retention.bytes / 2);
@@ -194,15 +215,20 @@ void lost_write_tracker::start_scan_if_due() {
 }
 
 void lost_write_tracker::start_scan() {
+  // The scan covers the log as it is now. It starts empty, and each reason below moves its start.
   const auto& directory = store_.log().directory();
   scanned_stable_ = stable_vector_;
   scanned_applied_ = store_.records().applied();
   auto& scan = scan_.emplace(log_scan{directory.last().next(), directory.last(), std::nullopt});
+
   if (!audit_from_.is_none()) {
     if (audit_from_ < directory.first()) report_incomplete("some");
-    scan.next = audit_from_ = std::max(audit_from_, directory.first());
+    audit_from_ = std::max(audit_from_, directory.first());
+    scan.next = audit_from_;
     scan.audit.emplace(store_.records(), resolved_vector_, self_.node().name);
   }
+
+  // While a batch is pending, the records are ahead of the log, and their winners cannot be used.
   const bool log_has_all_writes = store_.latest_index() == scan.last;
   for (auto& [key, conflict] : unresolved_) {
     skip_compacted_entries(conflict);
@@ -216,7 +242,10 @@ void lost_write_tracker::start_scan() {
 }
 
 void lost_write_tracker::resume_scan() {
-  if (scan_->next > scan_->last) return finish_scan();
+  if (scan_->next > scan_->last) {
+    finish_scan();
+    return;
+  }
   store_.log().read(scan_->next, read_bytes, [this](result<std::vector<log_entry>> read) {
     if (!read || read->empty()) {  // The entries were compacted, or the disk failed. Retry later.
       scan_.reset();
@@ -233,10 +262,11 @@ void lost_write_tracker::resume_scan() {
 
 void lost_write_tracker::scan_record(const log_entry& record) {
   const auto type = record_type_of(*record.bytes);
+  // All types of record but a local batch begin with one byte that names the type.
   auto body = record.bytes->substr(type == log_record_type::entry_batch ? 0 : 1);
+
   // A snapshot from a peer hides the individual writes, which leaves a gap in each history. A crash
-  // may have interrupted the transfer, so only the part that this replica has applied is
-  // considered.
+  // may have interrupted the transfer, so only the part that this replica has applied counts.
   if (type == log_record_type::received_horizon) {
     auto horizon = crdt::version_vector::decode(body).value_or(scanned_applied_);
     horizon.intersect(scanned_applied_);
@@ -245,6 +275,7 @@ void lost_write_tracker::scan_record(const log_entry& record) {
         conflict.history.add_gap(horizon);
     if (scan_->audit) scan_->audit->add_snapshot();
   }
+
   if (type != log_record_type::entry_batch && type != log_record_type::received_batch) return;
   crdt::entry_batch_reader batch{body, store_.records().bases()};
   crdt::entry next;
@@ -255,6 +286,7 @@ void lost_write_tracker::scan_record(const log_entry& record) {
   }
 }
 
+/// Adds the changes of `source`, which is in the log record `index`, to the histories.
 void lost_write_tracker::collect_writes(const crdt::entry& source, log_index index) {
   const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
     if (!conflict.in_scan || index < conflict.next_index) return;
@@ -266,6 +298,8 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
            source.node == self_.node().name ? expand_metadata(source) : std::string{}});
     }
   };
+
+  // A clear affects every record. Any other change affects the record of its key.
   for (const auto& change : source.changes) {
     if (change.kind == crdt::change_kind::base_vector) continue;
     if (change.kind == crdt::change_kind::clear)
@@ -280,15 +314,22 @@ void lost_write_tracker::finish_scan() {
   scan_.reset();
   next_scan_at_ = self_.now() + scan_interval;
   decide_conflicts(scan.last);
+
   // A snapshot that was installed during the scan needs another audit.
   if (scan.audit && store_.log().directory().last_installed() <= scan.last) audit_from_ = {};
   if (scan.audit) {
     if (scan.audit->is_incomplete()) report_incomplete("some");
+    // The suspects need a scan of their own, which may start at once.
     for (const auto& key : scan.audit->finish()) (void)track(key, true);
-    scanned_stable_ = scanned_applied_ = {};
+    scanned_stable_ = {};
+    scanned_applied_ = {};
     next_scan_at_ = {};
   }
-  if (incomplete_count_ > 0) report_incomplete(std::to_string(std::exchange(incomplete_count_, 0)));
+
+  if (incomplete_count_ > 0) {
+    report_incomplete(std::to_string(incomplete_count_));
+    incomplete_count_ = 0;
+  }
   checkpoint_.dirty = checkpoint_.dirty || checkpoint_exists_;
   journal_decided_losses();
 }
@@ -302,6 +343,8 @@ void lost_write_tracker::decide_conflicts(log_index scanned_to) {
     const auto current = position++;
     auto& [key, conflict] = *current;
     if (!conflict.in_scan) continue;
+
+    // Collect the local requests that have lost.
     const auto decision = conflict.history.decide(scanned_stable_, conflict.winner);
     if (decision.incomplete) ++incomplete_count_;
     for (const auto& [write, winning_node] : decision.lost) {
@@ -310,6 +353,8 @@ void lost_write_tracker::decide_conflicts(log_index scanned_to) {
       auto item = make_loss(write, {}, winner + " wrote the same record concurrently");
       losses.try_emplace(item.key, item).first->second.keys.push_back(key);
     }
+
+    // Forget a resolved conflict. Keep the history of any other while there is memory for it.
     conflict.next_index = scanned_to.next();
     if (conflict.history.is_resolved() && !conflict.updated_during_scan) {
       unresolved_.erase(current);
@@ -394,6 +439,9 @@ void lost_write_tracker::save_conflict_list() {
   const bool vector_is_due = !lacks_undecided_entries_ &&
                              !listed_vector_.covers(store_.log().directory().compacted_vector());
   if ((!list_.dirty && !vector_is_due) || self_.now() < list_.not_before) return;
+
+  // The list shows the operator the records with the most conflicts, and lets a restart skip the
+  // writes that are decided.
   list_ = {false, self_.now() + list_write_interval};
   listed_vector_ = resolved_vector_;
   conflict_list list{unresolved_.size(), conflicts_.top_records([this](const std::string& key) {
@@ -422,12 +470,19 @@ void lost_write_tracker::load_checkpoint() {
 
 void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
   checkpoint_.dirty = true;
+
+  // A damaged checkpoint only costs completeness, so the tracker reports it and goes on.
   crdt::varint_reader in{bytes};
   const auto checksum = in.fixed64();
   in.require(checksum == XXH3_64bits(bytes.data(), bytes.size()));
   in.require(in.byte() == checkpoint_format_version);
   const auto scanned = in.ok() ? crdt::version_vector::decode(bytes) : std::nullopt;
-  if (!scanned) return report_incomplete("some");
+  if (!scanned) {
+    report_incomplete("some");
+    return;
+  }
+
+  // Each conflict is searched for again in the log. What was compacted unscanned becomes a gap.
   const auto& directory = store_.log().directory();
   while (!in.at_end()) {
     const auto [position, added] = unresolved_.try_emplace(std::string{in.text()});
@@ -435,8 +490,12 @@ void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
     conflict.next_index = directory.first();
     if (!scanned->covers(directory.compacted_vector()))
       conflict.history.add_gap(directory.compacted_vector());
-    if (!in.ok() || !conflict.history.merge_encoded(bytes, store_.records().applied()))
-      return report_incomplete("some");
+    const bool is_intact =
+        in.ok() && conflict.history.merge_encoded(bytes, store_.records().applied());
+    if (!is_intact) {
+      report_incomplete("some");
+      return;
+    }
   }
 }
 
@@ -444,6 +503,8 @@ void lost_write_tracker::save_checkpoint() {
   if (!checkpoint_.dirty || self_.now() < checkpoint_.not_before) return;
   checkpoint_.dirty = false;
   if (unresolved_.empty() && !checkpoint_exists_) return;
+
+  // Without conflicts, the body stays empty, which deletes the file.
   std::string body;
   if (!unresolved_.empty()) {
     auto first_unscanned = store_.log().next_index();
@@ -458,6 +519,8 @@ void lost_write_tracker::save_checkpoint() {
       conflict.history.encode(body);
     }
   }
+
+  // Only one write runs at a time, and a large one delays the next for longer.
   const std::chrono::milliseconds pause{body.size() / checkpoint_bytes_per_ms};
   checkpoint_.not_before = time_point::max();
   checkpoint_exists_ = true;

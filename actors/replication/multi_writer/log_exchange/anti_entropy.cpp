@@ -10,7 +10,9 @@ namespace understudy::multi_writer {
 
 namespace {
 
+/// Twice the delay of relaying, so that all entries have been relayed before the replica idles.
 constexpr std::uint64_t quiesce_after_heartbeats = 2 * entry_sender::relay_after_heartbeats;
+/// See should_offer_snapshot().
 constexpr int offer_timeout_heartbeats = 50;
 /// Bounds the status queries that queue up on the link to a slow peer.
 constexpr unsigned rounds_in_flight_max = 4;
@@ -43,9 +45,12 @@ void anti_entropy::open_channels() {
 }
 
 void anti_entropy::on_assignment_changed() {
+  // The channels refer to the peers, which the table is about to replace.
   channels_.clear();
   peers_.on_assignment_changed();
   open_channels();
+
+  // No answer of the previous assignment counts, so ask again for all that clients wait for.
   record_activity();
   status_changed_heartbeat_ = history_.number() + 1;
   announced_index_ = urgency_.awaited;
@@ -80,18 +85,23 @@ bool anti_entropy::may_start_work() {
 }
 
 bool anti_entropy::take_snapshot_turn(bool is_wanted) {
-  if (is_wanted != (snapshot_ticket_ != 0)) {
+  // Draw a ticket above all known ones, or give the ticket back.
+  const bool has_ticket = snapshot_ticket_ != 0;
+  if (is_wanted != has_ticket) {
     std::uint64_t highest = 0;
     for (const auto& each : peers_.all()) highest = std::max(highest, each.snapshot_ticket);
     snapshot_ticket_ = is_wanted ? highest + 1 : 0;
-    ticket_heartbeat_ = status_changed_heartbeat_ = history_.number() + 1;
+    ticket_heartbeat_ = history_.number() + 1;
+    status_changed_heartbeat_ = ticket_heartbeat_;
   }
+
   // A peer that has seen this ticket can only draw a higher one.
   const auto may_be_ahead = [this](const peer_state& each) {
     const bool is_lower =
         std::pair{each.snapshot_ticket, each.id} < std::pair{snapshot_ticket_, self_.node().id};
-    return peers_.is_in_touch(each) &&
-           (each.acked_heartbeat < ticket_heartbeat_ || (each.snapshot_ticket != 0 && is_lower));
+    const bool has_seen_ticket = each.acked_heartbeat >= ticket_heartbeat_;
+    const bool is_ahead = each.snapshot_ticket != 0 && is_lower;
+    return peers_.is_in_touch(each) && (!has_seen_ticket || is_ahead);
   };
   return is_wanted && std::ranges::none_of(peers_.all(), may_be_ahead);
 }
@@ -99,18 +109,25 @@ bool anti_entropy::take_snapshot_turn(bool is_wanted) {
 // -- Heartbeats
 
 void anti_entropy::tick() {
+  // Bring the local state up to date, and record it as the next heartbeat.
   causal_buffer_.expire();
   announce(backlogged_, backlog_.is_refusing());
   (void)may_start_work();
   horizons_.tick();
   record_heartbeat();
-  if (const bool idle = can_quiesce(); std::exchange(quiescent_, idle) != idle)
-    status_changed_heartbeat_ = history_.number();
+
+  // The peers must learn of a change of the interval, or they would take the silence for a failure.
+  const bool is_idle = can_quiesce();
+  if (is_idle != quiescent_) status_changed_heartbeat_ = history_.number();
+  quiescent_ = is_idle;
   peers_.set_quiescent(quiescent_);
   const duration interval =
       quiescent_ ? peers_.quiescent_interval() : self_.node().timing.leader_heartbeat;
   gate_.expect_next_check(interval);
   peers_.expect_next_tick(interval);
+
+  // A peer gets a status if there is news, and otherwise often enough to keep this replica
+  // reachable.
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
     if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);
@@ -124,17 +141,25 @@ void anti_entropy::record_heartbeat() {
   const bool changed = previous == nullptr || previous->durable_vector != log.durable_vector() ||
                        previous->disk_full != log.is_full();
   history_.add({self_.now(), log.durable_vector(), log.last_index(), log.is_full()});
-  if (changed) status_changed_heartbeat_ = last_active_heartbeat_ = history_.number();
+  if (changed) {
+    status_changed_heartbeat_ = history_.number();
+    last_active_heartbeat_ = history_.number();
+  }
   if (auto stable = peers_.compute_stable_vector()) stable_vector_ = std::move(*stable);
 }
 
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
   if (group_.assignment.step == move_step::switching) return false;
+
+  // Everything that is applied here must be durable.
   const auto& applied = store_.records().applied();
   const auto& newest = history_.newest_first().front();
   if (newest.last_index != store_.log().last_index() || newest.durable_vector != applied)
     return false;
+
+  // Every replica must be reachable and have the same entries. A silent joining or retiring node
+  // does not keep the others awake.
   return std::ranges::all_of(channels_, [&](const channel& each) {
     if (!peers_.is_reachable(each.remote)) return each.remote.role != replica_role::replica;
     return each.remote.durable_vector == applied && each.entries.is_idle();
@@ -151,11 +176,15 @@ bool anti_entropy::is_quiescent() const {
 /// replicas waits for the other.
 bool anti_entropy::needs_status(const channel& to) const {
   const auto& remote = to.remote;
-  return peers_.is_reachable(remote) &&
-         (!remote.vector_known_since || to.status_requested ||
-          remote.acked_heartbeat < status_changed_heartbeat_ || remote.acked_round < round_ ||
-          announced_index_ > peers_.majority_index() || to.entries.needs_snapshot() ||
-          needs_entries_from(to));
+  if (!peers_.is_reachable(remote)) return false;
+
+  const bool lacks_current_status =
+      remote.acked_heartbeat < status_changed_heartbeat_ || remote.acked_round < round_;
+  if (!remote.vector_known_since || lacks_current_status) return true;
+
+  const bool peer_waits = to.status_requested || to.entries.needs_snapshot();
+  const bool awaits_acks = announced_index_ > peers_.majority_index();
+  return peer_waits || awaits_acks || needs_entries_from(to);
 }
 
 void anti_entropy::set_serving(bool serving) {
@@ -163,7 +192,8 @@ void anti_entropy::set_serving(bool serving) {
 }
 
 void anti_entropy::announce(bool& flag, bool value) {
-  if (std::exchange(flag, value) == value) return;
+  if (flag == value) return;
+  flag = value;
   status_changed_heartbeat_ = history_.number() + 1;  // Repeat until a later heartbeat is acked.
   for (auto& each : channels_) send_status(each);
 }
@@ -175,25 +205,39 @@ void anti_entropy::send_status(channel& to) {
   to.status_sent_at = self_.now();
   to.status_requested = false;
   to.reported = log.durable_vector();
+
+  // The durable vector travels as a delta to the last one that the peer has acknowledged, as long
+  // as the history still has that one.
   const auto* base = history_.find(remote.acked_heartbeat);
   std::string durable;
-  (base == nullptr ? to.reported : to.reported.difference(base->durable_vector)).encode(durable);
+  if (base == nullptr)
+    to.reported.encode(durable);
+  else
+    to.reported.difference(base->durable_vector).encode(durable);
   std::string unsynced;
   applied.difference(log.durable_vector()).encode(unsynced);
+
   const auto fill = [&](message::SyncStatus::Builder status) {
+    // Who is speaking.
     status.setIncarnation(peers_.incarnation());
     status.setAssignmentVersion(group_.assignment.version);
     status.setOrigin(store_.origin().value);
     status.setDirectoryId(self_.node().identity->directory_id());
+
+    // The counters of this replica, and those of the peer that it has received.
     status.setHeartbeat(history_.number());
     status.setRound(round_);
     status.setAckedIncarnation(remote.incarnation);
     status.setAckedHeartbeat(remote.vector_known_since ? remote.heartbeat : 0);
     status.setAckedRound(remote.round);
+
+    // The entries that this replica has.
     status.setDurableVector(data_of(durable));
     status.setFullVector(base == nullptr);
     status.setBaseHeartbeat(base == nullptr ? 0 : remote.acked_heartbeat);
     status.setUnsyncedVector(data_of(unsynced));
+
+    // Its condition.
     status.setInitialized(log.reports_initialized());
     status.setServing(serving_);
     status.setQuiescent(quiescent_);
@@ -203,6 +247,8 @@ void anti_entropy::send_status(channel& to) {
     status.setBacklogged(backlogged_);
     status.setDiskFull(log.is_full());
     status.setReserveExhausted(!store_.has_room(delete_reserve_bytes));
+
+    // What concerns this peer in particular.
     status.setRollbackDetected(remote.rolled_back);
     status.setOffersSnapshot(should_offer_snapshot(to));
     status.setNeedsEntries(needs_entries_from(to));
@@ -210,16 +256,23 @@ void anti_entropy::send_status(channel& to) {
     status.setAckRequested(!remote.vector_known_since || remote.acked_round < round_ ||
                            remote.acked_heartbeat < status_changed_heartbeat_);
   };
-  (void)self_.send_frame<message::SyncStatus>(
-      {remote.id, self_.key()}, {}, fill,
-      30 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
+
+  const auto size_words = 30 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8;
+  (void)self_.send_frame<message::SyncStatus>({remote.id, self_.key()}, {}, fill, size_words);
 }
 
 void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {
   check_for_newer_view(status, from.node);
   const auto index = peers_.index_of(from.node);
   if (!index) return;
-  if (status.getIncarnation() == 0) return gate_.on_peer_occupied(from.node);
+
+  // A status without an incarnation says only that the peer is still loading its log.
+  if (status.getIncarnation() == 0) {
+    gate_.on_peer_occupied(from.node);
+    return;
+  }
+
+  // Note what was known before, to see afterwards what is new in this status.
   auto& source = channels_[*index];
   const auto& remote = source.remote;
   const bool restarted = remote.incarnation != status.getIncarnation();
@@ -227,31 +280,48 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   const auto round_before = restarted ? 0 : remote.round;
   const auto acked_before = restarted ? 0 : remote.acked_round;
   const bool has_adopted = remote.assignment_version < status.getAssignmentVersion();
-  if (!peers_.update(*index, status)) return;
+  const bool is_accepted = peers_.update(*index, status);
+  if (!is_accepted) return;
+
+  // A restarted peer may have lost entries, and has forgotten all requests.
   if (restarted) {
     source.entries.rewind();
-    source.wanted = source.requested = source.awaited = {};
+    source.wanted = {};
+    source.requested = {};
+    source.awaited = {};
     source.rounds_in_flight = 0;
   }
   check_own_origin(remote);
+
+  // Record what the peer asks for.
   if (status.getAckRequested() || (quiescent_ && !remote.quiescent)) source.status_requested = true;
   if (status.getNeedsEntries()) source.entries.relay_on_request();
   if (status.getAwaitsDurability()) {
     source.wanted.merge(remote.applied_vector);
     source.awaited.merge(remote.applied_vector);
   }
+
+  // Read quorums and moves count a peer only once its entries are here, so fetch them.
   source.wanted.merge(remote.answer_vector);
   if (group_.assignment.step == move_step::switching && remote.adoption_vector)
     source.wanted.merge(*remote.adoption_vector);
+
+  // An answer makes room for a round that was held back.
   if (remote.acked_round > acked_before) {
-    source.rounds_in_flight =
-        remote.acked_round >= source.sent_round ? 0 : std::max(source.rounds_in_flight, 1u) - 1;
+    if (remote.acked_round >= source.sent_round)
+      source.rounds_in_flight = 0;
+    else if (source.rounds_in_flight > 0)
+      --source.rounds_in_flight;
     send_round(source);
   }
+
+  // Answer at once while the two replicas get to know each other, or if a client may be waiting.
   const bool handshake = status.getAckedIncarnation() != peers_.incarnation() || has_adopted ||
                          (!knew_vector && remote.vector_known_since);
   if (handshake || remote.round > round_before || needs_ack(source)) send_status(source);
   request_missing_entries(source);
+
+  // The new vector may have opened the window for more entries.
   source.entries.on_status(status.getBacklogged());
   if (!lingering_) source.entries.send_local();
   source.entries.send_relayed();
@@ -323,6 +393,7 @@ void anti_entropy::send_round(channel& to) {
 }
 
 void anti_entropy::refresh_staleness() {
+  // The staleness is measured from the heartbeat that the peers acknowledge, so it must be recent.
   const auto age = self_.now() - history_.newest_first().front().recorded_at;
   if (age >= duration{self_.node().timing.leader_heartbeat} / 4) record_heartbeat();
   start_round(round_ + 1);
@@ -341,6 +412,8 @@ bool anti_entropy::has_orphaned_entries(const peer_state& remote) const {
   if (!remote.vector_known_since || !peers_.is_reachable(remote) ||
       applied.covers(remote.durable_vector))
     return false;
+
+  // Only one peer is asked for each origin, so that the entries do not arrive several times.
   const auto missing = remote.durable_vector.difference(applied).dots();
   return std::ranges::any_of(missing, [&](const crdt::dot& last) {
     const auto can_supply = [&](const peer_state& each) {
@@ -353,10 +426,10 @@ bool anti_entropy::has_orphaned_entries(const peer_state& remote) const {
 
 /// Polls the sockets once before asking, because the entries have usually arrived on another link.
 void anti_entropy::request_missing_entries(channel& source) {
-  if (store_.records().applied().covers(source.wanted) ||
-      std::exchange(source.request_scheduled, true))
-    return;
+  if (store_.records().applied().covers(source.wanted) || source.request_scheduled) return;
+  source.request_scheduled = true;
   self_.after_poll([this, node = source.remote.id] {
+    // A new assignment may have replaced the channels meanwhile.
     const auto index = peers_.index_of(node);
     if (!index) return;
     auto& to = channels_[*index];
@@ -369,6 +442,7 @@ void anti_entropy::request_missing_entries(channel& source) {
 
 // -- Receiving entries
 
+/// A full disk accepts only deletes, and only as far as its reserve goes.
 bool anti_entropy::has_room_for(message::EntryBatches::Reader entries) const {
   if (!store_.log().is_full()) return true;
   constexpr std::size_t record_header_bytes = 64;
@@ -381,16 +455,20 @@ std::vector<crdt::conflict> anti_entropy::handle_entries(const frame& entries_fr
                                                          const sender& from) {
   opened_frame opened{entries_frame};
   const auto entries = opened.body<message::EntryBatches>();
+
+  // Dropping a frame is safe, because the sender repeats what is not acknowledged.
   const auto index = peers_.index_of(from.node);
   if (!index || !has_room_for(entries)) return {};
   if (!backlog_.accepts_from_peer(entries_frame.size())) {
     announce(backlogged_, true);
     return {};
   }
+
   auto& source = channels_[*index];
   // Entries from an earlier incarnation are valid, but their sender can no longer be asked.
   const bool current = entries.getIncarnation() == source.remote.incarnation;
   if (current) peers_.record_contact(*index);
+
   std::vector<crdt::conflict> conflicts;
   for (auto batch : entries.getBatches()) {
     // A small part of a frame is copied, so that the log's cache does not retain the whole frame.
@@ -399,6 +477,8 @@ std::vector<crdt::conflict> anti_entropy::handle_entries(const frame& entries_fr
             ? entry_bytes{text_of(batch), std::make_shared<const frame>(entries_frame)}
             : entry_bytes{std::make_shared<const std::string>(text_of(batch))},
         conflicts);
+
+    // The sender has the dependencies of a blocked batch, so it is the one to ask for them.
     if (current && outcome.blocked) source.wanted.advance_to(outcome.last);
     if (current && entries.getAckRequested()) source.awaited.advance_to(outcome.last);
     if (outcome.error.empty()) continue;
@@ -408,6 +488,8 @@ std::vector<crdt::conflict> anti_entropy::handle_entries(const frame& entries_fr
                                    {"reason", outcome.error}});
     break;
   }
+
+  // The new entries may have unblocked earlier batches.
   causal_buffer_.drain(conflicts);
   request_missing_entries(source);
   on_durable();
@@ -434,12 +516,18 @@ void anti_entropy::on_durable() {
 void anti_entropy::flush() {
   store_.flush_batch();
   const crdt::dot newest{store_.origin(), store_.records().applied()[store_.origin()]};
-  const bool wrote = std::exchange(flushed_entry_, newest) != newest;
-  if (std::exchange(acks_requested_, urgency_.awaited) == urgency_.awaited) {
+  const bool wrote = newest != flushed_entry_;
+  flushed_entry_ = newest;
+
+  // If no new client waits for the peers, the entries may be held back to share a frame.
+  const bool has_new_waiter = urgency_.awaited != acks_requested_;
+  acks_requested_ = urgency_.awaited;
+  if (!has_new_waiter) {
     if (wrote && !should_linger()) send_local_entries();
     return;
   }
   send_local_entries();
+
   // The acknowledgement of a local entry covers all earlier records of the log. Without a new local
   // entry at the awaited position, a status must carry the request.
   const auto& directory = store_.log().directory();
@@ -452,18 +540,25 @@ void anti_entropy::flush() {
 
 /// Returns true if the newest local entries should wait for a timer, and starts that timer.
 bool anti_entropy::should_linger() {
+  // The first frames of each window leave at once.
   if (self_.now() - linger_window_start_ >= linger_time) {
     linger_window_start_ = self_.now();
     frames_in_window_ = 0;
   }
-  if (++frames_in_window_ <= immediate_frames_max) return false;
+  ++frames_in_window_;
+  if (frames_in_window_ <= immediate_frames_max) return false;
+
+  // A large batch gains nothing by sharing a frame.
   const auto newest = store_.log().changes().read_cached(store_.log().last_index(), 1);
   if (!newest.empty() && newest.front().bytes->size() >= linger_bytes_max) return false;
-  if (!std::exchange(lingering_, true))
+
+  if (!lingering_) {
+    lingering_ = true;
     self_.after(linger_time, [this] {
       lingering_ = false;
       send_local_entries();
     });
+  }
   return true;
 }
 

@@ -10,7 +10,8 @@ namespace understudy::multi_writer {
 namespace {
 
 constexpr int retransmit_after_heartbeats = 10;
-constexpr int backoff_factor_max = 64;
+constexpr unsigned backoff_doublings_max = 6;
+/// The speed that the retransmission timeout assumes for the peer's disk: 10 MB/s.
 constexpr std::size_t slow_disk_bytes_per_us = 10;
 /// The target size of a frame. A larger entry batch is sent alone.
 constexpr std::size_t entries_frame_bytes = 1u << 20;
@@ -34,9 +35,12 @@ progress_mark entry_sender::progress() const {
   if (!can_receive()) return std::nullopt;
   for (const auto* flow : {&local_, &relay_}) {
     const auto next = std::max(flow->next, store_.log().directory().first());
-    if (next <= send_limit(*flow) && action_for(*flow, next) != action::wait &&
-        flow->inflight_bytes < group_.limits.window_bytes && budget_for(*flow) == nullptr)
-      return to_.id.value + flow->next.value + flow->attempts;
+    const bool is_due = next <= send_limit(*flow) && action_for(*flow, next) != action::wait;
+    const bool is_held_back =
+        flow->inflight_bytes >= group_.limits.window_bytes || budget_for(*flow) != nullptr;
+
+    // The mark has no meaning of its own. It only has to change whenever the stream does something.
+    if (is_due && !is_held_back) return to_.id.value + flow->next.value + flow->attempts;
   }
   return std::nullopt;
 }
@@ -49,15 +53,23 @@ bool entry_sender::can_receive() const {
   return to_.vector_known_since && is_present && !is_paused_ && !needs_snapshot();
 }
 
+/// Decides what `flow` does with the log record at `index`.
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {
   const auto& range = store_.log().directory().at(index);
   if (range.none() || to_.applied_vector.covers(range.last_dot())) return action::skip;
   if (flow.retries > 0 && index <= backlog_end_) return action::send;  // See retransmit_if_due().
+
+  // Each record belongs to one of the two streams. Local entries are always due.
   const bool is_local = range.origin == store_.origin();
   if (is_local != (&flow == &local_)) return action::skip;
   if (is_local) return action::send;
-  if (index <= requested_index_ && !(large_backlog_ && peers_.is_reachable_origin(range.origin)))
-    return action::send;
+
+  // Relay what the peer has asked for, except as relay_on_request() explains.
+  if (index <= requested_index_) {
+    const bool comes_from_origin = large_backlog_ && peers_.is_reachable_origin(range.origin);
+    if (!comes_from_origin) return action::send;
+  }
+
   // Another replica is still supplying this origin's entries if the peer has advanced recently.
   const auto advanced = to_.last_advance_at.find(range.origin);
   const auto delay = int{relay_after_heartbeats} * self_.node().timing.leader_heartbeat;
@@ -71,6 +83,8 @@ log_index entry_sender::send_limit(const stream& flow) const {
   const auto last = store_.log().last_index();
   if (to_.disk_full) return std::min(urgency_.last_delete, last);
   if (&flow == &local_) return last;
+
+  // Relay only what was requested, or is so old that its origin should have delivered it.
   const auto* old = history_.find(history_.number() + 1 - relay_after_heartbeats);
   return old == nullptr ? requested_index_ : std::max(requested_index_, old->last_index);
 }
@@ -85,6 +99,8 @@ bool entry_sender::waits_for_budget(stream& flow) const {
   const auto* budget = budget_for(flow);
   if (budget == nullptr) return false;
   if (self_.node().view()->are_moves_paused) return true;
+
+  // The stream keeps its turn, even if others use the budget meanwhile.
   if (!flow.next_send_at) flow.next_send_at = budget->available_at();
   return *flow.next_send_at > self_.now();
 }
@@ -95,17 +111,26 @@ void entry_sender::send_missing(stream& flow) {
   flow.next = std::max(flow.next, log.directory().first());
   const auto last = send_limit(flow);
   while (!flow.reading && flow.inflight_bytes < group_.limits.window_bytes) {
+    // Find the next record that is due.
     auto next_action = action::skip;
-    while (flow.next <= last && (next_action = action_for(flow, flow.next)) == action::skip)
+    while (flow.next <= last) {
+      next_action = action_for(flow, flow.next);
+      if (next_action != action::skip) break;
       flow.next = flow.next.next();
+    }
     if (next_action != action::send) return;
     if (waits_for_budget(flow)) return;
+
+    // Recent records are in memory.
     const auto bytes_max =
         budget_for(flow) ? group_.limits.snapshot_chunk_bytes : entries_frame_bytes;
     if (const auto cached = log.changes().read_cached(flow.next, bytes_max); !cached.empty()) {
-      if (!send_frame(flow, cached)) return;
+      const bool is_sent = send_frame(flow, cached);
+      if (!is_sent) return;
       continue;
     }
+
+    // Older records come from the disk, and the stream continues when they arrive.
     flow.reading = true;
     log.read(
         flow.next, bytes_max,
@@ -113,9 +138,13 @@ void entry_sender::send_missing(stream& flow) {
           if (lifetime.expired()) return;
           flow.reading = false;
           if (!read) ++flow.attempts;
-          const bool current = read && !read->empty() && read->front().index == flow.next &&
-                               flow.next >= store_.log().directory().first();
-          if (current && send_frame(flow, *read)) send_missing(flow);
+
+          // A rewind or a compaction during the read makes its result useless.
+          const bool is_current = read && !read->empty() && read->front().index == flow.next &&
+                                  flow.next >= store_.log().directory().first();
+          if (!is_current) return;
+          const bool is_sent = send_frame(flow, *read);
+          if (is_sent) send_missing(flow);
         });
   }
 }
@@ -124,6 +153,9 @@ void entry_sender::send_missing(stream& flow) {
 /// does not accept the frame.
 bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candidates) {
   ++flow.attempts;
+
+  // Choose the batches up to the first one that must wait, because the stream keeps the log's
+  // order.
   const auto last = send_limit(flow);
   std::vector<const log_entry*> chosen;
   std::size_t bytes = 0;
@@ -136,6 +168,7 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
     chosen.push_back(&each);
     bytes += each.bytes->size();
   }
+
   // Without a request, the peer acknowledges with its next heartbeat, and a backlog would move at
   // one window per heartbeat.
   const bool has_backlog = flow.inflight_bytes + bytes > group_.limits.window_bytes / 4;
@@ -146,10 +179,14 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
     entries.setFreesSpace(to_.disk_full);
     entries.setIncarnation(peers_.incarnation());
   };
-  if (!chosen.empty() &&
-      self_.send_frame<message::EntryBatches>({to_.id, self_.key()}, {}, fill,
-                                              16 + 2 * chosen.size() + bytes / 8) != errc::none)
-    return false;
+  if (!chosen.empty()) {
+    const auto size_words = 16 + 2 * chosen.size() + bytes / 8;
+    const auto error =
+        self_.send_frame<message::EntryBatches>({to_.id, self_.key()}, {}, fill, size_words);
+    if (error != errc::none) return false;
+  }
+
+  // The batches occupy the window until the peer reports them as durable.
   if (auto* budget = budget_for(flow)) budget->consume(bytes, self_.now());
   flow.next_send_at.reset();
   flow.next = next;
@@ -163,19 +200,23 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
 // -- Acknowledgements and retransmission
 
 void entry_sender::on_status(bool is_backlogged) {
+  // Release the batches that the peer has stored, and those that can no longer be resent.
   const auto& directory = store_.log().directory();
   for (auto* flow : {&local_, &relay_})
     while (!flow->inflight.empty()) {
       const auto first = flow->inflight.front();
-      if (first.index >= directory.first() &&
-          !to_.durable_vector.covers(directory.at(first.index).last_dot()))
-        break;
+      const bool is_compacted = first.index < directory.first();
+      if (!is_compacted && !to_.durable_vector.covers(directory.at(first.index).last_dot())) break;
       flow->inflight.pop_front();
       flow->inflight_bytes -= first.bytes;
       flow->last_progress_at = self_.now();
       flow->retries = 0;
     }
-  if (!std::exchange(is_paused_, is_backlogged) || is_backlogged) return;
+
+  // A backlogged peer drops entries. When it has recovered, resend them without a timeout.
+  const bool resumes = is_paused_ && !is_backlogged;
+  is_paused_ = is_backlogged;
+  if (!resumes) return;
   for (auto* flow : {&local_, &relay_}) {
     flow->retries = 0;
     if (!flow->inflight.empty()) flow->rewind_to(flow->inflight.front().index);
@@ -201,11 +242,14 @@ void entry_sender::retransmit_if_due(stream& flow) {
     flow.last_progress_at = self_.now();
     return;
   }
+
+  // Allow for a slow disk at the peer, and back off with each retry.
   const std::chrono::microseconds write_time{flow.inflight_bytes / slow_disk_bytes_per_us};
   const duration first =
       retransmit_after_heartbeats * self_.node().timing.leader_heartbeat + write_time;
   const auto timeout = backoff{first, backoff_factor_max * first}.delay(flow.retries);
   if (self_.now() - flow.last_progress_at < timeout) return;
+
   ++flow.retries;
   flow.last_progress_at = self_.now();
   const auto first = flow.inflight.front().index;

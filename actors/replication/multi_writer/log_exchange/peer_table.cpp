@@ -37,6 +37,7 @@ peer_table::peer_table(const node_context& node, const group& replica_group,
 void peer_table::on_assignment_changed() {
   const auto& nodes = group_.assignment;
   local_role_ = role_in(nodes, node_.id);
+  // The peers that stay keep their vectors, but must answer again under the new assignment.
   std::vector<peer_state> next;
   for (const auto each : nodes.involved_nodes()) {
     if (each == node_.id) continue;
@@ -66,23 +67,29 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
 
   auto& remote = peers_[index];
   if (remote.incarnation != status.getIncarnation()) reset(remote, status.getIncarnation());
+  // Drop a delayed status. Any other proves that the peer is reachable.
   if (status.getAssignmentVersion() < remote.assignment_version) return false;
   remote.assignment_version = status.getAssignmentVersion();
   if (!is_reachable(remote)) remote.acked_at = now();
   remote.last_contact = now();
+
   // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
   if (status.getBaseHeartbeat() > remote.heartbeat)
     remote.vector_known_since.reset();
   else
     remote.heartbeat = std::max(remote.heartbeat, status.getHeartbeat());
   if (status.getFullVector() && !remote.vector_known_since) remote.vector_known_since = now();
+
+  // Within an incarnation, the vectors only grow, so a delta and a full vector merge alike.
   for (const auto& last : durable->dots())
     if (!remote.durable_vector.covers(last)) remote.last_advance_at[last.origin] = now();
   remote.durable_vector.merge(*durable);
   remote.applied_vector.merge(*durable);
   remote.applied_vector.merge(*unsynced);
+  // Vectors that share the base of the local vector are stored as small deltas.
   for (auto* vector : {&remote.durable_vector, &remote.applied_vector})
     vector->rebase(store_.records().applied().base());
+
   update_flags(remote, status);
   update_acks(remote, status);
   update_times(remote);
@@ -100,6 +107,7 @@ void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const 
                    .caught_up_at = remote.caught_up_at,
                    .replicated_until = remote.replicated_until};
   fresh.previous_vector.merge(remote.durable_vector);
+
   // An unreached catch-up target is dropped, because its entries may no longer exist anywhere.
   if (remote.first_contact_vector &&
       store_.records().applied().covers(*remote.first_contact_vector))
@@ -118,10 +126,13 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   remote.quiescent = status.getQuiescent();
   remote.snapshot_ticket = status.getSnapshotTicket();
   remote.outdated = status.getOutdated();
+
+  // The age of an offer counts from the first status that made it.
   if (!status.getOffersSnapshot())
     remote.snapshot_offered_at.reset();
   else if (!remote.snapshot_offered_at)
     remote.snapshot_offered_at = now();
+
   // An uninitialized peer already knows that it may lack entries.
   if (!remote.initialized) remote.previous_vector = {};
   if (!remote.initialized || status.getFullVector())
@@ -131,6 +142,8 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
 
 void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader status) const {
   remote.round = std::max(remote.round, status.getRound());
+
+  // Acknowledgements count only if they are meant for this incarnation of the local replica.
   const bool knows_incarnation = status.getAckedIncarnation() == incarnation_;
   const bool knows_vector = knows_incarnation && status.getAckedHeartbeat() > 0;
   remote.reports_rollback = knows_incarnation && status.getRollbackDetected();
@@ -140,10 +153,12 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   if (!knows_incarnation) return;
   remote.acked_round = std::max(remote.acked_round, status.getAckedRound());
   if (!remote.vector_known_since) return;
+
   // The peer has now discarded the acknowledgements of this replica's earlier incarnations.
   if (!remote.first_contact_vector) remote.first_contact_vector = remote.durable_vector;
   if (!is_current(remote)) return;
   if (!remote.adoption_vector) remote.adoption_vector = remote.durable_vector;
+
   // An answer counts only after both replicas have checked each other for a disk rollback.
   const bool trusted = knows_vector && !remote.rolled_back && !remote.reports_rollback;
   if (!trusted || !remote.serving || status.getAckedRound() <= remote.answered_round) return;
@@ -152,10 +167,14 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
 }
 
 void peer_table::update_times(peer_state& remote) const {
+  // The peer reported its vector after it had received that heartbeat. If the vector is applied
+  // here, this replica has all that the peer had at the time of the heartbeat.
   const auto* acked = history_.find(remote.acked_heartbeat);
   if (acked != nullptr && remote.vector_known_since && is_current(remote) &&
       store_.records().applied().covers(remote.durable_vector))
     remote.caught_up_at = std::max(remote.caught_up_at, acked->recorded_at);
+
+  // The other direction: find the newest heartbeat whose entries the peer has stored.
   for (const auto& each : history_.newest_first()) {
     if (each.recorded_at <= remote.replicated_until) break;
     if (remote.durable_vector.covers(each.durable_vector))
@@ -166,7 +185,8 @@ void peer_table::update_times(peer_state& remote) const {
 // -- Reachability
 
 void peer_table::set_quiescent(bool quiescent) {
-  if (std::exchange(quiescent_, quiescent) != quiescent) quiescence_changed_at_ = now();
+  if (quiescent != quiescent_) quiescence_changed_at_ = now();
+  quiescent_ = quiescent;
 }
 
 duration peer_table::quiescent_interval() const {
@@ -188,9 +208,11 @@ bool peer_table::was_reachable(const peer_state& remote, time_point when) const 
   const auto was_recent = [&](time_point event) {
     return event != time_point{} && when - event <= contact_timeout(node_.timing);
   };
-  return was_recent(remote.last_contact) ||
-         (remote.quiescent && was_recent(remote.last_contact + quiescent_interval()) &&
-          (quiescent_ || was_recent(quiescence_changed_at_)));
+  if (was_recent(remote.last_contact)) return true;
+
+  const bool tolerates_silence =
+      remote.quiescent && (quiescent_ || was_recent(quiescence_changed_at_));
+  return tolerates_silence && was_recent(remote.last_contact + quiescent_interval());
 }
 
 bool peer_table::is_reachable(const peer_state& remote) const {
@@ -243,6 +265,7 @@ bool peer_table::is_reachable_origin(crdt::origin_id origin) const {
 }
 
 bool peer_table::is_first_reachable() const {
+  // The table lists the replicas in the same order, so the preferred ones are at its front.
   const auto position = std::ranges::find(group_.replicas(), node_.id) - group_.replicas().begin();
   return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
     return (is_reachable(each) || is_busy(each)) && each.initialized && !each.outdated;
@@ -261,23 +284,27 @@ peer_table::summary peer_table::summarize() const {
   for (const auto& each : peers_) {
     const bool reachable = is_reachable(each);
     const bool is_replica = each.role == replica_role::replica;
-    all.rollback_reported = all.rollback_reported || (reachable && each.reports_rollback);
+    if (reachable && each.reports_rollback) all.rollback_reported = true;
+
+    // No acknowledged write depends on any other peer.
     if (!is_source(group_.assignment, each.id)) continue;
-    all.reachable += reachable && is_replica ? 1 : 0;
-    if (reachable && each.assignment_version == group_.assignment.version && !is_current(each))
-      all.misconfigured = each.id;
+    if (reachable && is_replica) ++all.reachable;
+
+    // Is everything here that the peer had when it adopted the assignment?
     const bool serves = each.serving && reachable && is_replica;
-    if (each.adoption_vector && store_.log().durable_vector().covers(*each.adoption_vector))
-      all.merged_serving += serves ? 1 : 0;
-    else
-      all.unmerged.push_back(each.id);
+    const bool is_merged =
+        each.adoption_vector && store_.log().durable_vector().covers(*each.adoption_vector);
+    if (!is_merged) all.unmerged.push_back(each.id);
+    if (is_merged && serves) ++all.merged_serving;
+
+    // The remaining facts need a first exchange with the peer.
     if (!each.first_contact_vector) {
       all.uncontacted.push_back(each.id);
       continue;
     }
-    all.initialized += each.initialized ? 1 : 0;
-    all.serving += serves ? 1 : 0;
-    all.acked += each.acked_heartbeat > 0 && is_replica ? 1 : 0;
+    if (each.initialized) ++all.initialized;
+    if (serves) ++all.serving;
+    if (each.acked_heartbeat > 0 && is_replica) ++all.acked;
     const bool covered = store_.log().durable_vector().covers(*each.first_contact_vector);
     all.caught_up = all.caught_up && covered;
     all.caught_up_with_reachable = all.caught_up_with_reachable && (covered || !reachable);
@@ -300,12 +327,13 @@ std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
            (directory != 0 && directory == entry->directory_id);
   };
   if (!is_named(node_.id, node_.identity->directory_id())) return std::nullopt;
+
   auto stable = store_.log().durable_vector();
   for (const auto& each : peers_) {
     if (each.role == replica_role::joining) continue;
-    if (!each.vector_known_since || !is_current(each) || !is_named(each.id, each.directory_id) ||
-        !store_.records().applied().covers(each.durable_vector))
-      return std::nullopt;
+    const bool is_known =
+        each.vector_known_since && is_current(each) && is_named(each.id, each.directory_id);
+    if (!is_known || !store_.records().applied().covers(each.durable_vector)) return std::nullopt;
     stable.intersect(each.durable_vector);
   }
   return stable;
@@ -325,9 +353,12 @@ log_index peer_table::majority_index() const {
     const bool local = local_role_ == replica_role::replica && log.durable_vector().covers(entries);
     return static_cast<std::size_t>(remote) + (local ? 1 : 0) >= group_.majority();
   };
+
   // The compacted vector covers the entries that came from snapshots or have left the log.
   if (!on_majority(log.directory().compacted_vector())) return majority_index_;
   majority_index_ = std::max(majority_index_, log.directory().first().previous());
+
+  // Continue from the previous result, one log record at a time.
   while (majority_index_ < log.last_index() &&
          on_majority(log.directory().at(majority_index_.next()).last_dot()))
     majority_index_ = majority_index_.next();
@@ -335,6 +366,7 @@ log_index peer_table::majority_index() const {
 }
 
 std::optional<time_point> peer_table::synchronized_at() const {
+  // The replica is as stale as its oldest exchange. A time of 0 means that one never took place.
   auto oldest = now();
   for (const auto& each : peers_)
     if (each.role == replica_role::replica) oldest = std::min(oldest, each.caught_up_at);

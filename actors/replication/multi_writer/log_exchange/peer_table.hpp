@@ -155,7 +155,6 @@ class peer_table {
     /// The peers whose `adoption_vector` is unknown, or is not durable here.
     std::vector<node_id> unmerged = {};
     std::size_t merged_serving = 0;  ///< The number of serving peers that are not in `unmerged`.
-    node_id misconfigured = {};      ///< A peer with other replicas under the same version.
   };
   summary summarize() const;
 

@@ -8,16 +8,23 @@ namespace understudy::multi_writer {
 void renewal_horizons::tick() {
   time_ms_ = node_.cluster_time_ms();
   std::erase_if(tracked_, [this](const auto& each) { return !peers_.index_of(each.first); });
+
   for (const auto& each : peers_.all()) {
     // This replica may have sent the peer any of its records before the start.
     const tracked_peer first{.shared_until_ms = store_.records().latest_timestamp().ms()};
-    advance(tracked_.try_emplace(each.id, first).first->second, each);
+    auto& known = tracked_.try_emplace(each.id, first).first->second;
+    advance(known, each);
   }
-  for (const auto& reporter : peers_.all())
-    for (const auto& [node, horizon] : reporter.horizons.of_peers)
-      if (const auto known = tracked_.find(node); known != tracked_.end())
-        known->second.shared_until_ms =
-            std::max(known->second.shared_until_ms, horizon.shared_until_ms);
+
+  // Another replica may have shared later versions with a peer than this one has.
+  for (const auto& reporter : peers_.all()) {
+    for (const auto& [node, horizon] : reporter.horizons.of_peers) {
+      const auto known = tracked_.find(node);
+      if (known == tracked_.end()) continue;
+      known->second.shared_until_ms =
+          std::max(known->second.shared_until_ms, horizon.shared_until_ms);
+    }
+  }
 }
 
 /// Keeps a sample until its entries are applied. Under load, a replica never has all entries of a
@@ -26,10 +33,16 @@ void renewal_horizons::advance(tracked_peer& known, const peer_state& remote) co
   const auto& records = store_.records();
   known.shared_until_ms = shared_until_ms(known, remote);
   known.was_reachable = peers_.is_reachable(remote);
-  if (known.pending && records.applied().covers(known.pending->entries))
-    known.reached = std::exchange(known.pending, std::nullopt)->report;
+
+  if (known.pending && records.applied().covers(known.pending->entries)) {
+    known.reached = std::move(known.pending->report);
+    known.pending.reset();
+  }
+
   // The entries of an earlier incarnation may no longer exist anywhere.
   if (known.pending && known.pending->incarnation != remote.incarnation) known.pending.reset();
+
+  // Take the next sample once the previous one is settled.
   if (known.pending || !remote.vector_known_since) return;
   if (records.applied().covers(remote.applied_vector))
     known.reached = remote.horizons;
@@ -52,11 +65,14 @@ void renewal_horizons::fill_status(message::SyncStatus::Builder status, node_id 
   status.setTimeMillis(time_ms_);
   auto list =
       status.initHorizons(static_cast<unsigned>(tracked_.size() - tracked_.count(receiver)));
-  for (unsigned i = 0; const auto& [node, known] : tracked_) {
+  unsigned count = 0;
+  for (const auto& [node, known] : tracked_) {
     if (node == receiver) continue;
-    list[i].setNode(node.value);
-    list[i].setSynchronizedMillis(known.reached.time_ms);
-    list[i++].setSharedUntilMillis(known.shared_until_ms);
+    auto horizon = list[count];
+    horizon.setNode(node.value);
+    horizon.setSynchronizedMillis(known.reached.time_ms);
+    horizon.setSharedUntilMillis(known.shared_until_ms);
+    ++count;
   }
 }
 
@@ -68,10 +84,14 @@ std::vector<crdt::peer_horizon> renewal_horizons::all() const {
 }
 
 crdt::peer_horizon renewal_horizons::horizon_of(const peer_state& remote) const {
+  // Of a peer that has only just appeared, assume the worst: it may have renewed any record.
   const auto known = tracked_.find(remote.id);
   if (known == tracked_.end()) return {0, store_.records().latest_timestamp().ms()};
   crdt::peer_horizon horizon{known->second.reached.time_ms, shared_until_ms(known->second, remote)};
   if (peers_.is_in_touch(remote)) return horizon;
+
+  // The peer's renewals may still arrive through others. Their reports count once their own entries
+  // are applied here.
   for (const auto& [reporter, other] : tracked_)
     for (const auto& [node, reported] : other.reached.of_peers)
       if (node == remote.id)

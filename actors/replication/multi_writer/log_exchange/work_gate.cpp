@@ -19,6 +19,8 @@ work_gate::work_gate(const node_context& node, const store& local_store, const p
 bool work_gate::check() {
   std::erase_if(contacts_, [this](const auto& each) { return !peers_.index_of(each.first); });
   detect_pause();
+
+  // Visit every peer, even if one already keeps the gate closed, so that all contacts advance.
   bool is_open = true;
   for (const auto& each : peers_.all()) {
     if (each.role == replica_role::joining) continue;
@@ -42,15 +44,19 @@ void work_gate::on_peer_occupied(node_id peer) {
 /// also counts as a pause. Short pauses in quick succession are slow handlers. If each of them
 /// closed the gate, a busy node would never fire a timer.
 void work_gate::detect_pause() {
+  // A pause is the time by which this check is later than expected, on either clock.
   const auto time_ms = node_.cluster_time_ms();
   const auto leap_ms = time_ms - std::exchange(checked_at_ms_, time_ms);
   const std::chrono::milliseconds leap{std::clamp<std::int64_t>(leap_ms, 0, INT32_MAX)};
   const auto elapsed = now() - std::exchange(checked_at_, now());
   const auto pause = std::max<duration>(elapsed, leap) - check_interval_;
   if (pause <= contact_timeout(node_.timing)) return;
+
   const auto handler_max = node_.timing.request_timeout;
-  const bool is_repeated = std::exchange(paused_at_, now()) > now() - elapsed - handler_max;
+  const bool is_repeated = paused_at_ > now() - elapsed - handler_max;
+  paused_at_ = now();
   if (is_repeated && pause <= handler_max) return;
+
   // A long pause may have broken the links. After a short one, the peers answer at once.
   const auto wait = std::min(pause + peers_.answer_timeout(), silent_peer_wait_max);
   for (auto& [id, known] : contacts_) lose(known, wait);
@@ -69,25 +75,37 @@ void work_gate::lose(peer_contact& known, duration wait) const {
 
 /// Advances the contact with one peer. Returns false if that peer keeps the gate closed.
 bool work_gate::update(peer_contact& known, const peer_state& remote) const {
-  if (std::exchange(known.incarnation, remote.incarnation) != remote.incarnation) {
+  // A restart and a silence both end the contact.
+  if (known.incarnation != remote.incarnation) {
+    known.incarnation = remote.incarnation;
     lose(known, {});
     known.fresh_heartbeat = 1;  // A new incarnation has no old messages on their way.
   }
   const bool is_in_touch = peers_.is_in_touch(remote);
   if (!is_in_touch && known.state != contact::lost) lose(known, {});
+
+  // The peer is back once it answers a heartbeat from after the loss. An older status may have been
+  // waiting in a socket, and says nothing about the present.
   if (is_in_touch && known.state == contact::lost &&
       remote.acked_heartbeat >= known.fresh_heartbeat) {
     known.state = contact::catching_up;
     known.target = remote.durable_vector;
     known.awaited_until = {};
   }
-  if (known.state == contact::lost)
-    return now() >= known.awaited_until &&
-           (!is_in_touch || store_.records().applied().covers(remote.durable_vector));
+
+  // A lost peer holds the gate while it is awaited, or while it shows entries that are missing
+  // here.
+  if (known.state == contact::lost) {
+    const bool is_awaited = now() < known.awaited_until;
+    const bool is_ahead = is_in_touch && !store_.records().applied().covers(remote.durable_vector);
+    return !is_awaited && !is_ahead;
+  }
+
   follow_entries(known, remote);
   return known.state == contact::current;
 }
 
+/// Checks by samples of the peer's vector that its entries keep arriving.
 void work_gate::follow_entries(peer_contact& known, const peer_state& remote) const {
   const auto& applied = store_.records().applied();
   const bool has_returned = known.state == contact::lagging && applied.covers(known.target);
@@ -96,6 +114,9 @@ void work_gate::follow_entries(peer_contact& known, const peer_state& remote) co
     known.state = contact::catching_up;
     known.target = remote.durable_vector;
   }
+
+  // Each sample that arrives is replaced by a new one. A sample that does not arrive in time, or
+  // only with a snapshot, closes the gate.
   if (applied.covers(known.target)) {
     known.state = contact::current;
     known.target = remote.durable_vector;

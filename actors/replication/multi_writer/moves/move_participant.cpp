@@ -61,9 +61,12 @@ std::uint8_t percent_of(crdt::version_vector some, const crdt::version_vector& a
 void move_participant::tick(std::uint64_t snapshot_bytes) {
   auto next = advance();
   if (!next) return;
-  const bool is_news = std::exchange(step_.is_done, next->is_done) != next->is_done;
+  // Report a change of the result at once, and otherwise repeat the report with each heartbeat.
+  const bool is_news = next->is_done != step_.is_done;
+  step_.is_done = next->is_done;
   if (!is_news && self_.now() < step_.next_report_at) return;
   step_.next_report_at = self_.now() + self_.node().timing.heartbeat;
+
   next->group = group_.service.name();
   next->partition = group_.partition.index;
   next->assignment_version = group_.assignment.version;
@@ -77,6 +80,8 @@ std::optional<move_report> move_participant::advance() {
   const auto role = role_in(nodes, self_.node().id);
   if (role == replica_role::joining) return copy_records();
   if (role == replica_role::retiring) return hand_over();
+
+  // In the switch, the new replica does the work. If the move adds none, all replicas do.
   if (nodes.step != move_step::switching) return std::nullopt;
   if (nodes.joining.empty()) return spread_earlier_writes();
   if (nodes.joining.front() == self_.node().id) return merge_with_previous();
@@ -90,9 +95,14 @@ std::optional<move_report> move_participant::advance() {
 /// time short. A switch cannot be undone, so the step also waits until enough replicas for the
 /// merge are reachable.
 move_report move_participant::copy_records() {
+  // The report names this directory, so it needs an id (see is_switching_in()).
   auto& log = store_.log();
-  if (log.directory_id() == 0 && !std::exchange(is_drawing_id_, true))
+  if (log.directory_id() == 0 && !is_drawing_id_) {
+    is_drawing_id_ = true;
     log.draw_directory_id(*self_.node().ports.random, [this] { is_drawing_id_ = false; });
+  }
+
+  // The target is everything that the reachable replicas have stored.
   crdt::version_vector wanted;
   std::size_t sources = 0;
   for (const auto& each : known_peers()) {
@@ -100,6 +110,7 @@ move_report move_participant::copy_records() {
     wanted.merge(each.durable);
     ++sources;
   }
+
   const auto percent = percent_of(log.durable_vector(), wanted);
   if (sources < intersecting_count(group_.replicas().size()))
     return waiting(waiting_for(group_.replicas()), percent);
@@ -139,9 +150,11 @@ move_report move_participant::merge_with_previous() const {
   return waiting(waiting_for(group_.assignment.previous));
 }
 
+/// The switch of a move that only removes a node. See are_earlier_writes_on_majority().
 move_report move_participant::spread_earlier_writes() {
   const auto& log = store_.log();
   auto known = known_peers();
+  // The local replica counts like its peers: only with an initialized directory.
   if (!log.is_initialized()) {
     step_.local_entries.reset();
   } else {
@@ -160,10 +173,14 @@ move_report move_participant::spread_earlier_writes() {
 /// later entry comes from another node, which has its own copy.
 move_report move_participant::hand_over() {
   if (!step_.local_entries) step_.local_entries = store_.records().applied();
+
+  // A damaged log may hold further writes that exist nowhere else.
   if (!lost_writes_.salvage().is_finished()) return waiting("checking for a damaged log");
   step_.local_entries->merge(lost_writes_.salvage().salvaged_vector());
   if (!is_on_majority(group_.assignment, *step_.local_entries, known_peers()))
     return waiting(waiting_for(group_.replicas()));
+
+  // Only this replica knows the outcomes of its requests, so it stays for their retries.
   const auto retry_window =
       retry_window_election_timeouts * self_.node().timing.election_timeout_min;
   if (last_request_at_ && self_.now() - *last_request_at_ < retry_window)
@@ -178,10 +195,13 @@ move_report move_participant::hand_over() {
 /// an unreachable replica must not block the move.
 bool move_participant::awaits_lost_writes() {
   if (step_.is_done || lost_writes_.has_decided(*step_.local_entries)) return false;
+
+  // The wait counts only from the time when this replica has the entries that a decision needs.
   const bool is_catching_up =
       !peers_.summarize().caught_up_with_reachable && !store_.log().is_full();
   if (!step_.handed_over_at || is_catching_up) step_.handed_over_at = self_.now();
   if (self_.now() - *step_.handed_over_at < lost_writes_wait_max) return true;
+
   if (const auto records = lost_writes_.unresolved_count(); records > 0)
     self_.node().ports.log->write(
         severity::event,

@@ -6,6 +6,7 @@ namespace understudy::multi_writer {
 
 namespace {
 
+/// Counts the members of `nodes` that are `known`, and for which `holds` returns true.
 template <class Predicate>
 std::size_t count_among(const std::vector<node_id>& nodes, std::span<const replica_entries> known,
                         Predicate holds) {
@@ -44,6 +45,7 @@ bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries
 
 bool are_earlier_writes_on_majority(const assignment& nodes,
                                     std::span<const replica_entries> known) {
+  // Count the replicas whose entries at the adoption have reached a majority.
   const auto spread = count_among(nodes.replicas, known, [&](const replica_entries& each) {
     return is_on_majority(nodes, each.at_adoption, known);
   });

@@ -7,11 +7,22 @@
 
 namespace understudy::multi_writer {
 
+namespace {
+
+// The stored result of an idempotency key: the origin and the number of the entry, the request's
+// fingerprint, and then the reply.
+constexpr std::size_t result_number_offset = 8;
+constexpr std::size_t result_fingerprint_offset = 16;
+constexpr std::size_t result_reply_offset = 24;
+
+}  // namespace
+
 void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
                                      const request_metadata& metadata) {
   if (metadata.idempotency_key == 0) return;
+
   std::string result;
-  result.reserve(3 * sizeof(std::uint64_t) + metadata.reply.size());
+  result.reserve(result_reply_offset + metadata.reply.size());
   for (const auto each : {entry.origin.value, entry.number, metadata.fingerprint})
     put_u64(result, each);
   result += metadata.reply;
@@ -23,17 +34,22 @@ std::optional<executed_requests::outcome> executed_requests::find_by_idempotency
     std::uint64_t idempotency_key) const {
   const auto* result = keys_.find(idempotency_key);
   if (result == nullptr) return std::nullopt;
-  const auto* numbers = result->data();
-  return outcome{{.text = {}, .body = result->substr(24)},
-                 {{get_u64(numbers)}, get_u64(numbers + 8)},
-                 get_u64(numbers + 16)};
+
+  const auto* bytes = result->data();
+  return outcome{.reply = {.text = {}, .body = result->substr(result_reply_offset)},
+                 .entry = {{get_u64(bytes)}, get_u64(bytes + result_number_offset)},
+                 .fingerprint = get_u64(bytes + result_fingerprint_offset)};
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,
                                        crdt::hlc_timestamp now) {
+  // The first outcome is final.
   if (find(id, sequence) != nullptr) return;
   sessions_.put(id, sequence, std::move(stored), now.value);
-  mark_evicted_until({sessions_.evict({limits_.sessions_max, limits_.bytes_max})});
+
+  // Remember how new the evicted sessions were, so that state_of() rejects their retries.
+  const auto newest_evicted = sessions_.evict({limits_.sessions_max, limits_.bytes_max});
+  mark_evicted_until({newest_evicted});
 }
 
 executed_requests::request_state executed_requests::state_of(
@@ -42,6 +58,8 @@ executed_requests::request_state executed_requests::state_of(
     if (sequence < client->first_open) return request_state::acknowledged;
     if (client->replies.find(sequence) != nullptr) return request_state::executed;
   }
+
+  // The request is unknown. If it is old enough, its outcome may have been evicted.
   const bool any = evicted_until_ > crdt::hlc_timestamp{};
   return any && first_sent_at <= evicted_until_ ? request_state::evicted : request_state::fresh;
 }

@@ -91,8 +91,8 @@ class executed_requests {
   bounds limits_;
   /// The logical time of a session is the timestamp of the session's newest outcome.
   session_table<outcome, size_of> sessions_;
-  idempotency_table
-      keys_;  ///< A result consists of the entry's dot, the fingerprint and the reply.
+  /// A result consists of the entry's dot, the fingerprint and the reply.
+  idempotency_table keys_;
   crdt::hlc_timestamp evicted_until_;
 };
 

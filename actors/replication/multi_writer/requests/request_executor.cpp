@@ -85,6 +85,7 @@ time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader
                           std::size_t bytes) {
   const std::chrono::milliseconds requested{batch.getTimeoutMillis()};
   const auto timeout = requested.count() > 0 ? requested : node.timing.request_timeout;
+  // Leave a tenth of the timeout for the reply to reach the client.
   return node.ports.clock->now() + timeout * 9 / 10 + transfer_time(bytes);
 }
 
@@ -133,46 +134,73 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
   batch.reject_all = check_batch(batch);
   if (!batch.reject_all)
     batch.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
+
+  // New entries get later timestamps than the first attempt, on which executed_requests relies.
   store_.clock().observe({requests.getFirstSentAt()});
   store_.requests().advance(batch.session(), {requests.getFirstPending()});
 
   auto& result = batch.result;
-  const auto list = requests.getRequests();
-  std::vector<request_reply> replies;
-  replies.reserve(list.size());
-  while (const auto next = slice.next()) {
-    const auto i = next->position;
-    batch.refusal = batch.reject_all ? &*batch.reject_all : next->refusal;
-    prefetch_records(store_.records(), list, i);
-    auto& reply = replies.emplace_back();
-    reply.sequence = {list[i].getSequence()};
-    const auto entry = execute_once(batch, list[i], reply);
-    batch.replied_bytes += reply.body.size();
-    if (reply.sequence.is_none()) replies.pop_back();
-    batch.token.advance_to(entry);  // An entry's context covers all versions that its handler saw.
-    if (!entry.none() && (entry.origin != result.written.origin || entry > result.written))
-      result.written = entry;
-  }
+  auto replies = execute_requests(batch, slice);
   if (replies.empty()) return result;
+
+  // A new entry stands for all that the batch has read. Without one, the token must name that.
   if (!result.read_index.is_none() && (result.written.none() || batch.repeated))
     batch.token.merge(store_.vector_through(result.read_index));
   if (!result.written.none()) {
     result.write_index = store_.latest_index();
     result.written_at = node_.ports.clock->now();
   }
+
   // A majority that stores a new entry also stores all versions that the batch has read.
   if (!result.written.none() && !batch.repeated && options.required.level != acknowledgement::async)
     result.read_index = {};
 
+  encode_result(batch, std::move(replies), from, stable);
+  return result;
+}
+
+/// Executes the requests of `slice`, and returns the replies that the client still needs.
+std::vector<request_reply> request_executor::execute_requests(batch_context& batch,
+                                                              request_slice& slice) {
+  const auto list = batch.requests.getRequests();
+  std::vector<request_reply> replies;
+  replies.reserve(list.size());
+  while (const auto next = slice.next()) {
+    const auto i = next->position;
+    batch.refusal = batch.reject_all ? &*batch.reject_all : next->refusal;
+    prefetch_records(store_.records(), list, i);
+
+    auto& reply = replies.emplace_back();
+    reply.sequence = {list[i].getSequence()};
+    const auto entry = execute_once(batch, list[i], reply);
+    batch.replied_bytes += reply.body.size();
+    if (reply.sequence.is_none()) replies.pop_back();
+
+    // An entry's context covers all versions that its handler saw. A repeated reply may name an
+    // older entry, which must not replace a newer one of the same origin.
+    batch.token.advance_to(entry);
+    auto& written = batch.result.written;
+    if (!entry.none() && (entry.origin != written.origin || entry > written)) written = entry;
+  }
+  return replies;
+}
+
+/// Turns `replies` into the frames of `batch.result`, with the session token in their header.
+void request_executor::encode_result(batch_context& batch, std::vector<request_reply> replies,
+                                     const sender& from, const crdt::version_vector& stable) {
+  auto& result = batch.result;
+  const auto& options = batch.options;
   std::string token;
   if (const auto unstable = batch.token.difference(stable); !unstable.empty())
     unstable.encode(token);
   reply_batch_header header{batch.session(), {}, options.staleness, token};
+
   // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
   if (batch.repeated) result.required.counted_by_client = false;
   if (result.required.counted_by_client && !result.written.none())
     header.awaited = {group_.required_acks(options.required.level), result.written.origin.value,
                       result.written.number};
+
   // The epoch tells a coordinating client under which assignment the acknowledgements count.
   result.replies = track_replies(
       node_, encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
@@ -180,7 +208,6 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
                             group_.limits.frame_bytes / 4));
   for (const auto& each : result.replies) result.bytes += each.size();
   produced_reply_bytes_ += result.bytes;
-  return result;
 }
 
 /// Returns the reason to reject all fresh requests of `batch`, or nullopt.
@@ -190,6 +217,8 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
     return rejection{message::Reason::MALFORMED,
                      "after: this service has no numeric log index; send the Understudy-Index "
                      "header of an earlier reply"};
+
+  // Each reply that waits for its quorum holds memory.
   if (produced_reply_bytes_ - batch.options.released_reply_bytes >
       group_.limits.pending_request_bytes)
     return rejection{message::Reason::OVERLOADED,
@@ -200,12 +229,15 @@ std::optional<rejection> request_executor::check_batch(const batch_context& batc
 /// Deduplicates the request. Clears `reply.sequence` if the client no longer needs a reply.
 crdt::dot request_executor::execute_once(batch_context& batch, const request_reader& request,
                                          request_reply& reply) {
+  // A read may run any number of times, so nothing is recorded.
   if (batch.options.read_only) {
     const auto entry =
         batch.refusal ? reject(reply, *batch.refusal) : run_handler(batch, request, {}, reply);
     reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
     return entry;
   }
+
+  // A retry gets the outcome of the first attempt.
   auto& known = store_.requests();
   switch (known.state_of(batch.session(), reply.sequence, {batch.requests.getFirstSentAt()})) {
     case request_state::acknowledged: reply.sequence = {}; return {};
@@ -216,6 +248,8 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
                             "this replica no longer knows whether the request was executed"});
     case request_state::fresh: break;
   }
+
+  // Record the outcome of a fresh request, unless it is a plain read that may run again.
   const auto entry = execute_fresh(batch, request, reply);
   reply.is_final = reply.outcome == message::Outcome::REJECTED;
   if (reply.is_final || !entry.none() || !is_repeatable(batch.view, request))
@@ -235,11 +269,17 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
     } catch (...) {
       return reject(reply, rejection_from_exception());
     }
-    if (const auto before = store_.requests().find_by_idempotency_key(key))
-      return before->fingerprint == idempotency.fingerprint
-                 ? repeat_reply(batch, *before, reply)
-                 : reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
+
+    // The first attempt may have run at any replica. Another request must not reuse its key.
+    if (const auto before = store_.requests().find_by_idempotency_key(key)) {
+      if (before->fingerprint != idempotency.fingerprint)
+        return reject(reply, {message::Reason::MALFORMED, idempotency_conflict_text});
+      return repeat_reply(batch, *before, reply);
+    }
   }
+
+  // A refusal comes last, because a request that has already run must never be reported as
+  // rejected.
   if (batch.refusal) return reject(reply, *batch.refusal);
   return run_handler(batch, request, idempotency, reply);
 }
@@ -268,6 +308,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   if (auto refusal = reject_for_marker(batch.marker_reason, request))
     return reject(reply, std::move(*refusal));
   if (starts_work(request) && !may_start_work_()) return reject(reply, outdated_rejection(node_));
+
+  // The handler's changes stay in the view, so each check below can still discard them.
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = handler_times_.run([&] {
     return execute_within_memory(group_.service, request, view, node_,
@@ -275,12 +317,14 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
+
   const auto bytes = view.bytes() + ran.reply.size();
   if (auto refused = check_changes(batch, request.getType(), bytes))
     return reject(reply, std::move(*refused));
   if (auto refused =
           check_replicas_room(node_, group_, view, request.getType(), batch.options.required.level))
     return reject(reply, std::move(*refused));
+
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
   // a DEL that found no record could run at another replica, after a later SET.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
@@ -291,28 +335,33 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     reply.body = std::move(ran.reply);
     return {};
   }
-  if (idempotency.idempotency_key != 0)
+
+  // The request will get an entry, which needs room for its key and a copy of its body.
+  if (idempotency.idempotency_key != 0) {
+    const bool is_delete = view.has_changes() && view.counts_as_delete();
     if (auto refused = check_key_room(
             node_, group_.service.name(),
-            {request.getUser(), key_kind::lasting, view.has_changes() && view.counts_as_delete(),
-             stores_partition(group_)}))
+            {request.getUser(), key_kind::lasting, is_delete, stores_partition(group_)}))
       return reject(reply, std::move(*refused));
+  }
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
   } catch (...) {  // The request is malformed in a part that the handler did not read.
     return reject(reply, rejection_from_exception());
   }
+
   // The request is logged for the loss journal, unless the entry would become too large.
   const bool fits =
       body_.size() <= (store_.log().is_full() ? bytes + entry_overhead_bytes : bytes_max - bytes);
-  const request_metadata metadata{batch.session(),
-                                  reply.sequence,
-                                  fits ? request.getType() : 0,
-                                  fits ? std::string_view{body_} : std::string_view{},
-                                  idempotency.idempotency_key,
-                                  idempotency.fingerprint,
-                                  kept_reply(ran.reply),
-                                  request.getUser()};
+  const request_metadata metadata{.session = batch.session(),
+                                  .sequence = reply.sequence,
+                                  .type = fits ? request.getType() : 0,
+                                  .body = fits ? std::string_view{body_} : std::string_view{},
+                                  .idempotency_key = idempotency.idempotency_key,
+                                  .fingerprint = idempotency.fingerprint,
+                                  .reply = kept_reply(ran.reply),
+                                  .owner = request.getUser()};
+
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
@@ -332,16 +381,19 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
   if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
     return rejection{message::Reason::UNPROCESSABLE, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;
+
   // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
   // Messages are exempt, because one message must not block its channel, and so is an operator who
   // parks them.
-  if (const auto slot_bytes_max = 2 * group_.limits.request_bytes;
-      type != capnp::typeId<message::OutboxRequest>() &&
-      type != capnp::typeId<message::OperatorRequest>() &&
-      view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
+  const auto slot_bytes_max = 2 * group_.limits.request_bytes;
+  const bool is_exempt = type == capnp::typeId<message::OutboxRequest>() ||
+                         type == capnp::typeId<message::OperatorRequest>();
+  if (!is_exempt && view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
     return rejection{message::Reason::UNPROCESSABLE,
                      "the records in the hash slot of this key exceed the limit of " +
                          std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
+
+  // The local disk must have the space and the time for the write.
   if (store_.log().is_full()) {
     const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
     if (!reserve || !view.counts_as_delete())
@@ -351,6 +403,8 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
     return rejection{
         message::Reason::OVERLOADED,
         "the node is overloaded: its disk cannot store further writes in time; retry later"};
+
+  // So must enough peers, as the replication pattern has judged.
   if (!batch.options.reject_writes) return std::nullopt;
   return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
@@ -360,10 +414,12 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   advance_time();
   const auto agreed_ms = node_.majority_time_ms();
   if (!agreed_ms) return false;
+
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = understudy::execute(group_.service, task, view, node_, bytes_max);
+
   // A `clear` adds the resets of all counters to the changes that the handler has made.
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
@@ -373,9 +429,10 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
                              {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
-  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async) ||
-      (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())))
-    return false;  // Skip this run.
+
+  // Under pressure, skip this run. The task comes again after its interval.
+  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async)) return false;
+  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return false;
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.has_more;
 }

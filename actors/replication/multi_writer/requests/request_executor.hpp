@@ -83,6 +83,10 @@ class request_executor {
   using request_reader = message::Request::Reader;
   struct batch_context;
 
+  std::vector<request_reply> execute_requests(batch_context& batch, request_slice& slice);
+  void encode_result(batch_context& batch, std::vector<request_reply> replies, const sender& from,
+                     const crdt::version_vector& stable);
+
   // These functions fill in `reply`, and return the request's entry, if any.
   crdt::dot execute_once(batch_context& batch, const request_reader& request, request_reply& reply);
   crdt::dot execute_fresh(batch_context& batch, const request_reader& request,

@@ -16,12 +16,15 @@ namespace {
 std::size_t common_suffix_bytes(std::string_view x, std::string_view y) {
   const auto most = std::min(x.size(), y.size());
   std::size_t same = 0;
-  const auto equal = [&](std::size_t bytes) {
-    return same + bytes <= most && std::memcmp(x.data() + x.size() - same - bytes,
-                                               y.data() + y.size() - same - bytes, bytes) == 0;
+  const auto precedes_equally = [&](std::size_t bytes) {
+    if (same + bytes > most) return false;
+    const auto from_end = same + bytes;
+    return std::memcmp(x.data() + x.size() - from_end, y.data() + y.size() - from_end, bytes) == 0;
   };
-  while (equal(32)) same += 32;
-  while (equal(8)) same += 8;
+
+  // Walk backward in large steps first, and then in small ones.
+  while (precedes_equally(32)) same += 32;
+  while (precedes_equally(8)) same += 8;
   return same;
 }
 
@@ -30,6 +33,8 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
   crdt::varint_reader in{bytes};
   std::optional read{request_metadata{{in.fixed64()}, {in.varint()}, in.fixed64(), in.text()}};
   omitted = in.varint();
+
+  // Only a request with an idempotency key has more.
   if (!in.at_end()) {
     read->idempotency_key = in.fixed64();
     read->fingerprint = in.fixed64();
@@ -47,6 +52,7 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
   into.clear();
   const auto omitted =
       changes.empty() ? 0 : common_suffix_bytes(metadata.body, changes.front().value);
+
   crdt::varint_writer out{into};
   out.fixed64(metadata.session.value);
   out.varint(metadata.sequence.value);
@@ -71,6 +77,8 @@ std::string encode(const request_metadata& metadata) {
 [[gnu::flatten]] std::optional<request_metadata> decode_metadata(std::string_view bytes) {
   std::size_t omitted = 0;
   auto metadata = read_metadata(bytes, omitted);
+
+  // A part of a body is no valid message, so report none.
   if (metadata && omitted > 0) {
     metadata->type = 0;
     metadata->body = {};
@@ -83,6 +91,8 @@ std::string expand_metadata(const crdt::entry& source) {
   auto metadata = read_metadata(source.metadata, omitted);
   const auto value = source.changes.empty() ? std::string_view{} : source.changes.front().value;
   if (!metadata || omitted == 0 || omitted > value.size()) return source.metadata;
+
+  // The omitted bytes are the end of the first change's value.
   const auto body = std::string{metadata->body}.append(value.substr(value.size() - omitted));
   metadata->body = body;
   return encode(*metadata);

@@ -64,6 +64,7 @@ class guarded_view final : public record_view {
   record_bytes get(std::string_view key) override {
     auto found = base_.get(key);
     budget_.charge_read(found.is_copy() ? found->size() : 0);
+    // The reply may refer to a large record instead of copying it (serialize_with_tail()).
     if (found.can_share()) large_record_ = found.share();
     return found;
   }
@@ -98,14 +99,16 @@ class guarded_view final : public record_view {
   /// In a service with entities, kind_view keeps handlers away from the hidden records. A service
   /// without entities must not use their keys either, because a backup omits some of these keys.
   bool is_reserved(std::string_view key) const {
-    if (!key.starts_with('\0')) return false;
-    return key == restore_marker_key ||
-           ((is_ordered_key(key) || entities::hidden_key::parse(key)) &&
-            target_.kinds().parse_key(key).kind_name.empty());
+    if (!key.starts_with('\0')) return false;  // The fast path: all reserved keys begin so.
+    if (key == restore_marker_key) return true;
+    const bool looks_hidden = is_ordered_key(key) || entities::hidden_key::parse(key);
+    return looks_hidden && target_.kinds().parse_key(key).kind_name.empty();
   }
+  /// Returns true if `key` belongs to another partition, and no such key has been written yet.
   bool is_first_foreign(std::string_view key) const {
-    return !partition_.is_sole() && !foreign_key_ && key != restore_marker_key &&
-           target_.owning_partition(key, partition_.count) != partition_.index;
+    if (partition_.is_sole() || foreign_key_) return false;
+    if (key == restore_marker_key) return false;  // Every partition has its own marker.
+    return target_.owning_partition(key, partition_.count) != partition_.index;
   }
 
   const service& target_;
@@ -125,9 +128,13 @@ execution_result serialize_with_tail(capnp::MessageBuilder& reply, const pinned_
   if (segments.size() != 2 || segments[1].size() < tail_words_min) return {to_bytes(reply)};
   const auto head = text_of(segments[0].asBytes());
   const auto tail = text_of(segments[1].asBytes());
-  if (std::less{}(tail.data(), record.bytes.data()) ||
-      std::less{}(record.bytes.data() + record.bytes.size(), tail.data() + tail.size()))
-    return {to_bytes(reply)};
+
+  // std::less, unlike <, may compare pointers into different objects.
+  const bool starts_before = std::less{}(tail.data(), record.bytes.data());
+  const bool ends_after =
+      std::less{}(record.bytes.data() + record.bytes.size(), tail.data() + tail.size());
+  if (starts_before || ends_after) return {to_bytes(reply)};
+
   // See append_bytes() for the segment table.
   const std::uint32_t table[] = {1, static_cast<std::uint32_t>(segments[0].size()),
                                  static_cast<std::uint32_t>(segments[1].size()), 0};
@@ -151,7 +158,7 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
-/// Names the work of one request while it exists.
+/// Names the work of one request while it exists, so that a crash can be blamed on that request.
 class request_blame {
  public:
   /// Throws inner_rejection if the request is parked.
@@ -190,7 +197,11 @@ class request_blame {
 void run_request_handler(const node_context& node, const service::request_type& type,
                          record_view& records, capnp::AnyPointer::Reader body,
                          capnp::MessageBuilder& reply) {
-  if (!node.is_simulated()) return type.run(records, body, reply);
+  if (!node.is_simulated()) {
+    type.run(records, body, reply);
+    return;
+  }
+
   erased_text_check texts;
   type.run(records, body, reply);
   if (!texts.has_stored_texts()) return;
@@ -213,6 +224,7 @@ std::string cut_rejection_text(std::string_view text, std::size_t size) {
 }
 
 rejection rejection_from_exception() {
+  // Rethrow to find the type. Derived types come before their bases.
   try {
     throw;
   } catch (const state_failure&) {
@@ -246,11 +258,14 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
     return {e.reason, e.what(), e.code()};
   } catch (...) {
     auto cause = rejection_from_exception();
+    // Cap'n Proto throws alike for a malformed request and for a handler's mistake.
     // The request is checked only now, so that a successful request pays nothing for the check.
     const bool is_bug = cause.reason == message::Reason::MALFORMED
                             ? is_well_formed(schema, request)
                             : cause.reason == message::Reason::INTERNAL_ERROR;
     if (!is_bug) return cause;
+
+    // The text of a bug may reveal data, so only the log gets it.
     node.report_handler_error(handler, cause.text);
     return {message::Reason::INTERNAL_ERROR,
             "internal error in " + handler + "; the log of node " + node.name + " has the cause"};
@@ -275,18 +290,24 @@ execution_result execute(const service& target, message::Request::Reader request
     return {{},
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
+
   try {
     require_known_fields(type->request, request.getBody());
     const request_blame blamed{node, *type, request};
+
+    // The handler runs under a budget, on a view that watches its writes.
     small_message_builder reply;
     request_budget budget{limits, &reply};
     guarded_view guard{target, records, budget, text_of(request.getTrace()),
                        type == &import_request_type()};
     budget.run([&] { run_request_handler(node, *type, guard, request.getBody(), reply); });
+
     if (guard.foreign_key()) {
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
       return {{}, foreign_write_rejection(target, guard, type->label, declared)};
     }
+
+    // The reply counts against the budget too.
     auto result = limits.allows_tail ? serialize_with_tail(reply, guard.large_record())
                                      : execution_result{to_bytes(reply)};
     budget.check_message(reply, result.reply.size() + result.tail.bytes.size());
@@ -300,7 +321,9 @@ periodic_task_result execute(const service& target, const service::periodic_task
                              record_view& records, const node_context& node,
                              std::size_t bytes_max) {
   try {
+    // A partition that is being restored, or is frozen, must not change.
     if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
+
     request_budget budget{request_limits{bytes_max}};
     guarded_view guard{target, records, budget};
     bool has_more = false;
@@ -308,6 +331,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
     if (node.is_simulated()) texts.emplace();
     budget.run([&] { has_more = periodic.run(guard); });
     if (texts) texts->verify();
+
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (...) {

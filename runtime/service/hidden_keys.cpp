@@ -13,12 +13,14 @@ namespace understudy::entities {
 
 namespace {
 
+/// In the order of the enum `section`.
 constexpr std::array<std::string_view, 21> section_names{
     "tail",    "head",  "message", "inbox", "serial",  "effect",  "dead",
     "barrier", "pause", "log",     "park",  "summary", "reply",   "ticket",
     "timer",   "sent",  "request", "row",   "job",     "awaited", "aside"};
 
 std::string_view hidden_prefix(bool is_ordered) {
+  // Never destroyed, so that it stays valid while the process exits.
   static const auto& prefix = *new std::string(kind_prefix(hidden_kind));
   return is_ordered ? ordered_key_prefix : prefix;
 }
@@ -31,6 +33,7 @@ std::string_view take_component(std::string_view& text) {
   return component;
 }
 
+/// Returns the decimal number at the start of `text`, or 0 if there is none.
 template <class Number>
 Number leading_number(std::string_view text) {
   Number number = 0;
@@ -56,17 +59,24 @@ channel_name channel_name::parse(std::string_view text) {
 }
 
 std::string hidden_key::stored() const {
-  std::string key;
+  // PREFIX PARTITION/SECTION/NAME, built with one allocation.
   const auto prefix = hidden_prefix(section >= section::timer);
+  std::string key;
   key.reserve(prefix.size() + 16 + name.size());
-  key.append(prefix).append(std::to_string(partition)) += '/';
-  key.append(section_names[static_cast<std::size_t>(section)]) += '/';
-  return key.append(name);
+  key += prefix;
+  key += std::to_string(partition);
+  key += '/';
+  key += section_names[static_cast<std::size_t>(section)];
+  key += '/';
+  key += name;
+  return key;
 }
 
 std::optional<hidden_key> hidden_key::parse(std::string_view stored_key) {
   const auto prefix = hidden_prefix(stored_key.starts_with(ordered_key_prefix));
   if (!stored_key.starts_with(prefix)) return std::nullopt;
+
+  // The name is all that follows the section, and may contain further slashes.
   auto rest = stored_key.substr(prefix.size());
   const auto index = leading_number<std::uint32_t>(take_component(rest));
   const auto found = std::ranges::find(section_names, take_component(rest));
@@ -87,7 +97,11 @@ std::string_view effect_destination(std::string_view name) {
 }
 
 std::string owner_name(std::string_view entity, std::string_view key) {
-  return (std::string{entity} += '\0').append(key) += '\0';
+  std::string name{entity};
+  name += '\0';
+  name += key;
+  name += '\0';
+  return name;
 }
 
 std::string sortable_hex(std::uint64_t number) {

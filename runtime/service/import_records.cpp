@@ -48,8 +48,10 @@ void inspect_partition(record_view& records, const std::optional<restore_marker>
   records.read_only();
   // Depends on all records, so the reply's log index covers every earlier write.
   const bool is_empty = records.empty();
-  if (!marker || marker->is_frozen())
-    return reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
+  if (!marker || marker->is_frozen()) {
+    reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
+    return;
+  }
   reply.setState(marker->is_loaded() ? state::LOADED : state::LOADING);
   reply.setBackupId(marker->backup_id);
 }
@@ -66,10 +68,13 @@ void write_imported_records(record_view& records, std::string_view encoded) {
 void set_frozen(record_view& records, const std::optional<restore_marker>& marker, bool is_frozen) {
   if (marker && !marker->is_frozen()) throw rejected{unfinished_restore_reason};
   records.use_reserve();
-  if (is_frozen) return restore_marker{.state = restore_marker::phase::frozen}.store(records);
-  if (marker) records.erase(restore_marker_key);
+  if (is_frozen)
+    restore_marker{.state = restore_marker::phase::frozen}.store(records);
+  else if (marker)
+    records.erase(restore_marker_key);
 }
 
+/// The handler: takes one step in the diagram of import_records.hpp.
 void import_records(record_view& records, capnp::AnyPointer::Reader body,
                     capnp::MessageBuilder& reply_message) {
   const auto request = body.getAs<ImportRecords>();
@@ -78,10 +83,13 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
   const bool is_same_attempt =
       marker && !marker->is_frozen() && marker->attempt_id == request.getAttemptId();
   constexpr const char* superseded = "another restore has taken over the partition";
+
   switch (request.which()) {
     case ImportRecords::INSPECT: return inspect_partition(records, marker, reply);
     case ImportRecords::BEGIN:
-      if (is_same_attempt) return;
+      if (is_same_attempt) return;  // A repetition must not erase what has been written since.
+
+      // Only the remains of an earlier attempt may be erased, never the data of a cluster in use.
       if (marker && !marker->is_frozen())
         records.clear();
       else if (!records.empty())
@@ -95,7 +103,7 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
       return restore_marker{marker->backup_id, marker->attempt_id, restore_marker::phase::loaded}
           .store(records);
     case ImportRecords::FINISH:
-      if (!marker) return;
+      if (!marker) return;  // The step has been repeated.
       if (!marker->is_loaded() || marker->backup_id != request.getBackupId())
         throw rejected{superseded};
       return records.erase(restore_marker_key);
@@ -131,6 +139,7 @@ bool begins_restore(message::Request::Reader request) {
 }
 
 const service::request_type& import_request_type() {
+  // Never destroyed, so that it stays valid while the process exits.
   static const auto& type = *new service::request_type{
       .id = capnp::typeId<ImportRecords>(),
       .request = capnp::Schema::from<ImportRecords>(),

@@ -9,6 +9,8 @@ namespace understudy {
 key_page scan_keys(record_view& records, std::string_view prefix, const key_position& after,
                    std::size_t count_max) {
   if (after.slot >= slots_per_partition) return {};
+
+  // Collect the keys after the position. The scan returns the keys of a slot in any order.
   std::vector<std::pair<std::uint32_t, std::string>> found;
   slot_bookmark bookmark{after.slot, after.key};
   scan_budget budget{2 * scan_budget::default_steps, bookmark};
@@ -17,21 +19,32 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
     if (const auto slot = state::slot_of(key); slot > after.slot || key > after.key)
       found.emplace_back(slot, key);
   });
+
   // A slot in which the scan has stopped is read again, unless that slot alone exceeds the budget.
+  // Keys beyond the new position are left to the next page, so that none is returned twice.
   key_page page;
-  if (next != 0 || bookmark.is_inside(0))
+  const bool has_more = next != 0 || bookmark.is_inside(0);
+  if (has_more) {
     page.next = key_position{next, next == after.slot ? bookmark.key : std::string{}};
-  if (page.next)
     std::erase_if(found, [&](const auto& each) { return each > std::pair{next, page.next->key}; });
+  }
+
   // A cursor must not reveal a key outside the prefix, which the client may not be allowed to see.
-  if (page.next && !page.next->key.empty() && !page.next->key.starts_with(prefix)) {
+  const bool reveals_key =
+      page.next && !page.next->key.empty() && !page.next->key.starts_with(prefix);
+  if (reveals_key) {
     if (page.next->key > prefix) {
+      // The scan is past all of the slot's keys with the prefix.
       page.next = key_position{next + 1, {}};
     } else {
+      // These keys are still to come. The position excludes the prefix itself, which may be a key
+      // too.
       page.next->key = prefix;
       if (state::slot_of(prefix) == next && records.get(prefix)) found.emplace_back(next, prefix);
     }
   }
+
+  // A page that is too long ends at its last key.
   std::ranges::sort(found);
   if (found.size() > count_max && count_max > 0) {
     found.resize(count_max);

@@ -28,8 +28,8 @@ struct key_position {
 /// The result of scan_keys().
 struct key_page {
   std::vector<std::string> keys;  ///< Stored keys, with their prefix.
-  std::optional<key_position>
-      next;  ///< Where the next page starts, or nullopt after the last page.
+  /// Where the next page starts, or nullopt after the last page.
+  std::optional<key_position> next;
 };
 
 /// Returns at most `count_max` keys that start with `prefix` and follow `after`. The work is

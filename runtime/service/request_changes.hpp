@@ -46,15 +46,18 @@ class request_changes {
     changes_.push_back({change_kind::cleared, {}, {}});
     latest_.clear();
     ordered_.clear();
-    indexed_ = ordered_through_ = changes_.size();
+    indexed_ = changes_.size();
+    ordered_through_ = changes_.size();
   }
 
   /// Removes all changes but keeps the allocated memory.
   void reset() {
     changes_.clear();
     cleared_ = false;
-    if (std::exchange(indexed_, 0) > 0) latest_.clear();
-    if (std::exchange(ordered_through_, 0) > 0) ordered_.clear();
+    if (indexed_ > 0) latest_.clear();
+    if (ordered_through_ > 0) ordered_.clear();
+    indexed_ = 0;
+    ordered_through_ = 0;
   }
 
   /// Returns true if the request has deleted all records with clear().
@@ -66,9 +69,10 @@ class request_changes {
       const auto position = latest_index().find(key);
       return position == latest_.end() ? nullptr : &changes_[position->second];
     }
-    for (auto position = changes_.size();
-         position-- > 0 && changes_[position].kind != change_kind::cleared;)
-      if (changes_[position].key == key) return &changes_[position];
+    for (auto each = changes_.rbegin(); each != changes_.rend(); ++each) {
+      if (each->kind == change_kind::cleared) break;
+      if (each->key == key) return &*each;
+    }
     return nullptr;
   }
   /// Returns true if `candidate`, an element of all(), is a put or an erase that no later change

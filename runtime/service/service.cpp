@@ -45,6 +45,7 @@ const service::request_type* service::first_unroutable() const {
 }
 
 std::string service::validate() const {
+  // find() returns the first match, so any later one is a duplicate.
   for (const auto& each : requests_) {
     const std::string_view name = each.request.getShortDisplayName().cStr();
     if (find(each.id) != &each)
@@ -61,6 +62,7 @@ std::string service::validate() const {
 request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader request,
                              std::uint32_t partitions) const {
   if (partitions <= 1) return {};
+  // The restore's request belongs to every service, without being registered.
   const auto* handler = type == import_request_type().id ? &import_request_type() : find(type);
   if (handler == nullptr) return {.error = "service " + name_ + " has no such request"};
   if (!handler->keys_of) return {.error = "the request type does not declare its keys"};
@@ -70,6 +72,8 @@ request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader reque
 std::uint32_t service::owning_partition(std::string_view stored_key,
                                         std::uint32_t partitions) const {
   const auto [kind_name, key] = kinds_->parse_key(stored_key);
+
+  // A hidden record names its partition. Any other record is placed by the hash of its key.
   if (kind_name == entities::hidden_kind || kind_name == entities::ordered_kind)
     return entities::partition_of_hidden_key(key);
   return partition_of(partition_key_ != nullptr ? partition_key_(key) : key, partitions);

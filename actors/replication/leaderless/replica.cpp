@@ -219,9 +219,6 @@ class replica final : public node_actor {
 
   /// Returns the condition that an uninitialized replica waits for, or an empty string.
   std::string describe_wait(const multi_writer::peer_table::summary& peers) const {
-    if (!peers.misconfigured.is_none())
-      return "the configuration files of " + node().name + " and " +
-             node().name_of(peers.misconfigured) + " differ in nodes or replicas";
     if (peers.uncontacted.empty() || peers.initialized == 0) return core_->bootstrap_reason(peers);
     return waiting_for_nodes_text(
         multi_writer::names_of(node(), peers.uncontacted),

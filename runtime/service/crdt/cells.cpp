@@ -8,6 +8,7 @@
 namespace understudy::crdt {
 namespace {
 
+/// The byte after the id of an encoded cell_change, which says which parts follow.
 enum cell_flags : unsigned char {
   cell_resets = 1,
   cell_sets = 2,
@@ -56,10 +57,13 @@ void add_increment(cell& target, const cell_change::counter_increment& increment
 
 void apply_change(cell& target, const cell_change& change, const entry& writer_entry,
                   std::uint64_t tag, const cell_map::tag_resolver& dot_of) {
+  // First remove what the write has observed. Concurrent versions and increments stay.
   if (change.resets) remove_observed_siblings(target, writer_entry, dot_of);
   for (const auto& each : change.observed_totals)
     reset_contribution(target, {each.origin, writer_entry.context[each.origin]}, each.total,
                        dot_of);
+
+  // Then add what it has written.
   if (change.value) target.siblings.push_back({writer_entry.timestamp, tag, *change.value});
   for (const auto& each : change.carries)
     if (auto* receiver = find_contribution(target, each.origin, dot_of))
@@ -114,15 +118,18 @@ unsigned flags_of(const cell_change& change) {
   return bits;
 }
 
+/// Writes the id, the flags, and then only the parts that the flags announce.
 void put_change(const cell_change& change, std::string& out) {
   const auto bits = flags_of(change);
   put_text(change.id, out);
   out.push_back(static_cast<char>(bits));
+
   if ((bits & (cell_resets | cell_cancels)) != 0) put_varint(change.observed_totals.size(), out);
   for (const auto& each : change.observed_totals) {
     put_fixed64(each.origin.value, out);
     put_signed_varint(each.total, out);
   }
+
   if (change.value) put_text(*change.value, out);
   if (change.increment) {
     put_signed_varint(change.increment->amount, out);
@@ -132,6 +139,7 @@ void put_change(const cell_change& change, std::string& out) {
     put_varint(change.increment->generation, out);
     put_signed_varint(change.increment->expires_at_ms, out);
   }
+
   if ((bits & cell_carries) != 0) put_varint(change.carries.size(), out);
   for (const auto& each : change.carries) {
     put_fixed64(each.origin.value, out);
@@ -139,10 +147,12 @@ void put_change(const cell_change& change, std::string& out) {
   }
 }
 
+/// Reverses put_change(). Malformed input leaves `in` in the failed state.
 cell_change read_change(varint_reader& in) {
   cell_change decoded{in.text()};
   const auto bits = in.byte();
   in.require(bits < cell_flags_end);
+
   decoded.resets = (bits & cell_resets) != 0;
   if ((bits & (cell_resets | cell_cancels)) != 0)
     for (auto count = in.varint(); count > 0 && in.ok(); --count)
@@ -157,6 +167,8 @@ cell_change read_change(varint_reader& in) {
   if ((bits & cell_carries) != 0)
     for (auto count = in.varint(); count > 0 && in.ok(); --count)
       decoded.carries.push_back({{in.fixed64()}, read_carried_sum(in)});
+
+  // Each change has only one valid encoding.
   in.require(bits == flags_of(decoded));
   return decoded;
 }
@@ -184,6 +196,7 @@ void contribution::merge(const contribution& other) {
 }
 
 std::int64_t cell::counter_value(std::int64_t base) const {
+  // The sum is exact in 128 bits, so the result does not depend on the order of the contributions.
   __extension__ using wide = __int128;
   wide result = base;
   for (const auto& each : contributions) result += each.net_value();
@@ -196,10 +209,15 @@ void reset_contribution(cell& target, const dot& until, std::int64_t total,
   const auto it = std::ranges::find_if(target.contributions, [&](const contribution& each) {
     return dot_of(each.tag).origin == until.origin;
   });
-  if (it == target.contributions.end() || until.number <= it->reset_until) return;
+  if (it == target.contributions.end()) return;
+
+  // Of two concurrent resets, the one that has observed more wins.
+  if (until.number <= it->reset_until) return;
   it->reset_until = until.number;
   it->reset_total = total;
-  merge_carried_sum(*it, {});
+  merge_carried_sum(*it, {});  // Drops a carried sum that the reset has cancelled.
+
+  // A contribution without any later increment is no longer needed.
   if (dot_of(it->tag).number <= until.number) target.contributions.erase(it);
 }
 
@@ -236,6 +254,8 @@ void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::ui
                      const tag_resolver& dot_of) {
   if (delta.resets_all)
     for (auto& each : cells_) remove_observed_siblings(each, writer_entry, dot_of);
+
+  // For more than a few changes, inserting all cells at once is cheaper.
   if (delta.changes.size() > 2) insert_missing(ids_of(delta.changes));
   for (const auto& change : delta.changes)
     apply_change(get_or_insert(change.id), change, writer_entry, tag, dot_of);
@@ -266,6 +286,7 @@ cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
 std::optional<cell_change::counter_increment> cell_map::make_increment(
     origin_id origin, std::string_view id, std::int64_t old_value, std::int64_t new_value,
     const tag_resolver& dot_of) const {
+  // Continue the origin's contribution. A new one gets a generation above all others in the cell.
   contribution existing;
   if (const auto* found = find(id))
     for (const auto& each : found->contributions) {
@@ -276,13 +297,16 @@ std::optional<cell_change::counter_increment> cell_map::make_increment(
     }
   if (old_value == new_value)
     return cell_change::counter_increment{0, existing.total, existing.generation};
+
+  // A saturated value hides the true sum, so no increment is known to lead to `new_value`.
   using bounds = std::numeric_limits<std::int64_t>;
+  if (old_value == bounds::min() || old_value == bounds::max()) return std::nullopt;
+
+  // The amount and the contribution must fit. The running total may wrap around.
   std::int64_t amount = 0;
   std::int64_t net_value = 0;
-  if (old_value == bounds::min() || old_value == bounds::max() ||
-      __builtin_sub_overflow(new_value, old_value, &amount) ||
-      __builtin_add_overflow(existing.net_value(), amount, &net_value))
-    return std::nullopt;
+  if (__builtin_sub_overflow(new_value, old_value, &amount)) return std::nullopt;
+  if (__builtin_add_overflow(existing.net_value(), amount, &net_value)) return std::nullopt;
   return cell_change::counter_increment{amount, wrapping_add(existing.total, amount),
                                         existing.generation};
 }
@@ -314,6 +338,7 @@ std::optional<cell_delta> cell_delta::decode(std::string_view bytes) {
 }
 
 std::optional<field_numbers> changed_fields(std::string_view value) {
+  // See lww_fields.hpp for the format. A field with the timestamp 0 was set by this very write.
   varint_reader in{value};
   if (in.fixed64() == 0) return std::nullopt;
   field_numbers changed;
@@ -328,15 +353,21 @@ std::vector<write_effect> effects_of(const change& record_change) {
   if (record_change.kind != change_kind::merge) return {write_effect{{}, record_change.kind}};
   const auto decoded = cell_delta::decode(record_change.value);
   if (!decoded) return {};
+
+  // A reset that writes nothing in return is an erase.
   const auto writes = [](const cell_change& each) {
     return each.value && each.id != renewal_cell_id;
   };
   if (decoded->resets_all && std::ranges::none_of(decoded->changes, writes))
     return {write_effect{{}, change_kind::erase}};
+
   std::vector<write_effect> effects;
   for (const auto& each : decoded->changes) {
-    if (!writes(each) || (each.value->empty() && !each.id.empty())) continue;
-    if (each.id.starts_with(fallback_prefix)) continue;
+    if (!writes(each) || each.id.starts_with(fallback_prefix)) continue;
+    const bool is_set_element = each.value->empty() && !each.id.empty();
+    if (is_set_element) continue;
+
+    // The shared cell has an effect for each changed field. Any other cell is one effect.
     const auto fields = each.id == lww_cell_id ? changed_fields(*each.value) : std::nullopt;
     if (!fields) effects.push_back({std::string{each.id}, change_kind::put});
     for (const auto number : fields.value_or(field_numbers{})) {
@@ -348,6 +379,7 @@ std::vector<write_effect> effects_of(const change& record_change) {
 }
 
 bool paths_overlap(std::string_view path, std::string_view other) {
+  // The whole record contains every path, and the shared cell contains the paths of its fields.
   const auto within = [](std::string_view inner, std::string_view outer) {
     return outer.empty() || inner == outer ||
            (outer == lww_cell_id && inner.starts_with(lww_cell_id));
@@ -367,6 +399,7 @@ void cell_map::encode(std::string& out) const {
 }
 
 std::optional<cell_map> cell_map::decode(std::string_view bytes) {
+  // The input may come from a peer, so check what the class relies on: sorted, non-empty cells.
   varint_reader in{bytes};
   cell_map decoded;
   for (auto count = in.varint(); count > 0 && in.ok(); --count) {

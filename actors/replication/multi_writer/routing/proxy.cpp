@@ -36,6 +36,8 @@ class proxy_actor final : public node_actor {
     using from_type = const understudy::sender&;
     register_as(replica_key(group_.service.name(), group_.partition));
     router_.emplace(*this, group_, settings_.client_coordinates, [] {});
+
+    // Frames from clients. There is no local replica, so the router forwards all requests.
     dispatch_table table{router_->handlers()};
     table.add(transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>([this](const frame& request, from_type from) {
@@ -46,6 +48,8 @@ class proxy_actor final : public node_actor {
       (void)router_->route_session(request, from);
     }));
     table.add(on<message::StatusRequest>([this](auto, from_type from) { send_status(from); }));
+
+    // Messages from the other actors of this node.
     return serve(std::move(table),
                  {[](const export_snapshot&) {},  // The completion reports the missing replica.
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
@@ -60,25 +64,30 @@ class proxy_actor final : public node_actor {
     router_->on_assignment_changed();
   }
 
+  /// Reports whether the node's requests can succeed, as far as the router knows the replicas.
   void send_status(const understudy::sender& to) {
     const auto reads = group_.required_acks(settings_.reads);
     const auto writes = group_.required_acks(settings_.writes);
     const auto needed = std::max(reads, writes);
     const auto running = router_->running_count();
+
     // The executor may reach the replicas that a cut link hides from this node.
-    const bool lacks_quorum =
-        running < needed &&
-        !(node().observed->links.cut_links(node().id) > 0 && router_->is_executor_ready());
-    const auto cause = lacks_quorum                    ? condition_cause::NO_QUORUM
-                       : router_->executor().is_none() ? condition_cause::NO_LEADER
-                                                       : condition_cause::NONE;
+    const bool may_be_hidden =
+        node().observed->links.cut_links(node().id) > 0 && router_->is_executor_ready();
+    const bool lacks_quorum = running < needed && !may_be_hidden;
+    auto cause = condition_cause::NONE;
+    if (lacks_quorum)
+      cause = condition_cause::NO_QUORUM;
+    else if (router_->executor().is_none())
+      cause = condition_cause::NO_LEADER;
+    const auto service =
+        cause == condition_cause::NONE ? service_state::FORWARDS : service_state::REFUSES;
+
     const auto fill = [&](message::ServiceStatus::Builder status) {
       fill_settings(status, node(), group_);
       status.setRole(message::Role::PROXY);
-      status.setCaughtUp(true);
-      write_condition(status, {cause == condition_cause::NONE ? service_state::FORWARDS
-                                                              : service_state::REFUSES,
-                               vote_state::NONE, cause, reads, writes});
+      status.setCaughtUp(true);  // A proxy has no data that could be behind.
+      write_condition(status, {service, vote_state::NONE, cause, reads, writes});
       if (lacks_quorum)
         status.setReason(quorum_unavailable_text(needed, group_.replicas().size(), running));
       else if (router_->executor().is_none())

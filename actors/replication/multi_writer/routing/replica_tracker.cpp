@@ -27,10 +27,10 @@ replica_tracker::replica_status* replica_tracker::find(node_id node) {
 /// Skips a replica at the monitor's early warning, because a wrong warning costs nothing here.
 std::vector<replica_candidate> replica_tracker::candidates() const {
   std::vector<replica_candidate> all;
-  for (const auto& each : replicas_)
-    if (nodes_.has_replica(each.node) &&
-        (each.node == self_.node().id || each.liveness == node_state::alive))
-      all.push_back({each.node, each.readiness});
+  for (const auto& each : replicas_) {
+    const bool is_alive = each.node == self_.node().id || each.liveness == node_state::alive;
+    if (nodes_.has_replica(each.node) && is_alive) all.push_back({each.node, each.readiness});
+  }
   return all;
 }
 
@@ -47,12 +47,15 @@ std::vector<replica_candidate> replica_tracker::reachable_candidates() const {
 
 replica_id replica_tracker::executor() const {
   auto all = reachable_candidates();
+
+  // A ready local replica is selected anyway. Otherwise, avoid the slow ones among the ready.
   std::vector<node_id> ready;
   if (!is_ready(self_.node().id))
     for (const auto& each : all)
       if (each.readiness == readiness::READY) ready.push_back(each.node);
   const auto fastest = self_.node().observed->speeds.fastest_of(std::move(ready));
   for (auto& each : all) each.slow = std::ranges::count(fastest, each.node) == 0;
+
   const auto* selected = find(select_replica(all, self_.node().id));
   return selected == nullptr ? replica_id{} : replica_id{selected->node, selected->incarnation};
 }
@@ -63,10 +66,12 @@ node_id replica_tracker::first_replica() const {
 
 std::vector<replica_id> replica_tracker::running_replicas() const {
   std::vector<replica_id> running;
-  for (const auto& each : replicas_)
-    if (each.incarnation != 0 || (!each.has_answered && each.liveness != node_state::suspected &&
-                                  each.node != self_.node().id))
-      running.push_back({each.node, each.incarnation});
+  for (const auto& each : replicas_) {
+    // A peer that has not answered yet gets the benefit of the doubt.
+    const bool is_awaited = !each.has_answered && each.liveness != node_state::suspected &&
+                            each.node != self_.node().id;
+    if (each.incarnation != 0 || is_awaited) running.push_back({each.node, each.incarnation});
+  }
   return running;
 }
 
@@ -93,6 +98,8 @@ void replica_tracker::on_assignment_changed() {
   for (const auto each : nodes_.involved_nodes()) {
     const auto* known = find(each);
     next.push_back(known != nullptr ? *known : replica_status{each});
+
+    // The monitor reports only changes, so a node that is already alive must be asked from here.
     if (known != nullptr || std::ranges::count(alive_nodes_, each) == 0) continue;
     next.back().liveness = node_state::alive;
     added.push_back(each);
@@ -102,11 +109,14 @@ void replica_tracker::on_assignment_changed() {
 }
 
 void replica_tracker::on_node_changed(const node_status_changed& change) {
+  // All nodes are tracked, because a later assignment may include any of them.
   std::erase(alive_nodes_, change.node);
   if (change.state == node_state::alive) alive_nodes_.push_back(change.node);
   auto* replica = find(change.node);
   if (replica == nullptr) return;
   replica->liveness = change.state;
+
+  // Forget what a failed replica has reported. It is asked again when its node returns.
   if (change.state == node_state::suspected || change.process_ended())
     *replica = {.node = change.node,
                 .liveness = change.state,
@@ -119,11 +129,16 @@ void replica_tracker::on_availability(message::ReplicaAvailability::Reader repor
                                       const sender& from) {
   const auto& node = self_.node();
   if (from.node == node.id || !node.has_node(from.node)) return;
+
+  // The sender knows of a move that this node has missed.
   if (report.getAssignmentVersion() > nodes_.version)
     post(node.registry->find(view_agent_key()), newer_view_seen{from.node});
+
+  // A late report must not revive a suspected replica.
   auto* replica = find(from.node);
   if (replica == nullptr || replica->liveness == node_state::suspected) return;
   replica->incarnation = report.getIncarnation();
+  // An unknown readiness from a newer version counts as ready.
   replica->readiness = replica->incarnation != 0 ? std::min(report.getReadiness(), readiness::READY)
                                                  : readiness::UNAVAILABLE;
   replica->crashed = false;
@@ -133,6 +148,7 @@ void replica_tracker::on_availability(message::ReplicaAvailability::Reader repor
 
 void replica_tracker::on_watch(node_id from) {
   if (!self_.node().has_node(from)) return;
+  // A node without a replica never has a change to announce, but still answers.
   if (find(self_.node().id) != nullptr) subscribers_.insert(from);
   send_availability(from, /*is_reply=*/true);
 }
@@ -142,6 +158,8 @@ void replica_tracker::set_local(std::uint64_t incarnation, multi_writer::readine
   if (local == nullptr || (local->incarnation == incarnation && local->readiness == state)) return;
   local->incarnation = incarnation;
   local->readiness = state;
+
+  // The nodes of the assignment need no subscription.
   auto receivers = subscribers_;
   for (const auto& each : replicas_) receivers.insert(each.node);
   receivers.erase(self_.node().id);
@@ -169,6 +187,7 @@ void replica_tracker::send_watch(node_id to) {
 }
 
 void replica_tracker::on_forward() {
+  // A restarted replica has forgotten its subscribers, so renew once per heartbeat at most.
   if (self_.now() - renewed_at_ < self_.node().timing.heartbeat) return;
   renewed_at_ = self_.now();
   for (const auto& each : replicas_)

@@ -9,6 +9,7 @@ namespace understudy::multi_writer {
 
 namespace {
 
+/// The time between two attempts to hear from the replicas that are not ready.
 constexpr duration watch_interval = std::chrono::seconds{1};
 /// Replaces `watch_interval` during the first second without an executor.
 constexpr duration urgent_watch_interval = std::chrono::milliseconds{100};
@@ -79,17 +80,23 @@ void request_router::on_exit() {
 void request_router::update() {
   const auto& node = self_.node();
   if (!executor().is_none()) last_routed_at_ = self_.now();
+
+  // A change is graceful unless the previous executor has crashed.
   auto previous = std::exchange(
       notice_, {.leader = tracker_.first_replica(),
                 .graceful = !tracker_.has_crashed(executor()),
                 .routing = replica_routing{tracker_.executor(), tracker_.running_replicas(),
                                            client_coordinates_}});
   auto& routing = *notice_.routing;
+
+  // An exclusive local replica overrides the selection, even while it cannot serve.
   if (local_.is_exclusive) {
     const bool serves = local_.readiness != readiness::UNAVAILABLE;
     routing.executor = serves ? replica_id{node.id, local_.incarnation} : replica_id{};
     notice_.leader = routing.executor.node;
   }
+
+  // Without an executor, the clients are told why they wait.
   if (routing.executor.is_none() && group_.assignment.has_replica(node.id)) {
     notice_.reason = local_.waiting_reason;
   } else if (routing.executor.is_none()) {
@@ -98,15 +105,19 @@ void request_router::update() {
         running_count() == 0 && self_.now() - last_routed_at_ >= 2 * node.timing.heartbeat_timeout;
     notice_.reason = "0 of " + std::to_string(group_.replicas().size()) + " replicas are serving";
   }
+
   schedule_tick();
-  if (notice_.leader != previous.leader || notice_.routing != previous.routing ||
-      notice_.reason != previous.reason)
-    watchers_.notify(notice_);
+  const bool has_changed = notice_.leader != previous.leader ||
+                           notice_.routing != previous.routing || notice_.reason != previous.reason;
+  if (has_changed) watchers_.notify(notice_);
 }
 
 void request_router::schedule_tick() {
   const bool has_executor = !executor().is_none();
-  if ((has_executor && !tracker_.needs_tick()) || std::exchange(is_tick_scheduled_, true)) return;
+  const bool needs_tick = !has_executor || tracker_.needs_tick();
+  if (!needs_tick || is_tick_scheduled_) return;
+  is_tick_scheduled_ = true;
+
   const bool is_urgent = !has_executor && self_.now() - last_routed_at_ < watch_interval;
   self_.after(is_urgent ? urgent_watch_interval : watch_interval, [this] {
     is_tick_scheduled_ = false;
@@ -120,17 +131,24 @@ void request_router::schedule_tick() {
 bool request_router::route(const frame& request, message::SubmitBatch::Reader batch,
                            const sender& from, bool prefers_local_read) {
   const auto here = self_.node().id;
-  const auto named = read_replica_id(batch.getExecutor());
-  if (batch.getReadOnly()) {  // A read may run anywhere, and more than once.
+
+  // A read may run anywhere, and more than once.
+  if (batch.getReadOnly()) {
     const bool runs_here = from.node != here || executor() == here || prefers_local_read;
     if (runs_here && local_.readiness != readiness::UNAVAILABLE) return true;
     forward(executor(), request, from);
-  } else if (named.is_none()) {
+    return false;
+  }
+
+  // A write may run only at the incarnation that it names, which alone can recognize a retry.
+  const auto named = read_replica_id(batch.getExecutor());
+  if (named.is_none()) {
     watchers_.add(from, notice_);  // The client lacks the routing.
   } else if (named.node != here) {
     // A coordinating client has already sent the batch to all replicas.
     forward(batch.getClientCoordinates() ? node_id{} : named.node, request, from);
   } else if (local_.incarnation != 0) {
+    // The batch names this node. While the store opens, it is dropped, and the client retries.
     if (named.incarnation == local_.incarnation) return true;
     reply_restarted(batch, from);
   }
@@ -145,6 +163,7 @@ bool request_router::route_session(const frame& request, const sender& from) {
 
 /// Passes a local client's frame to the node `to`, which replies directly to the client.
 void request_router::forward(node_id to, const frame& request, const sender& from) {
+  // A frame is forwarded only once, so that nodes with different opinions form no loop.
   if (from.node != self_.node().id || to == self_.node().id) return;
   tracker_.on_forward();
   if (!to.is_none()) (void)self_.node().send(to, request);
@@ -165,6 +184,8 @@ void request_router::reply_restarted(message::SubmitBatch::Reader batch, const s
        encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}},
                       std::move(replies), group_.limits.frame_bytes / 4))
     (void)node.send(from.node, each);
+
+  // The client's routing is outdated, so send the current one to the client and to its node.
   watchers_.add(from, notice_);
   if (from.node != node.id) tracker_.on_watch(from.node);
 }

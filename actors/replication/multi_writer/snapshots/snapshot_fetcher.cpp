@@ -11,6 +11,7 @@ namespace {
 
 constexpr duration snapshot_request_interval = std::chrono::milliseconds{500};
 constexpr duration snapshot_source_timeout = std::chrono::seconds{5};
+/// How long the file of an interrupted transfer is kept, so that the transfer can resume.
 constexpr duration download_retention = std::chrono::minutes{1};
 
 /// Fails with `disk_full` unless the disk can hold a second copy of the file at `path`, which has
@@ -19,6 +20,8 @@ status check_space_for_copy(disk& storage, const std::string& path, std::uint64_
                             std::uint64_t spare_bytes) {
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
+
+  // Try to grow the file, and give the space back whatever the result.
   const auto reserved = (*opened)->reserve(2 * bytes + spare_bytes);
   const auto truncated = (*opened)->truncate(bytes);
   return reserved ? truncated : reserved;
@@ -42,7 +45,9 @@ struct snapshot_fetcher::block_source {
   /// Replaces `records` with those of the next block. Sets `outcome` at the end or after an error.
   void read_block() {
     records.clear();
-    if (const auto info = reader.read_block()) outcome = *info ? status{done{}} : info->error();
+    const auto info = reader.read_block();
+    if (!info) return;  // More blocks follow.
+    outcome = *info ? status{done{}} : info->error();
   }
 
   std::shared_ptr<disk> storage;
@@ -78,16 +83,25 @@ snapshot_fetcher::snapshot_fetcher(node_actor& self, const group& replica_group,
 void snapshot_fetcher::tick(std::optional<node_id> offered_by) {
   const auto now = self_.now();
   on_durable();
+
+  // Give up on a silent source.
   if (download_.is_busy()) last_chunk_at_ = now;  // The source waits for the local disk.
   if (!source_.is_none() && now - last_chunk_at_ >= snapshot_source_timeout) {
     report_failure("no chunk has arrived for 5 s");
     end_transfer();
   }
+
+  // Accept an offer. The interval keeps a transfer that fails at once from spinning.
   if (source_.is_none() && offered_by && now - requested_at_ >= snapshot_request_interval) {
     source_ = *offered_by;
     last_chunk_at_ = now;
   }
-  if (!source_.is_none()) return send_request();
+  if (!source_.is_none()) {
+    send_request();
+    return;
+  }
+
+  // No transfer is running, and none has resumed in time.
   if (cleanup_at_ && now >= *cleanup_at_) {
     cleanup_at_.reset();
     download_.remove_files();
@@ -127,7 +141,8 @@ void snapshot_fetcher::end_transfer() {
 }
 
 void snapshot_fetcher::report_failure(const std::string& reason) {
-  if (std::exchange(reported_failure_, reason) == reason) return;
+  if (reason == reported_failure_) return;
+  reported_failure_ = reason;
   const auto& node = self_.node();
   node.ports.log->write(severity::event, node.name + " cannot fetch the snapshot of " +
                                              group_.name() + " from " + node.name_of(source_) +
@@ -136,6 +151,7 @@ void snapshot_fetcher::report_failure(const std::string& reason) {
 
 // -- 2. Verify
 
+/// Reads the whole file once before the merge, because a merge that fails halfway fails the store.
 void snapshot_fetcher::verify() {
   const auto& storage = self_.node().ports.disk;
   const auto path = download_.path();
@@ -143,11 +159,13 @@ void snapshot_fetcher::verify() {
       [blocks = std::make_shared<block_source>(storage, path), path,
        bytes = download_.total_bytes(), spare_bytes = 2 * group_.limits.log.segment_bytes](
           const log_files& files) -> std::optional<status> {
+        // Each step checks one block, and nullopt asks for the next step.
         blocks->read_block();
         if (!blocks->outcome || !*blocks->outcome) return blocks->outcome;
         return check_space_for_copy(*files.storage, path, bytes, spare_bytes);
       },
       [this, storage, path] {
+        // The file is intact. The merge reads it again from the start.
         blocks_ = std::make_shared<block_source>(storage, path);
         store_.begin_merge();
         merge_next_block();
@@ -157,8 +175,12 @@ void snapshot_fetcher::verify() {
 // -- 3. Merge
 
 void snapshot_fetcher::merge_next_block() {
-  if (!store_.has_room(group_.limits.snapshot_chunk_bytes))
-    return end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
+  if (!store_.has_room(group_.limits.snapshot_chunk_bytes)) {
+    end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
+    return;
+  }
+
+  // Each block goes into the log. Wait for the disk, or the snapshot would pile up in memory.
   waits_for_log_ = !backlog_.is_short();
   if (waits_for_log_) return;
   download_.run_on_lane(
@@ -170,13 +192,25 @@ void snapshot_fetcher::merge_next_block() {
 }
 
 void snapshot_fetcher::on_durable() {
-  if (std::exchange(waits_for_log_, false)) merge_next_block();
+  if (!waits_for_log_) return;
+  waits_for_log_ = false;
+  merge_next_block();
 }
 
 void snapshot_fetcher::on_block_read() {
-  if (blocks_->outcome) return end_merge(status{*blocks_->outcome});
-  for (const auto& each : blocks_->records)
-    if (const auto merged = store_.merge_snapshot_record(each); !merged) return end_merge(merged);
+  // The reader has reached the end of the file, or an error.
+  if (blocks_->outcome) {
+    end_merge(status{*blocks_->outcome});
+    return;
+  }
+
+  for (const auto& each : blocks_->records) {
+    const auto merged = store_.merge_snapshot_record(each);
+    if (!merged) {
+      end_merge(merged);
+      return;
+    }
+  }
   merge_next_block();
 }
 
@@ -193,6 +227,8 @@ void snapshot_fetcher::end_merge(const status& outcome) {
   } else {
     report_failure(installed.error().text);
   }
+
+  // The file is of no further use, whatever the outcome.
   blocks_.reset();
   download_.finish(/*corrupted=*/!installed);
   end_transfer();

@@ -45,6 +45,9 @@ class snapshot_stream : public std::enable_shared_from_this<snapshot_stream> {
   };
 
   log_index first_entry_to_send() const;
+  bool is_outdated(const cursor& position) const;
+  void read_entries(std::uint64_t offset, cursor position,
+                    snapshot_upload::chunk_callback callback);
   void make_records_block(std::uint64_t offset, cursor position);
   void make_entries_block(std::uint64_t offset, cursor position,
                           const std::vector<log_entry>& read);

@@ -19,27 +19,43 @@ status batch_decoder::for_each(std::string_view batch, const crdt::record_store&
                                const visitor& visit) {
   crdt::entry_batch_reader reader{batch, records.bases()};
   result<bool> more = true;
-  for (bool first = true; more && *more; first = false) {
+  bool is_first_part = true;
+  while (more && *more) {
+    // Decode a part of the batch, and start to load the records that it changes.
     std::size_t count = 0;
-    key_hashes_.clear();
-    for (; count < read_ahead_entries; ++count) {
-      if (count == entries_.size()) entries_.emplace_back();
-      if (more = reader.next(entries_[count]); !more || !*more) break;
-      for (const auto& each : entries_[count].changes) key_hashes_.push_back(key_hash(each.key));
-    }
-    std::span<const crdt::entry> all{entries_.data(), first && more && !*more ? count : 0};
+    more = decode_ahead(reader, count);
     records.prefetch(key_hashes_);
+
+    // Only the first entry is shown the others, and only if this part is the whole batch.
+    const bool is_whole_batch = is_first_part && more && !*more;
+    std::span<const crdt::entry> all{entries_.data(), is_whole_batch ? count : 0};
     for (std::size_t i = 0; i < count; ++i) {
-      const auto proceed = visit(entries_[i], std::exchange(all, {}));
+      const auto proceed = visit(entries_[i], all);
+      all = {};
       if (!proceed || !*proceed) {
         more = proceed;
         break;
       }
     }
+
     for (auto& each : std::span{entries_}.first(count))
       if (each.metadata.capacity() > metadata_retained_bytes) std::string{}.swap(each.metadata);
+    is_first_part = false;
   }
   return more ? status{done{}} : more.error();
+}
+
+/// Decodes the next entries into `entries_`, and sets `count` to their number. Returns false at the
+/// end of the batch. After an error, the first `count` entries are still valid.
+result<bool> batch_decoder::decode_ahead(crdt::entry_batch_reader& reader, std::size_t& count) {
+  key_hashes_.clear();
+  for (count = 0; count < read_ahead_entries; ++count) {
+    if (count == entries_.size()) entries_.emplace_back();
+    auto more = reader.next(entries_[count]);
+    if (!more || !*more) return more;
+    for (const auto& each : entries_[count].changes) key_hashes_.push_back(key_hash(each.key));
+  }
+  return true;
 }
 
 }  // namespace understudy::multi_writer

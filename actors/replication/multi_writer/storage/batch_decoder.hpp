@@ -23,6 +23,8 @@ class batch_decoder {
   status for_each(std::string_view batch, const crdt::record_store& records, const visitor& visit);
 
  private:
+  result<bool> decode_ahead(crdt::entry_batch_reader& reader, std::size_t& count);
+
   std::vector<crdt::entry> entries_;
   std::vector<std::uint64_t> key_hashes_;
 };

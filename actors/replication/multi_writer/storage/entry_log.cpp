@@ -44,10 +44,14 @@ void entry_log::append(entry_bytes record, const entry_range& range) {
 }
 
 void entry_log::append_install_marker(log_index first) {
+  // The marker counts the snapshot's records, so that a replay finds the first of them.
   auto marker =
       std::make_shared<std::string>(1, static_cast<char>(log_record_type::snapshot_installed));
   crdt::put_fixed64(next_index().value - first.value, *marker);
   append(std::move(marker));
+
+  // The snapshot's entries have no log records of their own. They become durable with the marker,
+  // and count as compacted for peers.
   pending_installs_[last_index()] = applied_;
   directory_.skip_to(applied_);
   directory_.set_last_installed(last_index());
@@ -55,6 +59,7 @@ void entry_log::append_install_marker(log_index first) {
 }
 
 void entry_log::on_durable(log_index durable) {
+  // Translate the newly durable log records into entries.
   const auto last = std::min(durable, directory_.last());
   while (durable_index_ < last) {
     durable_index_ = durable_index_.next();
@@ -71,10 +76,17 @@ void entry_log::read(log_index first, std::size_t bytes_max,
   changes_->read(
       first, bytes_max,
       [this, first, callback = std::move(callback)](result<std::vector<log_entry>> read) {
-        const bool damaged = !read && read.error().code == errc::corrupted;
-        const bool again = suspect_index_ == first;
-        if (damaged || again) suspect_index_ = damaged ? first : log_index{};
-        if (damaged && again) return callbacks_.on_failure(read.error());
+        // One bad read may be a passing fault of the disk. A second one at the same index is not.
+        const bool is_damaged = !read && read.error().code == errc::corrupted;
+        const bool was_suspect = suspect_index_ == first;
+        if (is_damaged && was_suspect) {
+          callbacks_.on_failure(read.error());
+          return;
+        }
+        if (is_damaged)
+          suspect_index_ = first;
+        else if (was_suspect)
+          suspect_index_ = {};
         callback(std::move(read));
       });
 }
@@ -87,6 +99,7 @@ void entry_log::compact_before(log_index needed, const log_retention& retention)
 
 void entry_log::mark_initialized(node_id self, std::function<void()> callback) {
   initializing_ = true;
+  // A vote with a candidate means "initialized". The epoch keeps the directory's id.
   changes_->store_vote({std::max(only_epoch, changes_->vote().epoch), self},
                        [this, callback = std::move(callback)] {
                          initializing_ = false;
@@ -95,6 +108,7 @@ void entry_log::mark_initialized(node_id self, std::function<void()> callback) {
 }
 
 void entry_log::mark_uninitialized() {
+  // The new id no longer matches the one that a move may have recorded for this directory.
   auto id = changes_->vote().epoch.value + 1;
   if (is_initialized() && id >= directory_id_min) id |= was_initialized_flag;
   uninitialize(id, [] {});
@@ -102,7 +116,10 @@ void entry_log::mark_uninitialized() {
 
 bool entry_log::was_initialized() const {
   const auto id = directory_id();
-  return id == 0 ? !changes_->vote().epoch.is_none() : (id & was_initialized_flag) != 0;
+  if (id != 0) return (id & was_initialized_flag) != 0;
+
+  // Without an id, only mark_initialized() can have written the first vote.
+  return !changes_->vote().epoch.is_none();
 }
 
 std::uint64_t entry_log::directory_id() const {

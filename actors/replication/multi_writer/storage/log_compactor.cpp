@@ -18,26 +18,40 @@ bool log_compactor::is_disk_tight() const {
   return store_.log().is_full() || space_->is_exhausted();
 }
 
-/// The segment in which a snapshot begins is not freed.
+/// Returns true if the disk is tight, and a new snapshot would be smaller than the log that it
+/// replaces, typically after deletes.
 bool log_compactor::would_free_space() const {
+  if (!is_disk_tight()) return false;
+
+  // The new snapshot is estimated as the previous one plus the change of the data since then, with
+  // a margin of about 3 %. The segment in which a snapshot begins is not freed.
   const auto size = store_.records().usage().bytes + snapshot_.bytes;
-  return is_disk_tight() && size + size / 32 + limits_.log.segment_bytes <
-                                store_.log().changes().sealed_bytes() + data_at_snapshot_;
+  const auto cost = size + size / 32 + limits_.log.segment_bytes;
+  return cost < store_.log().changes().sealed_bytes() + data_at_snapshot_;
 }
 
 bool log_compactor::is_due(bool has_turn) const {
+  if (store_.log().is_full()) return false;  // See snapshot_if_fits().
+  if (store_.records().usage().new_origins >= new_origins_max) return true;
+
+  // The log must grow by at least the size of the last snapshot, so that writing snapshots does not
+  // take most of the disk's bandwidth.
   const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
-  const auto bytes = std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes);
-  return !store_.log().is_full() &&
-         (store_.records().usage().new_origins >= new_origins_max ||
-          growth >= bytes + (has_turn ? 0 : bytes / 2) || would_free_space());
+  const auto threshold = std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes);
+  const auto tolerance = has_turn ? 0 : threshold / 2;
+  return growth >= threshold + tolerance || would_free_space();
 }
 
 bool log_compactor::has_work(bool has_turn) {
   if (store_.is_merging()) return false;
+
+  // A snapshot in progress is completed and synced before the next one begins.
   if (!snapshot_.first.is_none()) return snapshot_.last.is_none();
+
+  // Giving up the retained entries may make a snapshot unnecessary.
   if (is_disk_tight()) compact();
   if (!is_due(has_turn)) return false;
+
   // The log grows by whole segments, and allocates the next segment in advance.
   reserved_space_ =
       space_->reserve_for_snapshot(store_.records().usage().bytes + 2 * limits_.log.segment_bytes);
@@ -55,6 +69,8 @@ std::size_t log_compactor::append_chunk() {
   auto& log = store_.log();
   const bool starts = snapshot_.first.is_none();
   if (starts) snapshot_ = {};
+
+  // Making a chunk flushes the pending batch, so the snapshot's index is known only afterwards.
   auto chunk = make_chunk(snapshot_.next_slot);
   if (starts) {
     snapshot_.first = log.next_index();
@@ -63,18 +79,23 @@ std::size_t log_compactor::append_chunk() {
   const auto bytes = chunk->size();
   snapshot_.bytes += bytes;
   log.append(std::move(chunk));
-  if (snapshot_.next_slot != 0) return bytes;
-  snapshot_.last = log.last_index();
-  data_at_snapshot_ = store_.records().usage().bytes;
+
+  // The cursor returns to slot 0 after the last chunk.
+  if (snapshot_.next_slot == 0) {
+    snapshot_.last = log.last_index();
+    data_at_snapshot_ = store_.records().usage().bytes;
+  }
   return bytes;
 }
 
 void log_compactor::snapshot_if_fits() {
   store_.flush_batch();
   auto& log = store_.log();
-  if (store_.is_merging() || !snapshot_.last.is_none() || last_attempt_index_ == log.last_index())
-    return;
+  const bool awaits_sync = !snapshot_.last.is_none();
+  if (store_.is_merging() || awaits_sync || last_attempt_index_ == log.last_index()) return;
   last_attempt_index_ = log.last_index();
+
+  // Encode everything first, because a part of a snapshot would use space and free none.
   std::vector<entry_bytes> chunks;
   std::size_t bytes = 0;
   std::uint32_t slot = 0;
@@ -83,24 +104,29 @@ void log_compactor::snapshot_if_fits() {
     bytes += chunks.back()->size();
     if (!store_.has_room(2 * bytes)) return;  // Half of the space stays reserved for deletes.
   } while (slot != 0);
+
   snapshot_ = {0, log.next_index(), {}, bytes};
   for (auto& each : chunks) log.append(std::move(each));
-  snapshot_.last = last_attempt_index_ = log.last_index();
+  snapshot_.last = log.last_index();
+  last_attempt_index_ = log.last_index();
   data_at_snapshot_ = store_.records().usage().bytes;
 }
 
 void log_compactor::compact() {
   auto& log = store_.log();
+  // A snapshot can replace the log only once its last chunk is synced.
   if (!snapshot_.last.is_none() && log.changes().synced_index() >= snapshot_.last) {
     synced_snapshot_ = snapshot_.first;
     reserved_space_.reset();
     snapshot_ = {0, {}, {}, snapshot_.bytes};
   }
   if (synced_snapshot_.is_none()) return;
+
+  // Slow peers get the retention and the pin, unless the space is needed.
   if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
-  log.compact_before(
-      pinned_index_.is_none() ? synced_snapshot_ : std::min(synced_snapshot_, pinned_index_),
-      is_disk_tight() ? log_retention{0, {}} : limits_.retention);
+  auto first_needed = synced_snapshot_;
+  if (!pinned_index_.is_none()) first_needed = std::min(first_needed, pinned_index_);
+  log.compact_before(first_needed, is_disk_tight() ? log_retention{0, {}} : limits_.retain);
 }
 
 void log_compactor::pin(log_index first) {

@@ -23,17 +23,20 @@ status for_each_record(const change_log& log, log_index first, log_index last,
 result<log_directory> log_replayer::recover(const change_log& log) {
   log_directory directory;
   directory.start_at(log.first_index());
-  auto read = for_each_record(log, log.first_index(), log.last_index(),
-                              [&](const log_entry& each) -> status {
-                                const auto range = first_pass(log, each);
-                                if (!range) return range.error();
-                                directory.push(*range, each.bytes->size());
-                                return done{};
-                              });
+
+  // The first pass also builds the index. The second one starts at the first postponed entry.
+  const auto replay_and_index = [&](const log_entry& each) -> status {
+    const auto range = first_pass(log, each);
+    if (!range) return range.error();
+    directory.push(*range, each.bytes->size());
+    return done{};
+  };
+  auto read = for_each_record(log, log.first_index(), log.last_index(), replay_and_index);
   if (read && !second_pass_from_.is_none())
     read = for_each_record(log, second_pass_from_, log.last_index(),
                            [this](const log_entry& each) { return second_pass(each); });
   if (!read) return read.error();
+
   // Only a snapshot allows compaction. Otherwise the log's first segments were lost, and the later
   // entries need not depend on the lost ones.
   if (log.first_index() > log_index{1} && own_snapshot_ != snapshot_extent::whole)
@@ -42,6 +45,7 @@ result<log_directory> log_replayer::recover(const change_log& log) {
                                         ", and holds no complete snapshot"};
   if (!records_.is_consistent())
     return failure{errc::corrupted, "the snapshot in the log is incomplete"};
+
   directory.set_last_installed(last_installed_);
   directory.set_abandoned_bytes(uninstalled_bytes_);
   return directory;
@@ -64,26 +68,35 @@ result<entry_range> log_replayer::first_pass(const change_log& log, const log_en
       break;
     case log_record_type::received_horizon:
     case log_record_type::received_chunk:
-    case log_record_type::received_batch: uninstalled_bytes_ += record.size(); break;
-    case log_record_type::snapshot_installed: {
-      last_installed_ = logged.index;
-      uninstalled_bytes_ = 0;
-      auto count = record.substr(1);
-      const log_index begin{logged.index.value - crdt::varint_reader{count}.fixed64()};
-      if (begin < log.first_index()) break;  // A later local snapshot covers this snapshot.
-      installed_ranges_.emplace_back(begin, logged.index);
-      plan_second_pass(begin);
-      merged = for_each_record(log, begin, logged.index.previous(), [this](const log_entry& each) {
-        return merge_received_chunk(*each.bytes);
-      });
+    case log_record_type::received_batch:
+      // These wait for their marker, which never comes if a crash has interrupted the merge.
+      uninstalled_bytes_ += record.size();
       break;
-    }
+    case log_record_type::snapshot_installed:
+      merged = install_received_snapshot(log, logged);
+      break;
     default:
       return failure{errc::newer_format,
                      "the log contains a record type that this version does not support"};
   }
   if (!merged) return merged.error();
   return entry_range{};
+}
+
+/// Goes back from `marker`, and merges the chunks of the peer's snapshot that the marker ends.
+status log_replayer::install_received_snapshot(const change_log& log, const log_entry& marker) {
+  last_installed_ = marker.index;
+  uninstalled_bytes_ = 0;
+  auto count = std::string_view{*marker.bytes}.substr(1);
+  const log_index begin{marker.index.value - crdt::varint_reader{count}.fixed64()};
+  if (begin < log.first_index()) return done{};  // A later local snapshot covers this snapshot.
+
+  // The snapshot's entries may depend on any of its chunks, so they are left to the second pass.
+  installed_ranges_.emplace_back(begin, marker.index);
+  plan_second_pass(begin);
+  return for_each_record(log, begin, marker.index.previous(), [this](const log_entry& each) {
+    return merge_received_chunk(*each.bytes);
+  });
 }
 
 /// A snapshot's chunks are in the order of their slots, and an interrupted snapshot starts again.
@@ -99,12 +112,15 @@ void log_replayer::plan_second_pass(log_index from) {
 }
 
 status log_replayer::second_pass(const log_entry& logged) {
+  // Replay the log's own batches, and those of the snapshots that were installed completely.
   const auto type = record_type_of(*logged.bytes);
   const bool installed = type == log_record_type::received_batch &&
                          std::ranges::any_of(installed_ranges_, [&](const auto& range) {
                            return range.first <= logged.index && logged.index < range.second;
                          });
   if (type != log_record_type::entry_batch && !installed) return done{};
+
+  // All chunks are merged by now, so nothing may be missing any more.
   auto replayed = replay_batch(std::string_view{*logged.bytes}.substr(installed ? 1 : 0));
   if (!replayed) return replayed.error();
   if (!replayed->blocked) return done{};
@@ -151,6 +167,8 @@ result<log_replayer::replayed_batch> log_replayer::replay_batch(std::string_view
         if (found.range.none()) found.range = {next.id.origin, next.id.number, 0};
         found.range.last = next.id.number;
         found.blocked = found.blocked || *applied == crdt::apply_outcome::missing_dependencies;
+
+        // The table of idempotency keys is not stored, but rebuilt from the entries.
         if (const auto metadata = decode_metadata(next.metadata))
           requests_.record_entry(next.id, next.timestamp, *metadata);
         return true;

@@ -45,6 +45,7 @@ class log_replayer {
   enum class snapshot_extent : unsigned char { none, begun, whole };
 
   result<entry_range> first_pass(const change_log& log, const log_entry& logged);
+  status install_received_snapshot(const change_log& log, const log_entry& marker);
   status second_pass(const log_entry& logged);
   void track_own_snapshot(std::string_view record);
   void plan_second_pass(log_index from);
@@ -60,8 +61,8 @@ class log_replayer {
   batch_decoder decoder_;
   snapshot_extent own_snapshot_ = snapshot_extent::none;  ///< How much of one the log holds.
   log_index last_installed_;
-  std::uint64_t uninstalled_bytes_ =
-      0;                        ///< The size of the received records after the last marker.
+  /// The size of the received records after the last marker.
+  std::uint64_t uninstalled_bytes_ = 0;
   log_index second_pass_from_;  ///< None if no second pass is needed.
   /// The index ranges [begin, end) of the peers' snapshots that were installed completely.
   std::vector<std::pair<log_index, log_index>> installed_ranges_;

@@ -27,6 +27,7 @@ bool is_only_replica(const group& replica_group) {
 status check_log_exists(disk& storage, const group& replica_group) {
   const auto marker = log_marker_path(replica_group);
   if (!is_only_replica(replica_group) || !storage.open(marker, open_mode::read)) return done{};
+  // The marker without any file in the directory means that someone has deleted the log.
   auto names = storage.list(replica_group.directory);
   if (!names) return names.error();
   if (!names->empty()) return done{};
@@ -43,6 +44,8 @@ void create_log_marker(disk& storage, const group& replica_group) {
   const auto& log = replica_group.directory;
   auto names = storage.list(log);
   if (!names || (!names->empty() && storage.open(marker, open_mode::read))) return;
+
+  // The file must be durable first, or a crash would leave a marker beside an empty directory.
   if (storage.open(watermark_path(log), open_mode::create) && storage.sync_directory(log))
     (void)storage.open(marker, open_mode::create);
 }
@@ -73,10 +76,10 @@ entry_bytes slice_batch(std::string_view batch, const entry_range& range,
   crdt::entry_batch_writer writer{*slice};
   crdt::entry_batch_reader reader{batch, known};
   crdt::entry each;
-  for (auto more = reader.next(each); more && *more; more = reader.next(each))
-    if (each.id.origin == range.origin && each.id.number >= range.first &&
-        each.id.number <= range.last)
-      writer.add(each);
+  for (auto more = reader.next(each); more && *more; more = reader.next(each)) {
+    const bool is_in_range = range.first <= each.id.number && each.id.number <= range.last;
+    if (each.id.origin == range.origin && is_in_range) writer.add(each);
+  }
   return slice;
 }
 
@@ -93,6 +96,7 @@ result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::s
 }
 
 status store::recover(const ports& node_ports, const group& replica_group) {
+  // Open the log, and check that it is the one that this replica has left behind.
   if (auto exists = check_log_exists(*node_ports.disk, replica_group); !exists) return exists;
   auto opened = open_log_after_damage(node_ports, replica_group.directory, limits_.log);
   if (!opened) return opened.error();
@@ -100,6 +104,8 @@ status store::recover(const ports& node_ports, const group& replica_group) {
   create_log_marker(*node_ports.disk, replica_group);
   const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
+
+  // Open the files beside the log.
   snapshot_files_ = acquire_directory(node_ports.disk, replica_group.snapshot_directory());
   auto journal =
       loss_journal::open(node_ports, replica_group.losses_directory(), limits_.loss_journal_bytes);
@@ -110,11 +116,13 @@ status store::recover(const ports& node_ports, const group& replica_group) {
     std::string_view bytes{list->resolved_vector};
     resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   }
+
+  // Rebuild the records. If that fails after known damage, the damage is the better explanation.
   auto directory =
       log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(*opened->log);
-  if (!directory)
-    return directory.error().code == errc::corrupted ? opened->damage.value_or(directory.error())
-                                                     : directory.error();
+  if (!directory && directory.error().code == errc::corrupted)
+    return opened->damage.value_or(directory.error());
+  if (!directory) return directory.error();
   if (opened->damage) node_ports.log->write(severity::event, covered_damage_text(*opened->damage));
   log_.emplace(std::move(opened->log), std::move(*directory), records_.applied(), *copied);
   reset_after_merge();
@@ -124,8 +132,11 @@ status store::recover(const ports& node_ports, const group& replica_group) {
 /// Updates the derived state after recovery or a snapshot install, which change many records
 /// without revealing the individual requests.
 void store::reset_after_merge() {
+  // New writes must be newer than all merged ones, and unknown retries may have been executed.
   clock_.observe(records_.latest_timestamp());
   if (may_have_merged_own_entries()) requests_.mark_evicted_until(records_.latest_timestamp());
+
+  // Any record may have changed, so every read now depends on the whole log.
   baseline_index_ = log_->last_index();
   baseline_vector_ = records_.applied();
   changed_at_.fill(baseline_index_);
@@ -133,7 +144,9 @@ void store::reset_after_merge() {
 
 /// The entries of other nodes cannot belong to a request that a client has sent to this replica.
 bool store::may_have_merged_own_entries() const {
-  if (!merge_) return true;
+  if (!merge_) return true;  // Recovery replays the entries of earlier incarnations.
+
+  // Is each new entry explained by an origin that is known to belong to another node?
   auto explained = merge_->applied;
   for (const auto origin : foreign_origins_)
     explained.advance_to({origin, records_.applied()[origin]});
@@ -150,6 +163,7 @@ void store::attach(caf::actor owner, entry_log::callbacks handlers, change_feed*
 
 // -- Change feed
 
+/// Lets a running export copy the records that `next` is about to change.
 void store::announce_changes(const crdt::entry& next) {
   if (feed_ == nullptr || !feed_->is_exporting()) return;
   for (const auto& each : next.changes)
@@ -163,7 +177,7 @@ void store::announce_changes(const crdt::entry& next) {
 /// that wins. A clear spares concurrent writes, and is therefore reported as a reset.
 void store::publish_changes(const crdt::entry& applied) {
   if (feed_ == nullptr || !feed_->is_observed()) return;
-  std::vector<record_bytes> values;
+  std::vector<record_bytes> values;  // Owns the bytes to which `changes` point.
   std::vector<record_change> changes;
   try {
     for (const auto& each : applied.changes) {
@@ -199,11 +213,13 @@ void store::index_changes(const crdt::entry& applied, log_index index) {
 // -- Local entries
 
 crdt::dot store::write(const crdt::request_view& view, const request_metadata* metadata) {
+  // Each entry carries its context as a delta. A new base vector keeps that delta short.
   if (records_.applied().delta_size() > delta_origins_max) {
     start_entry(view.now_ms());
     entry_.changes = {{crdt::change_kind::base_vector, {}, {}, {}}};
     write_entry();
   }
+
   start_entry(view.now_ms());
   entry_.changes = view.changes(entry_.id, std::move(entry_.changes));
   if (metadata) {
@@ -216,6 +232,7 @@ crdt::dot store::write(const crdt::request_view& view, const request_metadata* m
 }
 
 void store::start_entry(std::int64_t now_ms) {
+  // The low bit keeps the random origin from being 0, which means none.
   if (origin_.none()) origin_ = {random_->next() | 1};
   entry_.id = {origin_, records_.applied()[origin_] + 1};
   entry_.timestamp = clock_.next(now_ms);
@@ -224,11 +241,13 @@ void store::start_entry(std::int64_t now_ms) {
   entry_.metadata.clear();
 }
 
+/// Applies `entry_`, and adds it to the pending batch.
 void store::write_entry() {
   ensure(!is_merging());
   announce_changes(entry_);
   const auto applied = records_.apply_local(entry_);
   ensure(applied && *applied == crdt::apply_outcome::applied, entry_.id.number);
+
   if (!batch_) {
     batch_ = std::make_shared<std::string>();
     batch_->reserve(batch_reserve_bytes_);
@@ -237,6 +256,8 @@ void store::write_entry() {
   }
   writer_->add(entry_);
   batch_range_.last = entry_.id.number;
+
+  // The batch will be the next record of the log.
   index_changes(entry_, log_->next_index());
   publish_changes(entry_);
 }
@@ -244,6 +265,7 @@ void store::write_entry() {
 void store::flush_batch() {
   if (!batch_) return;
   writer_.reset();
+  // The next batch is probably similar, so reserve a little more than this one has needed.
   batch_reserve_bytes_ = std::min(batch_->size() + batch_->size() / 8, limits_.entry_batch_bytes);
   log_->append(std::exchange(batch_, nullptr), batch_range_);
 }
@@ -262,10 +284,14 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
   entry_range range;  // The entries that were new.
   apply_result outcome;
   const auto index = log_->next_index();
+
   const auto apply = [&](const crdt::entry& next, auto all) -> result<bool> {
     const auto id = next.id;
+    // The directory describes a log record by one range of entries.
     if (!range.none() && id != crdt::dot{range.origin, range.last + 1})
       return failure{errc::corrupted, "an entry batch has a gap or entries of several origins"};
+
+    // Duplicates are skipped. The first entry that lacks a dependency ends the batch.
     if (!records_.applied().covers(id)) announce_changes(next);
     const auto applied = records_.apply(next, &conflicts);
     if (!applied) return applied.error();
@@ -283,6 +309,8 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
   const auto read = decoder_.for_each(*batch, records_, apply);
   if (!read) outcome.error = read.error().text;
   outcome.applied = !range.none();
+
+  // Log what was applied. The log must not hold a blocked entry, because a replay would fail on it.
   const bool whole = read && !outcome.blocked;
   const bool logged = index != log_->next_index();
   ensure(whole || !logged, range.first, range.last);
@@ -329,6 +357,8 @@ status store::merge_snapshot_record(entry_bytes record) {
 status store::end_merge(status outcome) {
   if (outcome && !records_.is_consistent())
     outcome = failure{errc::corrupted, "the peer's snapshot is incomplete"};
+
+  // A failed merge cannot be undone in memory. It is harmless only if it has changed nothing.
   if (outcome) {
     log_->append_install_marker(merge_->first_record);
     reset_after_merge();

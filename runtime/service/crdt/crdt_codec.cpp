@@ -22,6 +22,7 @@ namespace understudy::crdt {
 namespace {
 
 constexpr std::string_view whole_record_cell_id{};
+constexpr auto element_sign_bit = std::uint64_t{1} << 63;
 
 /// Returns a serialized Cap'n Proto message whose root pointer is null.
 std::string_view empty_record() {
@@ -32,7 +33,6 @@ std::string_view empty_record() {
 /// Encodes the key of a set element or map entry so that byte order equals key order. Integers are
 /// big endian, and signed integers have the sign bit flipped.
 std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
-  constexpr auto sign = std::uint64_t{1} << 63;
   std::uint64_t number = 0;
   switch (value.getType()) {
     case capnp::DynamicValue::TEXT: {
@@ -44,10 +44,16 @@ std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
       return {data.begin(), data.size()};
     }
     case capnp::DynamicValue::UINT: number = value.as<std::uint64_t>(); break;
-    default: number = static_cast<std::uint64_t>(value.as<std::int64_t>()) ^ sign; break;
+    default:
+      number = static_cast<std::uint64_t>(value.as<std::int64_t>()) ^ element_sign_bit;
+      break;
   }
+
   std::string key(sizeof number, '\0');
-  for (auto index = key.size(); index-- > 0; number >>= 8) key[index] = static_cast<char>(number);
+  for (auto byte = key.rbegin(); byte != key.rend(); ++byte) {
+    *byte = static_cast<char>(number);
+    number >>= 8;
+  }
   return key;
 }
 
@@ -55,15 +61,22 @@ std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
 void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
                           const std::string& key) {
   const auto type = list.getSchema().getElementType();
-  if (type.isText()) return list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
-  if (type.isData())
-    return list.set(index,
-                    capnp::Data::Reader{reinterpret_cast<const kj::byte*>(key.data()), key.size()});
+  if (type.isText()) {
+    list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
+    return;
+  }
+  if (type.isData()) {
+    list.set(index, capnp::Data::Reader{reinterpret_cast<const kj::byte*>(key.data()), key.size()});
+    return;
+  }
+
   std::uint64_t number = 0;
   for (const char each : key) number = number << 8 | static_cast<unsigned char>(each);
   const bool is_unsigned = type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
-  if (is_unsigned) return list.set(index, number);
-  list.set(index, static_cast<std::int64_t>(number ^ std::uint64_t{1} << 63));
+  if (is_unsigned)
+    list.set(index, number);
+  else
+    list.set(index, static_cast<std::int64_t>(number ^ element_sign_bit));
 }
 
 std::string entry_counter_id(std::string_view entry_id, capnp::StructSchema::Field counter) {
@@ -107,6 +120,8 @@ struct leaf {
 leaf flatten_entry(std::string id, const merge_plan::merged_field& map,
                    capnp::DynamicStruct::Reader entry) {
   if (map.counters.empty()) return {std::move(id), &map, canonical_bytes(entry)};
+
+  // Take the counters out of a copy of the entry, so that an increment does not change the rest.
   leaf flat{std::move(id), &map};
   small_message_builder copy;
   copy.setRoot(entry);
@@ -150,6 +165,8 @@ std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::R
       }
     }
   }
+
+  // The stable sort keeps the first of equal elements in front.
   std::ranges::stable_sort(leaves, {}, &leaf::id);
   const auto same = [](const leaf& a, const leaf& b) { return a.id == b.id; };
   leaves.erase(std::unique(leaves.begin(), leaves.end(), same), leaves.end());
@@ -171,8 +188,13 @@ class delta_builder {
 
   /// The result points into this builder.
   cell_delta build() {
+    // An overwrite and an erase start from nothing. So does the first edit of a record that is
+    // stored whole, which the edit splits into cells.
     const bool replaces = write_.replaces_record || !write_.after;
-    if (replaces || whole_record_ != nullptr) reset_cells(/*keeps_own_counters=*/!replaces);
+    const bool resets_all = replaces || whole_record_ != nullptr;
+    if (resets_all) reset_cells(/*keeps_own_counters=*/!replaces);
+
+    // Unless the record is erased, compare its two versions leaf by leaf.
     if (write_.after) {
       record_message before_message{replaces ? std::nullopt : write_.before};
       record_message after_message{write_.after};
@@ -181,9 +203,13 @@ class delta_builder {
       before_ = flatten_record(plan_, before);
       after_ = flatten_record(plan_, after);
       if (has_lww_cell()) write_lww_cell(before, after);
-      replaces ? write_all_leaves() : write_changed_leaves();
+      if (replaces)
+        write_all_leaves();
+      else
+        write_changed_leaves();
     }
-    cell_delta delta{replaces || whole_record_ != nullptr, {}};
+
+    cell_delta delta{resets_all, {}};
     delta.changes.reserve(changes_.size());
     for (auto& [id, change] : changes_) delta.changes.push_back(std::move(change));
     return delta;
@@ -193,10 +219,10 @@ class delta_builder {
   /// Cancels the increments of the counters, which cell_delta::resets_all alone does not. A record
   /// that is stored whole shows the increments of its own counters, but not those of map entries.
   void reset_cells(bool keeps_own_counters) {
-    for (const auto& each : current_.items())
-      if (!each.contributions.empty() &&
-          (!keeps_own_counters || each.id.starts_with(entry_counter_prefix)))
-        overwrite_cell(each.id);
+    for (const auto& each : current_.items()) {
+      const bool is_kept = keeps_own_counters && !each.id.starts_with(entry_counter_prefix);
+      if (!each.contributions.empty() && !is_kept) overwrite_cell(each.id);
+    }
   }
 
   /// Returns true if the record needs the last-write-wins cell. A record without counters always
@@ -218,6 +244,8 @@ class delta_builder {
     if (whole_record_ != nullptr) return {whole_record_->timestamp, {}};
     const auto* cell = current_.find(lww_cell_id);
     if (cell == nullptr) return {unset_field_timestamp, {}};
+
+    // The cell has a value for an annotated field only if it was written before the annotation.
     small_message_builder merged;
     auto timestamps = merge_lww_fields(plan_, cell->siblings, merged);
     const auto stored = merged.getRoot<capnp::DynamicStruct>(plan_.type).asReader();
@@ -226,6 +254,7 @@ class delta_builder {
     return timestamps;
   }
 
+  /// Writes each leaf of after_ as a new value. Counters get a base instead of an increment.
   void write_all_leaves() {
     for (const auto& each : after_) {
       const bool is_counter = each.rule->kind == merge_kind::counter;
@@ -239,10 +268,17 @@ class delta_builder {
 
   /// Adds the differences between before_ and after_ to the delta.
   void write_changed_leaves() {
+    // Both lists are sorted by id, so one pass pairs their leaves. Unpaired old leaves are removed.
     auto old = before_.begin();
     for (const auto& new_leaf : after_) {
       for (; old != before_.end() && old->id < new_leaf.id; ++old) remove(*old);
-      const auto* old_leaf = old != before_.end() && old->id == new_leaf.id ? &*old++ : nullptr;
+      const leaf* old_leaf = nullptr;
+      if (old != before_.end() && old->id == new_leaf.id) {
+        old_leaf = &*old;
+        ++old;
+      }
+
+      // A counter always has an old leaf, because even a missing record reads as its defaults.
       if (new_leaf.rule->kind == merge_kind::counter)
         update_counter(*old_leaf, new_leaf);
       else  // The defaults of a record that does not exist are not stored.
@@ -254,6 +290,8 @@ class delta_builder {
   /// Finds an entry's counters by their ids, because a newer version may have added counters.
   void remove(const leaf& old) {
     clear_cell(old.id);
+
+    // Only the ordinal may follow the prefix. A longer id belongs to an entry with a longer key.
     const auto counters = std::string{entry_counter_prefix} + old.id;
     const auto& cells = current_.items();
     for (const auto& prefix : {counters, fallback_id(counters)})
@@ -277,6 +315,9 @@ class delta_builder {
         old != nullptr ? old->value != now.value : now.counters.empty() || !has_only_key(now);
     const bool is_unsplit =
         (whole_record_ != nullptr || has_unsplit_fields_) && stored_version(now.id) == nullptr;
+
+    // A change overwrites the cell. An element that is only to be kept alive gets a fallback, which
+    // loses to any concurrent change.
     if (is_changed || (is_unsplit && now.rule->kind == merge_kind::set)) {
       clear_cell(now.id);
       overwrite_cell(now.id).value = now.value;
@@ -304,6 +345,8 @@ class delta_builder {
   /// stay, so every replica computes the same base. Returns false if there is no such base.
   bool split_counter(const std::string& id, std::int64_t read, std::int64_t initial) {
     if (stored_version(id) != nullptr) return false;
+
+    // If the increments alone explain the value, no base is needed.
     const auto* counter = is_reset(id) ? nullptr : current_.find(id);
     if (read == (counter != nullptr ? counter->counter_value(initial) : initial)) return false;
     const auto base = wrapping_sub(read, counter != nullptr ? counter->counter_value(0) : 0);
@@ -311,6 +354,7 @@ class delta_builder {
     return true;
   }
 
+  /// Records the step as an increment, or as an overwrite if the arithmetic would overflow.
   void increment(const std::string& id, std::int64_t from, std::int64_t to) {
     const auto increment = current_.make_increment(write_.origin, id, from, to, dot_of_);
     if (!increment) {
@@ -387,6 +431,8 @@ std::vector<stored_element> elements_of(const cell_map& cells, const std::string
   // A cell can lack a value if a peer with a different schema incremented the cell.
   for (const auto& each : cells_below(cells, field_id))
     if (!each.siblings.empty()) elements.emplace_back(each.id, each.siblings.front().value);
+
+  // Add the elements that exist only as a fallback, and restore the order.
   const auto own_count = std::ssize(elements);
   for (const auto& each : cells_below(cells, fallback_id(field_id)))
     if (const auto id = each.id.substr(fallback_prefix.size());
@@ -404,8 +450,12 @@ void materialize_field(const merge_plan::merged_field& merged, const cell_map& c
     owner.set(counter, read_counter(cells, id, owner.asReader().get(counter).as<std::int64_t>()));
   };
   const auto field_id = cell_id(merged.field);
-  if (merged.kind == merge_kind::counter)
-    return materialize_counter(field_id, merged.field, record);
+  if (merged.kind == merge_kind::counter) {
+    materialize_counter(field_id, merged.field, record);
+    return;
+  }
+
+  // A set element is stored in the id of its cell, and a map entry in the value.
   const auto elements = elements_of(cells, field_id);
   if (elements.empty()) return;
   auto list =
@@ -445,10 +495,12 @@ std::string encode_delta(const merge_plan& plan, const record_write& update,
 }
 
 std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
-  if (const auto* whole = record_cells.find(whole_record_cell_id);
-      whole != nullptr && !whole->siblings.empty())
-    return apply_contributions(plan, std::string{whole->siblings.front().value},  // Aligns it.
-                               record_cells);
+  // A record that is stored whole only needs its increments. The copy aligns the bytes.
+  const auto* whole = record_cells.find(whole_record_cell_id);
+  if (whole != nullptr && !whole->siblings.empty())
+    return apply_contributions(plan, std::string{whole->siblings.front().value}, record_cells);
+
+  // Otherwise start with the last-write-wins fields, and add the counters, sets and maps.
   small_message_builder builder;
   const auto* lww_cell = record_cells.find(lww_cell_id);
   (void)merge_lww_fields(plan, lww_cell == nullptr ? std::vector<sibling>{} : lww_cell->siblings,

@@ -32,6 +32,7 @@ constexpr std::size_t word_count(std::size_t bytes) {
   return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
 }
 
+/// The form of a change's base, in the bits `base_bits` of the change's first byte.
 enum base_encoding : unsigned char {
   no_base = 0,
   same_origin_base = 0x10,
@@ -40,6 +41,11 @@ enum base_encoding : unsigned char {
 constexpr unsigned char kind_bits = 0x0f;
 constexpr unsigned char base_bits = 0x30;
 constexpr unsigned char resolves_bit = 0x40;
+
+base_encoding encoding_of(const dot& base, const dot& entry_id) {
+  if (base.none()) return no_base;
+  return base.origin == entry_id.origin ? same_origin_base : other_origin_base;
+}
 
 bool has_key(change_kind kind) {
   return kind != change_kind::clear && kind != change_kind::base_vector;
@@ -54,6 +60,7 @@ void for_each_set_bit(std::uint64_t bits, F&& visit) {
   for (; bits != 0; bits &= bits - 1) visit(static_cast<std::size_t>(std::countr_zero(bits)));
 }
 
+/// Returns the position of `origin`, or the size of `origins` if it is absent.
 template <class Origins>
 std::size_t index_of_origin(const Origins& origins, origin_id origin) {
   std::size_t index = 0;
@@ -79,6 +86,8 @@ std::size_t entry_batch_writer::put_origin(origin_id origin) {
   ensure(source.id.number > 0 && source.id.number <= dot_number_max, source.id.number);
   ensure(source.context[source.id.origin] == source.id.number - 1, source.id.number);
   if (origins_.empty()) out_.byte(batch_format_version);
+
+  // Who wrote the entry. The first entry of an origin introduces its node and its base vector.
   const auto origin_index = put_origin(source.id.origin);
   const auto previous_number = origins_[origin_index].number;
   ensure(previous_number < source.id.number, previous_number, source.id.number);
@@ -86,10 +95,14 @@ std::size_t entry_batch_writer::put_origin(origin_id origin) {
     out_.text(source.node.substr(0, node_name_bytes_max));
     put_base_vector(origin_index, source.context.base());
   }
+
+  // When, and after which other entries. Small differences make short varints.
   out_.varint(source.id.number - previous_number - 1);
   out_.signed_varint(static_cast<std::int64_t>(source.timestamp.value - last_timestamp_.value));
   last_timestamp_ = source.timestamp;
   put_context(origin_index, source);
+
+  // What it has changed.
   out_.varint(source.changes.size());
   for (const auto& each : source.changes) put_change(each, source.id);
   put_metadata(source.metadata);
@@ -106,6 +119,7 @@ void entry_batch_writer::put_base_vector(std::size_t origin_index, const base_ve
 }
 
 void entry_batch_writer::put_context(std::size_t origin_index, const entry& source) {
+  // The common case is a run of entries between which nothing has arrived from other origins.
   if (origins_[origin_index].context.covers(source.context)) {
     out_.varint(0);
   } else {
@@ -123,31 +137,42 @@ void entry_batch_writer::put_context(std::size_t origin_index, const entry& sour
 }
 
 void entry_batch_writer::put_change(const change& record_change, const dot& entry_id) {
-  const auto form = record_change.base.none()                      ? no_base
-                    : record_change.base.origin == entry_id.origin ? same_origin_base
-                                                                   : other_origin_base;
+  const auto form = encoding_of(record_change.base, entry_id);
   out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(record_change.kind) | form |
                                        (record_change.resolves_siblings ? resolves_bit : 0)));
   if (has_key(record_change.kind)) out_.text(record_change.key);
   if (has_value(record_change.kind)) out_.text(record_change.value);
-  if (form == other_origin_base) put_origin(record_change.base.origin);
-  if (form == other_origin_base) out_.varint(record_change.base.number);
-  if (form == same_origin_base) out_.varint(entry_id.number - record_change.base.number);
+
+  if (form == other_origin_base) {
+    put_origin(record_change.base.origin);
+    out_.varint(record_change.base.number);
+  } else if (form == same_origin_base) {
+    out_.varint(entry_id.number - record_change.base.number);
+  }
 }
 
 void entry_batch_writer::put_metadata(std::string_view metadata) {
-  if (metadata.size() > sizeof last_metadata_) return out_.text(metadata);
+  if (metadata.size() > sizeof last_metadata_) {
+    out_.text(metadata);
+    return;
+  }
+
+  // View the metadata as words, with zeros after its last byte.
   const auto count = word_count(metadata.size());
   metadata_words words;
   if (count > 0) words[count - 1] = 0;
   metadata.copy(reinterpret_cast<char*>(words.data()), metadata.size());
+
+  // Consecutive requests are alike, so most words equal those of the previous entry.
   std::uint64_t changed_words = 0;
-  for (auto i = count; i-- > 0;)
-    changed_words = 2 * changed_words + (words[i] != last_metadata_[i] ? 1 : 0);
+  for (std::size_t i = 0; i < count; ++i)
+    changed_words |= std::uint64_t{words[i] != last_metadata_[i]} << i;
   out_.varint(metadata.size());
   out_.varint(changed_words);
-  for_each_set_bit(changed_words,
-                   [&](std::size_t i) { out_.fixed64(last_metadata_[i] = words[i]); });
+  for_each_set_bit(changed_words, [&](std::size_t i) {
+    last_metadata_[i] = words[i];
+    out_.fixed64(words[i]);
+  });
 }
 
 /// Parses one entry of a batch. read() returns false if the entry is malformed.
@@ -156,6 +181,7 @@ class entry_batch_reader::parser {
   explicit parser(entry_batch_reader& batch) : reader_(batch), in_(batch.remaining_) {}
 
   [[gnu::flatten]] bool read(entry& out) {
+    // The origin is held by index, because reading any further origin may move the elements.
     const auto origin_index = read_origin();
     if (!in_.ok()) return false;
     if (reader_.origins_[origin_index].number == 0) {
@@ -164,16 +190,21 @@ class entry_batch_reader::parser {
       read_base_vector(origin_index);
     }
     if (!in_.ok()) return false;
+
+    // The number, the timestamp and the context are relative to the earlier entries of the batch.
     out.id = {reader_.origins_[origin_index].origin,
               checked_add(reader_.origins_[origin_index].number + 1, in_.varint())};
-    out.timestamp = reader_.last_timestamp_ = {reader_.last_timestamp_.value +
-                                               static_cast<std::uint64_t>(in_.signed_varint())};
+    reader_.last_timestamp_.value += static_cast<std::uint64_t>(in_.signed_varint());
+    out.timestamp = reader_.last_timestamp_;
     read_context(origin_index, out.id);
+
     out.changes.clear();
     const auto changes = in_.varint();
     for (std::uint64_t i = 0; i < changes && in_.ok(); ++i)
       out.changes.push_back(read_change(out.id));
     out.metadata = read_metadata();
+
+    // The rest is the state that the batch keeps for the origin.
     out.node = reader_.origins_[origin_index].node;
     out.context = reader_.origins_[origin_index].context;
     out.missing_base = reader_.origins_[origin_index].missing_base;
@@ -186,16 +217,21 @@ class entry_batch_reader::parser {
     in_.require(increment <= dot_number_max && from + increment <= dot_number_max);
     return from + increment;
   }
+
+  /// Returns the index of the next origin in the input. The index is invalid unless `in_` is ok.
   std::size_t read_origin() {
     auto& origins = reader_.origins_;
     const auto index = in_.varint();
     in_.require(index <= origins.size());
     if (index > 0 || !in_.ok()) return index - 1;
+
+    // Position 0 introduces a new origin.
     const origin_id new_origin{in_.fixed64()};
     in_.require(!new_origin.none() && index_of_origin(origins, new_origin) == origins.size());
     origins.push_back({new_origin, {}, 0, {}, {}});
     return origins.size() - 1;
   }
+
   void read_base_vector(std::size_t origin_index) {
     const auto has_base = in_.byte();
     in_.require(has_base <= 1);
@@ -204,12 +240,15 @@ class entry_batch_reader::parser {
     const auto number = in_.varint();
     in_.require(number > 0 && number <= dot_number_max);
     if (!in_.ok()) return;
+
+    // An unknown base vector is no error, because its entry may not have arrived yet.
     const dot base_id{reader_.origins_[index].origin, number};
     if (auto base = reader_.base_vectors_.find(base_id))
       reader_.origins_[origin_index].context = version_vector{std::move(base)};
     else
       reader_.origins_[origin_index].missing_base = base_id;
   }
+
   void read_context(std::size_t origin_index, const dot& id) {
     const auto count = in_.varint();
     for (std::uint64_t i = 0; i < count && in_.ok(); ++i) {
@@ -221,8 +260,11 @@ class entry_batch_reader::parser {
       in_.require(advance > 0 && other_origin != id.origin);
       context.advance_to({other_origin, checked_add(context[other_origin], advance)});
     }
+
+    // An entry always follows the previous entry of its own origin.
     reader_.origins_[origin_index].context.advance_to({id.origin, id.number - 1});
   }
+
   /// Reads the entry's metadata. The returned view is valid until the next call.
   std::string_view read_metadata() {
     auto& words = reader_.last_metadata_;
@@ -233,6 +275,7 @@ class entry_batch_reader::parser {
     for_each_set_bit(changed_words, [&](std::size_t i) { words[i] = in_.fixed64(); });
     return {reinterpret_cast<const char*>(words.data()), size};
   }
+
   change read_change(const dot& entry_id) {
     const auto flags = in_.byte();
     change decoded{
@@ -241,6 +284,7 @@ class entry_batch_reader::parser {
                 decoded.kind <= change_kind::base_vector);
     if (has_key(decoded.kind)) decoded.key = in_.text();
     if (has_value(decoded.kind)) decoded.value = in_.text();
+
     switch (flags & base_bits) {
       case no_base: break;
       case same_origin_base: {
@@ -271,6 +315,7 @@ const base_vector_set& entry_batch_reader::no_base_vectors() {
 }
 
 result<bool> entry_batch_reader::next(entry& out) {
+  // The format version precedes the first entry.
   if (!format_checked_) {
     if (remaining_.empty()) return failure{errc::corrupted, "entry batch has no header"};
     const auto format = static_cast<unsigned char>(remaining_.front());
@@ -280,9 +325,11 @@ result<bool> entry_batch_reader::next(entry& out) {
     remaining_.remove_prefix(1);
     format_checked_ = true;
   }
+
   if (remaining_.empty()) return false;
-  if (parser{*this}.read(out)) return true;
-  return failure{errc::corrupted, "entry batch contains a malformed entry"};
+  const bool is_valid = parser{*this}.read(out);
+  if (!is_valid) return failure{errc::corrupted, "entry batch contains a malformed entry"};
+  return true;
 }
 
 }  // namespace understudy::crdt

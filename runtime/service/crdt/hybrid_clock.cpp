@@ -5,10 +5,14 @@
 namespace understudy::crdt {
 
 hlc_timestamp hybrid_clock::next(std::int64_t now_ms) {
-  const auto ms_max = timestamp_max.ms();
-  const hlc_timestamp wall{static_cast<std::uint64_t>(std::clamp<std::int64_t>(now_ms, 0, ms_max))
-                           << 16};
-  last_ = std::min(std::max(wall, hlc_timestamp{last_.value + 1}), timestamp_max);
+  // The wall clock fills the upper bits. It is clamped, because a faulty clock may return anything.
+  constexpr int logical_counter_bits = 16;
+  const auto wall_ms = std::clamp<std::int64_t>(now_ms, 0, timestamp_max.ms());
+  const hlc_timestamp wall{static_cast<std::uint64_t>(wall_ms) << logical_counter_bits};
+
+  // While the wall clock is behind the last timestamp, the logical counter keeps the order.
+  const hlc_timestamp successor{last_.value + 1};
+  last_ = std::min(std::max(wall, successor), timestamp_max);
   return last_;
 }
 

@@ -23,11 +23,14 @@ std::uint64_t field_number(field schema_field) {
   return is_in_union(schema_field) ? union_field_number : schema_field.getIndex();
 }
 
+/// Copies one field. For any member of a union, copies the member that is active in `from`.
 void copy_field(field schema_field, capnp::DynamicStruct::Reader from,
                 capnp::DynamicStruct::Builder out) {
   if (!is_in_union(schema_field)) {
-    from.has(schema_field) ? out.set(schema_field, from.get(schema_field))
-                           : out.clear(schema_field);
+    if (from.has(schema_field))
+      out.set(schema_field, from.get(schema_field));
+    else
+      out.clear(schema_field);
   } else if (const auto active = from.which(); active != nullptr) {
     const auto& member = KJ_ASSERT_NONNULL(active);
     out.set(member, from.get(member));
@@ -71,6 +74,7 @@ canonical_message::canonical_message(std::string_view bytes)
     : words_(kj::heapArray<capnp::word>(std::max<std::size_t>(bytes.size() / 8, 1))),
       segment_(words_.asPtr()),
       reader_(kj::arrayPtr(&segment_, 1), record_reader_options()) {
+  // An input of less than one word reads as a null root pointer.
   std::memset(words_.begin(), 0, sizeof(capnp::word));
   std::memcpy(words_.begin(), bytes.data(), bytes.size() / 8 * 8);
 }
@@ -84,11 +88,15 @@ field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibl
     const auto timestamps = read_timestamps(each, bytes);
     canonical_message message{bytes};
     const auto from = message.as(plan.type);
+
+    // The newest version is the starting point. It also supplies the fields that this schema lacks.
     if (&each == &siblings.front()) {
       out.setRoot(from);
       winners = timestamps;
       continue;
     }
+
+    // An older version may still have the newer value of a single field.
     for (const auto& schema_field : plan.lww_fields) {
       const auto number = field_number(schema_field);
       if (timestamps.get(number) <= winners.get(number)) continue;
@@ -111,12 +119,16 @@ std::string encode_lww_cell(const merge_plan& plan, capnp::DynamicStruct::Reader
                             std::optional<field_timestamps> timestamps,
                             capnp::DynamicStruct::Reader after) {
   const auto content = lww_bytes(plan, after);
-  if (!timestamps)
+
+  // Mark the changed fields with the timestamp 0. Without timestamps, a fallback of 0 marks all.
+  if (!timestamps) {
     timestamps.emplace();
-  else if (lww_bytes(plan, before) != content)
+  } else if (lww_bytes(plan, before) != content) {
     for (const auto& each : plan.lww_fields)
       if (encode_single_field(plan, each, before) != encode_single_field(plan, each, after))
         timestamps->by_field[field_number(each)] = {};
+  }
+
   std::string value;
   put_fixed64(timestamps->fallback.value, value);
   put_varint(timestamps->by_field.size(), value);

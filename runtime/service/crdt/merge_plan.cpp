@@ -48,9 +48,11 @@ class nested_annotation_search {
   /// Fails if `type`, or a type within it, has an annotation. `path` says where the record has
   /// that type, as in "Poll.owner".
   status check(capnp::Type type, std::string path) {
+    // A list is as good as its elements. Only structs can have annotations.
     for (; type.isList(); type = type.asList().getElementType()) path += "[]";
     if (!type.isStruct() || std::ranges::count(visited_, type) > 0) return done{};
     visited_.push_back(type);
+
     if (auto plain = check_struct_annotation(type.asStruct(), path); !plain) return plain;
     for (const auto each : type.asStruct().getFields())
       if (auto plain = check_field(each, path); !plain) return plain;
@@ -91,11 +93,13 @@ status plan_entries(merge_plan::merged_field& map) {
   nested_annotation_search search;
   if (auto plain = search.check_struct_annotation(entry, path); !plain) return plain;
   for (const auto each : entry.getFields()) {
+    // Any field but a counter merges with its entry, and must have no annotation at any depth.
     const auto annotations = merge_annotations_of(each);
     if (annotations.empty() || annotations.front().getId() != annotation_counter) {
       if (auto plain = search.check_field(each, path); !plain) return plain;
       continue;
     }
+
     if (auto valid = check_annotated_field(each); !valid) return valid;
     if (each == *map.key) return annotation_error(each, "the key of a map cannot be a counter");
     if (!each.getType().isInt64())
@@ -122,6 +126,8 @@ result<merge_plan::merged_field> plan_set(field annotated) {
 result<merge_plan::merged_field> plan_map(field annotated, const char* key) {
   if (!annotated.getType().isList() || !annotated.getType().asList().getElementType().isStruct())
     return annotation_error(annotated, "$Merge.map requires a List of structs");
+
+  // Entries are told apart by the field that the annotation names.
   merge_plan::merged_field built{annotated, merge_kind::map};
   KJ_IF_MAYBE (named, annotated.getType().asList().getStructElementType().findFieldByName(key))
     built.key = *named;
@@ -145,6 +151,14 @@ status plan_expiry(field annotated, merge_plan& plan) {
   return done{};
 }
 
+/// Plans a field that `annotation` makes a counter, a set or a map.
+result<merge_plan::merged_field> plan_merged_field(field annotated,
+                                                   capnp::schema::Annotation::Reader annotation) {
+  if (annotation.getId() == annotation_counter) return plan_counter(annotated);
+  if (annotation.getId() == annotation_set) return plan_set(annotated);
+  return plan_map(annotated, annotation.getValue().getText().cStr());
+}
+
 /// Adds a field to the merge plan according to the field's annotation. Fails if an annotation is
 /// invalid.
 status add_field(field schema_field, merge_plan& plan) {
@@ -153,13 +167,11 @@ status add_field(field schema_field, merge_plan& plan) {
     plan.lww_fields.push_back(schema_field);
     return nested_annotation_search{}.check(schema_field.getType(), path_of(schema_field));
   }
+
   if (auto valid = check_annotated_field(schema_field); !valid) return valid;
   const auto annotation = annotations.front();
   if (annotation.getId() == annotation_expires) return plan_expiry(schema_field, plan);
-  auto merged = annotation.getId() == annotation_counter ? plan_counter(schema_field)
-                : annotation.getId() == annotation_set
-                    ? plan_set(schema_field)
-                    : plan_map(schema_field, annotation.getValue().getText().cStr());
+  auto merged = plan_merged_field(schema_field, annotation);
   if (!merged) return merged.error();
   plan.merged_fields.push_back(std::move(*merged));
   return done{};
@@ -177,9 +189,11 @@ result<merge_plan> plan_kind(const record_kinds::kind& kind,
         kind.display_name() +
             " has both merge annotations (understudy/merge.capnp) and a merge() function, which "
             "would never be called; remove the annotations or the function"};
+
   // A replica finds a record's plan by the prefix of the key.
-  if (!plan->is_trivial() && kind.name.empty() &&
-      std::ranges::count(all, "", &record_kinds::kind::name) > 1)
+  const bool shares_keys =
+      kind.name.empty() && std::ranges::count(all, "", &record_kinds::kind::name) > 1;
+  if (!plan->is_trivial() && shares_keys)
     return failure{errc::invalid_input,
                    fmt::format("{0} has merge rules, but shares its keys with another record type; "
                                "give it its own key namespace with kind<{0}>(\"a name\")",
@@ -206,6 +220,8 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
   merge_plan built{type};
   for (const auto field : type.getFields())
     if (auto added = add_field(field, built); !added) return added.error();
+
+  // Choose the representation. A record of counters alone gets the compact one.
   const bool merges_per_field = !merge_annotations_of(type).empty();
   const auto is_counter = [](const merge_plan::merged_field& merged) {
     return merged.kind == merge_kind::counter;
@@ -215,6 +231,8 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
                             built.lww_fields.empty() && !merges_per_field;
   built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
   if (!built.uses_cells) return built;
+
+  // Some annotations work only on a record that is a single value.
   if (built.expiry_field)
     return annotation_error(
         *built.expiry_field,
@@ -238,7 +256,11 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }
+
+  // Most services have no merge rules, and then find() needs no search.
   if (trivial) return built;
+
+  // find() takes the first match, so the longest prefix must come first.
   std::ranges::sort(plans, std::greater{},
                     [](const prefixed_plan& each) { return each.prefix.size(); });
   built.plans_ = std::make_shared<const std::vector<prefixed_plan>>(std::move(plans));
@@ -249,9 +271,10 @@ const merge_plan* merge_plans::find(std::string_view key) const {
   if (plans_ == nullptr || key == restore_marker_key) return nullptr;
   // A key namespace without a plan, such as that of the timers, is no part of the unnamed kind.
   const bool has_namespace = plans_->size() > 1 && key.starts_with('\0');
-  for (const auto& each : *plans_)
-    if (each.prefix.empty() ? !has_namespace : key.starts_with(each.prefix))
-      return each.plan.is_trivial() ? nullptr : &each.plan;
+  for (const auto& each : *plans_) {
+    const bool matches = each.prefix.empty() ? !has_namespace : key.starts_with(each.prefix);
+    if (matches) return each.plan.is_trivial() ? nullptr : &each.plan;
+  }
   return nullptr;
 }
 

@@ -11,6 +11,8 @@
 namespace understudy::crdt {
 namespace {
 
+/// Names a conflict. `has_sibling` is true if a concurrent version survives, and `unseen_clear` if
+/// the change has not seen a clear. Without a sibling, the version that the change read is gone.
 conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
   if (record_change.kind == change_kind::clear) return conflict_kind::cleared_updated;
   if (!has_sibling && unseen_clear) return conflict_kind::cleared_updated;
@@ -60,6 +62,7 @@ std::vector<version> record_store::siblings_of(std::string_view key) const {
 }
 
 std::string record_store::fingerprint(std::string_view key) const {
+  // Tags differ between replicas, so each is written as the node, origin and number that it means.
   std::string text;
   const auto add = [&](std::uint64_t tag, std::uint64_t number, std::string_view value) {
     const auto& writer = siblings_.writer_of(tag);
@@ -68,11 +71,14 @@ std::string record_store::fingerprint(std::string_view key) const {
       put_fixed64(each, text);
     put_text(value, text);
   };
+
   auto record_cells = siblings_.read_cells(key);
   for (auto& each : record_cells.items()) {
     put_text(each.id, text);
     for (const auto& version : each.siblings)
       add(version.tag, version.timestamp.value, version.value);
+
+    // The contributions are stored in the order of their arrival, which differs too.
     std::ranges::sort(each.contributions, {}, [&](const contribution& contributed) {
       return siblings_.dot_of(contributed.tag);
     });
@@ -84,10 +90,15 @@ std::string record_store::fingerprint(std::string_view key) const {
 }
 
 result<apply_outcome> record_store::apply(const entry& incoming, std::vector<conflict>* conflicts) {
-  if (incoming.id.none() || incoming.id.origin.none() || incoming.id.number > dot_number_max ||
-      incoming.context[incoming.id.origin] != incoming.id.number - 1)
+  const auto& id = incoming.id;
+  const bool is_valid_id = !id.none() && !id.origin.none() && id.number <= dot_number_max;
+  if (!is_valid_id || incoming.context[id.origin] != id.number - 1)
     return failure{errc::corrupted, "entry has an invalid origin or sequence number"};
+
   if (applied_.covers(incoming.id)) return apply_outcome::duplicate;
+
+  // Causal delivery: the entry waits for everything that its writer had seen. Waiting is useless
+  // for a base vector that was applied, but is no longer known.
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted, "entry refers to a base vector that this replica has evicted"};
   const bool dependencies_applied = applied_.covers(incoming.context);
@@ -100,32 +111,39 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
 /// true if the entry has observed every applied entry, so that no write is concurrent.
 result<apply_outcome> record_store::apply_changes(const entry& incoming, bool context_covers_all,
                                                   std::vector<conflict>* conflicts) {
+  // Everything that can fail comes first, so that a rejected entry changes no record.
   if (auto decoded = decode_merges(incoming); !decoded) return decoded.error();
   const auto tag = siblings_.make_tag(incoming.id, incoming.node);
   if (!tag)
     return failure{errc::corrupted, "entry from node " + std::string{incoming.node} +
                                         " uses an origin that belongs to another node, or the "
                                         "partition has reached the limit of origins"};
+
   const bool no_concurrent_writes = is_consistent() && context_covers_all;
   const auto conflicts_before = conflicts == nullptr ? 0 : conflicts->size();
-  auto merge = deltas_.begin();
+  auto next_delta = deltas_.begin();
   for (const auto& each : incoming.changes) {
-    if (each.kind == change_kind::merge)
-      apply_to_cells(incoming, each, &*merge++, *tag, conflicts);
-    else if (each.kind == change_kind::clear)
+    if (each.kind == change_kind::base_vector) continue;  // Changes no record.
+    if (each.kind == change_kind::merge) {
+      apply_to_cells(incoming, each, &*next_delta, *tag, conflicts);
+      ++next_delta;
+    } else if (each.kind == change_kind::clear) {
       apply_clear(incoming, no_concurrent_writes, conflicts);
-    else if (each.kind == change_kind::base_vector)
-      continue;
-    else if (no_concurrent_writes && each.kind == change_kind::put)
+    } else if (no_concurrent_writes && each.kind == change_kind::put) {
+      // The fast path: the put replaces all versions, so the old record need not be read.
       siblings_.write(each.key, {incoming.timestamp, *tag, each.value});
-    else
+    } else {
       change_value(incoming, each, *tag, conflicts);
+    }
   }
   applied_.advance_to(incoming.id);
   reset_log_.on_entry_applied(incoming);
-  if (conflicts != nullptr && conflicts->size() > conflicts_before &&
-      !incoming.context.covers(stable_))
+
+  // An entry that has not seen the stable entries may conflict with writes that seemed decided.
+  const bool has_conflicts = conflicts != nullptr && conflicts->size() > conflicts_before;
+  if (has_conflicts && !incoming.context.covers(stable_))
     for (auto& each : std::span{*conflicts}.subspan(conflicts_before)) each.is_late = true;
+
   if (incoming.is_base_vector()) add_base_vector(incoming);
   latest_timestamp_ = std::max(latest_timestamp_, incoming.timestamp);
   if (!is_consistent()) finish_merge_if_complete();
@@ -138,12 +156,15 @@ bool record_store::can_apply_rest(std::span<const entry> batch) const {
   const auto is_merge = [](const change& record_change) {
     return record_change.kind == change_kind::merge;
   };
+
+  // The entries must be consecutive. A merge could be malformed, which only decoding would show.
   auto id = batch.front().id;
   if (!is_consistent()) return false;
   for (const auto& each : batch.subspan(1)) {
     ++id.number;
     if (each.id != id || std::ranges::any_of(each.changes, is_merge)) return false;
   }
+
   auto projected = applied_;
   projected.advance_to(id);
   return projected.covers(batch.back().context);
@@ -166,7 +187,9 @@ status record_store::decode_merges(const entry& incoming) {
 void record_store::apply_to_cells(const entry& writer_entry, const change& record_change,
                                   const cell_delta* delta, std::uint64_t tag,
                                   std::vector<conflict>* conflicts) {
+  // A snapshot chunk that is ahead of the log may already contain this change.
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
+
   auto record_cells = siblings_.read_cells(record_change.key);
   if (delta != nullptr) {
     record_cells.apply(*delta, writer_entry, tag, tag_resolver());
@@ -178,10 +201,13 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
           {writer_entry.timestamp, tag, record_change.value});
   }
   siblings_.write(record_change.key, record_cells);
+
+  // Only versions can conflict, so a record of increments alone needs no search.
   if (conflicts == nullptr || !is_consistent()) return;
   if (std::ranges::all_of(record_cells.items(),
                           [](const cell& each) { return each.siblings.empty(); }))
     return;
+
   // The write has freed the bytes that the cells refer to.
   record_cells = siblings_.read_cells(record_change.key);
   if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
@@ -200,6 +226,8 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
     if (written == each.siblings.end() || each.id == renewal_cell_id) continue;
     if (each.siblings.size() < 2) continue;
     if (written->value.empty() && !each.id.empty()) continue;
+
+    // The siblings are sorted newest first, so report the newest of the others.
     const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];
     return conflict{conflict_kind::updated_both,
                     {},
@@ -210,6 +238,7 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
   return std::nullopt;
 }
 
+/// Keeps the counter resets of `delta` for later merges of snapshots (reset_log.hpp).
 void record_store::record_resets(const entry& writer_entry, std::string_view key,
                                  const cell_delta& delta) {
   for (const auto& each : delta.changes)
@@ -231,11 +260,18 @@ void record_store::set_stable_vector(const version_vector& stable_vector) {
   reset_log_.collect_garbage(stable_vector);
 }
 
+/// Applies a put, an erase or a clear to one record, which may have concurrent versions.
 void record_store::change_value(const entry& writer_entry, const change& record_change,
                                 std::uint64_t tag, std::vector<conflict>* conflicts) {
+  // A snapshot chunk that is ahead of the log may already contain this change.
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
-  if (get(record_change.key).form == record_form::cells)
-    return apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+  if (get(record_change.key).form == record_form::cells) {
+    apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+    return;
+  }
+
+  // Remove the versions that the entry has seen. On the way, note the newest version that it has
+  // not seen, and whether the version that its handler read still exists.
   siblings_.read(record_change.key, scratch_siblings_);
   bool has_base = record_change.base.none() || record_change.base == writer_entry.id;
   dot concurrent;
@@ -249,11 +285,14 @@ void record_store::change_value(const entry& writer_entry, const change& record_
       });
   const bool superseded_any = removed_begin != scratch_siblings_.end();
   scratch_siblings_.erase(removed_begin, scratch_siblings_.end());
+
   if (record_change.kind == change_kind::put)
     scratch_siblings_.push_back({writer_entry.timestamp, tag, record_change.value});
   if (superseded_any || record_change.kind == change_kind::put)
     siblings_.write(record_change.key, scratch_siblings_);
-  // Two concurrent erases do not conflict.
+
+  // A put whose base is gone conflicts with the erase that removed it. Two concurrent erases do not
+  // conflict.
   const bool conflict_free =
       concurrent.none() && (has_base || record_change.kind != change_kind::put);
   if (conflicts == nullptr || !is_consistent() || conflict_free) return;
@@ -271,16 +310,18 @@ void record_store::change_value(const entry& writer_entry, const change& record_
 void record_store::apply_clear(const entry& writer_entry, bool context_covers_all,
                                std::vector<conflict>* conflicts) {
   clears_.advance_to(writer_entry.id);
-  if (context_covers_all) return siblings_.clear();
+  if (context_covers_all) {
+    siblings_.clear();
+    return;
+  }
+
+  // Concurrent versions must survive, so the clear becomes an erase of each record. The keys are
+  // collected first, because the records must not change during a scan.
   std::vector<std::string> keys;
   scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
   siblings_.scan(0, unlimited, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
-  const change erase{change_kind::clear, {}, {}, {}};
-  for (const auto& key : keys) {
-    auto keyed_erase = erase;
-    keyed_erase.key = key;
-    change_value(writer_entry, keyed_erase, 0, conflicts);
-  }
+  for (const auto& key : keys)
+    change_value(writer_entry, {change_kind::clear, key, {}, {}}, 0, conflicts);
 }
 
 // -- snapshot chunks
@@ -316,6 +357,8 @@ struct record_store::decoded_chunk {
 std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t bytes_max,
                                         scan_budget& budget, std::string& out) {
   ensure(is_consistent() && first_slot < state::slot_count, first_slot);
+
+  // Encode the records first, because the header needs their count and the last slot.
   std::string body{std::move(chunk_buffer_)};
   body.clear();
   std::uint64_t count = 0;
@@ -324,30 +367,16 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
   const auto next_slot =
       siblings_.scan(first_slot, budget, [&](std::string_view key, const auto& summary) {
         ++count;
-        put_text(key, body);
-        siblings.clear();
-        if (summary.form == record_form::single) siblings.push_back(summary.newest);
-        if (summary.form == record_form::siblings) siblings_.read(key, siblings);
-        put_varint(siblings.size(), body);
-        for (const auto& each : siblings) {
-          siblings_.mark_referenced(each.tag);
-          put_varint(each.tag >> 48, body);
-          put_varint(each.tag & dot_number_max, body);
-          put_fixed64(each.timestamp.value, body);
-          put_text(each.value, body);
-        }
-        if (siblings.empty()) {
-          put_text(summary.newest.value, body);
-          siblings_.read_cells(key).for_each_tag(
-              [this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
-        }
+        write_record(key, summary, siblings, body);
         if (body.size() >= bytes_max) budget.exhaust();
       });
   siblings_.end_chunk(first_slot, next_slot);
+
+  const auto end_slot = next_slot == 0 ? state::slot_count : next_slot;
   out.reserve(out.size() + body.size() + body.size() / 64);
   out.push_back(chunk_format_version);
   put_varint(first_slot, out);
-  put_varint(next_slot == 0 ? state::slot_count : next_slot, out);
+  put_varint(end_slot, out);
   applied_.encode(out);
   put_fixed64(latest_timestamp_.value, out);
   put_varint(siblings_.writers().size(), out);
@@ -357,10 +386,36 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
   }
   put_varint(count, out);
   out.append(body);
-  encode_resets(first_slot, next_slot == 0 ? state::slot_count : next_slot, out);
+  encode_resets(first_slot, end_slot, out);
   if (first_slot == 0) bases_.encode(out);
+
+  // Keep the buffer for the next chunk, but not beyond the end of the snapshot.
   if (next_slot != 0) chunk_buffer_ = std::move(body);
   return next_slot;
+}
+
+/// Appends one record of a chunk, and marks its writers as in use. `versions` is scratch space.
+void record_store::write_record(std::string_view key, const sibling_store::record_summary& summary,
+                                std::vector<sibling>& versions, std::string& out) {
+  put_text(key, out);
+  versions.clear();
+  if (summary.form == record_form::single) versions.push_back(summary.newest);
+  if (summary.form == record_form::siblings) siblings_.read(key, versions);
+  put_varint(versions.size(), out);
+  for (const auto& each : versions) {
+    siblings_.mark_referenced(each.tag);
+    put_varint(each.tag >> tag_number_bits, out);
+    put_varint(each.tag & dot_number_max, out);
+    put_fixed64(each.timestamp.value, out);
+    put_text(each.value, out);
+  }
+
+  // A record of cells is copied as it is stored.
+  if (versions.empty()) {
+    put_text(summary.newest.value, out);
+    siblings_.read_cells(key).for_each_tag(
+        [this](std::uint64_t tag) { siblings_.mark_referenced(tag); });
+  }
 }
 
 void record_store::encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const {
@@ -394,10 +449,11 @@ void record_store::decode_reset(varint_reader& in, decoded_chunk& chunk) {
 /// number. Returns 0 if the chunk is malformed.
 std::uint64_t record_store::local_tag(const decoded_chunk& from, std::uint64_t writer_index,
                                       std::uint64_t number) {
-  if (writer_index >= from.writers.size() || number == 0 ||
-      number > from.writers[writer_index].last_dot.number)
-    return 0;
+  if (writer_index >= from.writers.size()) return 0;
   const auto& writer = from.writers[writer_index];
+
+  // The chunk's own version vector must cover each of its versions.
+  if (number == 0 || number > writer.last_dot.number) return 0;
   return siblings_.make_tag({writer.last_dot.origin, number}, writer.node).value_or(0);
 }
 
@@ -406,16 +462,20 @@ void record_store::read_record(varint_reader& in, decoded_chunk& chunk) {
   const auto count = in.varint();
   in.require(chunk.contains(key) && !chunk.cells_by_key.contains(key));
   auto& record = chunk.cells_by_key[key];
+
+  // A record of cells. Its tags refer to the sender's table of writers, and are translated.
   if (count == 0) {
     auto cells_of = cell_map::decode(in.text());
     in.require(cells_of && !cells_of->items().empty());
     if (!in.ok()) return;
     record = std::move(*cells_of);
     record.for_each_tag([&](std::uint64_t& tag) {
-      tag = local_tag(chunk, tag >> 48, tag & dot_number_max);
+      tag = local_tag(chunk, tag >> tag_number_bits, tag & dot_number_max);
       in.require(tag != 0);
     });
   }
+
+  // Any other record: its versions go into the cell with the empty id.
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     const auto writer_index = in.varint();
     const auto tag = local_tag(chunk, writer_index, in.varint());
@@ -439,6 +499,8 @@ result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view 
   if (in.ok() && format != chunk_format_version)
     return failure{errc::newer_format, "snapshot chunk has unsupported format version " +
                                            std::to_string(format) + "; upgrade this program"};
+
+  // The header. `in` and the decode() functions all advance `bytes`.
   const auto begin = in.varint();
   const auto end = in.varint();
   auto context = version_vector::decode(bytes);
@@ -452,6 +514,8 @@ result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view 
     const origin_id origin{in.fixed64()};
     decoded.writers.push_back({{origin, decoded.context[origin]}, in.text()});
   }
+
+  // The records, the counter resets, and in the first chunk the base vectors.
   for (auto count = in.varint(); count > 0 && in.ok(); --count) read_record(in, decoded);
   for (auto count = in.varint(); count > 0 && in.ok(); --count) decode_reset(in, decoded);
   if (begin == 0 && in.ok()) {
@@ -476,9 +540,12 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
   if (!decoded) return decoded.error();
   latest_timestamp_ = std::max(latest_timestamp_, decoded->latest_timestamp);
   bases_.merge(decoded->bases);
-  if (applied_.covers(decoded->context)) return done{};
+  if (applied_.covers(decoded->context)) return done{};  // The chunk has nothing new.
+
   for (auto& [location, reset] : decoded->resets)
     reset_log_.add(std::move(location), reset, stable_);
+
+  // A record that the chunk lacks may have been erased there, so it is merged with an empty one.
   std::vector<std::string> local_only_keys;
   for (auto slot = decoded->begin_slot; slot < decoded->end_slot;) {
     scan_budget budget;
@@ -492,6 +559,7 @@ status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* 
     cell_map none;
     merge_record(key, none, decoded->context, conflicts);
   }
+
   for (auto& [key, remote] : decoded->cells_by_key)
     merge_record(key, remote, decoded->context, conflicts);
   advance_slots(*decoded);
@@ -517,6 +585,8 @@ void record_store::merge_record(std::string_view key, cell_map& remote,
                                 std::vector<conflict>* conflicts) {
   auto local = siblings_.read_cells(key);
   const auto dot_of = tag_resolver();
+
+  // Apply the retained counter resets to both sides, because either may have missed one.
   reset_log_.for_each_of_key(
       state::slot_of(key), key,
       [&](const reset_log::location& location, const reset_log::counter_reset& reset) {
@@ -524,12 +594,14 @@ void record_store::merge_record(std::string_view key, cell_map& remote,
           reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until},
                              reset.total, dot_of);
       });
+
   local.insert_missing(ids_of(remote.items()));
   for (auto& each : local.items()) {
     const auto* remote_cell = remote.find(each.id);
     merge_cell(key, each, remote_cell == nullptr ? cell{each.id} : *remote_cell, remote_seen);
   }
   siblings_.write(key, local);
+
   const auto has_siblings = [](const cell& each) { return each.siblings.size() > 1; };
   if (conflicts != nullptr && std::ranges::any_of(local.items(), has_siblings))
     append_sibling_conflicts(key, *conflicts);
@@ -545,6 +617,9 @@ void record_store::merge_cell(std::string_view key, cell& local, const cell& rem
   });
   for (const auto& each : remote.siblings)
     if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
+
+  // Contributions follow the same rule, but are matched by origin, and merged if both sides have
+  // one.
   const auto origin = [this](const contribution& contributed) {
     return siblings_.dot_of(contributed.tag).origin;
   };
@@ -574,6 +649,8 @@ void record_store::advance_slots(const decoded_chunk& merged) {
   siblings_.absent_keys().on_cleared();  // The chunk may hide a record's creation and removal.
   if (is_consistent()) slot_contexts_.resize(state::slot_count);
   ahead_union_.merge(merged.context);
+
+  // Neighbouring slots usually share one vector, so each run of equal pointers is merged only once.
   std::shared_ptr<const version_vector> before;
   std::shared_ptr<const version_vector> after = std::make_shared<version_vector>(merged.context);
   for (auto slot = merged.begin_slot; slot < merged.end_slot; ++slot) {
@@ -585,6 +662,8 @@ void record_store::advance_slots(const decoded_chunk& merged) {
     }
     slot_contexts_[slot] = after;
   }
+
+  // applied_ describes all records, so it cannot advance while any slot has seen no chunk.
   auto intersection = ahead_union_;
   before = nullptr;
   for (const auto& each : slot_contexts_) {

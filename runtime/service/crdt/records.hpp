@@ -111,10 +111,10 @@ class record_store {
   /// What the store holds, and what a snapshot or causal stability would let it drop.
   struct usage_figures {
     std::uint64_t bytes = 0;  ///< The total size of the keys and of all versions.
-    std::size_t new_origins =
-        0;  ///< The origins that have written since the last complete snapshot.
-    std::size_t resets =
-        0;  ///< The counter resets that are retained for replicas that may lack them.
+    /// The origins that have written since the last complete snapshot.
+    std::size_t new_origins = 0;
+    /// The counter resets that are retained for replicas that may lack them.
+    std::size_t resets = 0;
   };
   usage_figures usage() const {
     return {siblings_.bytes(), siblings_.new_writer_count(), reset_log_.size()};
@@ -131,8 +131,8 @@ class record_store {
                           });
   }
 
-  // Returns the version vector of the applied entries. A new local entry uses this vector as its
-  // causal context.
+  /// Returns the version vector of the applied entries. A new local entry uses this vector as its
+  /// causal context.
   const version_vector& applied() const { return applied_; }
   /// Returns the base vectors: shared version vectors against which the causal contexts of log
   /// entries are delta-encoded. An entry_batch_reader needs the base vectors for decoding.
@@ -159,10 +159,10 @@ class record_store {
   /// Hands over cleared records for destruction on another thread. See state::release_cleared().
   std::shared_ptr<const void> release_cleared() { return siblings_.release_cleared(); }
 
-  // Appends one chunk of a snapshot of the records to `out`. The chunk holds one or more whole hash
-  // slots (buckets of keys), starting at `first_slot`, and ends when the chunk reaches `bytes_max`
-  // or `budget` is spent. Returns the first slot of the next chunk, or 0 after the last chunk.
-  // Requires is_consistent().
+  /// Appends one chunk of a snapshot of the records to `out`. The chunk holds one or more whole
+  /// hash slots (buckets of keys), starting at `first_slot`, and ends when the chunk reaches
+  /// `bytes_max` or `budget` is spent. Returns the first slot of the next chunk, or 0 after the
+  /// last chunk. Requires is_consistent().
   std::uint32_t write_chunk(std::uint32_t first_slot, std::size_t bytes_max, scan_budget& budget,
                             std::string& out);
   /// Merges a snapshot chunk into the local records. Chunks may arrive in any order, from several
@@ -195,6 +195,8 @@ class record_store {
   /// Returns true if the record `key` already reflects the log entry `id`, because the entry was
   /// applied or was included in a merged snapshot chunk.
   bool slot_covers(std::string_view key, const dot& id) const;
+  void write_record(std::string_view key, const sibling_store::record_summary& summary,
+                    std::vector<sibling>& versions, std::string& out);
   void encode_resets(std::uint32_t begin, std::uint32_t end, std::string& out) const;
   void decode_reset(varint_reader& in, decoded_chunk& chunk);
   std::uint64_t local_tag(const decoded_chunk& from, std::uint64_t writer_index,

@@ -6,6 +6,7 @@ namespace understudy::crdt {
 
 std::string encode_renewal(const renewal& source) {
   std::string bytes;
+  // The two times, and then the versions up to the end of the bytes.
   put_signed_varint(source.deadline_ms, bytes);
   put_signed_varint(source.alive_at_ms, bytes);
   for (const auto& each : source.versions) {

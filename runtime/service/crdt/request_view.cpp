@@ -29,6 +29,7 @@ bool is_single_value(const merge_plan* plan) {
 std::string encode_overwrite_delta(std::string_view value, bool is_put, const cell_map& current,
                                    const cell_map::tag_resolver& dot_of) {
   auto resets = current.make_reset_delta(dot_of);
+  // The empty id sorts first, and the changes must stay sorted.
   if (is_put) resets.changes.insert(resets.changes.begin(), cell_change{{}, true, {}, value});
   std::string bytes;
   resets.encode(bytes);
@@ -62,6 +63,8 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
     throw rejected{
         "the record was written with merge annotations, but this program's schema has none; "
         "restore the annotations"};
+
+  // The record is either assembled from its fields, or is one value with increments and renewals.
   if (plan->uses_cells)
     return {aligned_copy(materialize(*plan, records_.cells_of(key))), {{}, true}};
   const single_value_record record{*plan, records_, key, now_ms()};
@@ -73,9 +76,11 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
 request_view::resolved_record request_view::resolve_siblings(std::string_view key,
                                                              record_store::winner found) const {
   const auto* plan = plans_.find(key);
+  // Without a merge function or an expiry time, the last write wins.
   if (plan == nullptr || (!plan->custom_merge && !plan->expiry_field))
     return {std::move(found.value), {found.id}};
   if (!plan->custom_merge) return resolve_cells(key);
+
   // The siblings are views of the stored record, and are 8-byte aligned.
   const auto record_cells = records_.cells_of(key);
   std::vector<std::string_view> values;
@@ -84,11 +89,14 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
 }
 
 record_bytes request_view::get(std::string_view key) {
+  // A request reads its own writes.
   if (const auto* buffered = write_set_.find(key)) {
     if (buffered->kind != understudy::change_kind::put) return std::nullopt;
     return std::string_view{buffered->value};
   }
   if (write_set_.is_cleared()) return std::nullopt;
+
+  // The base of a plain record can be looked up later. For any other, remember what was read.
   auto found = records_.get(key);
   if (found.form == record_form::single) return std::move(found.value);
   auto resolved = resolve(key, std::move(found));
@@ -101,6 +109,8 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
                             !write_set_.is_cleared() &&
                             records_.get(key).form == record_form::siblings;
   if (!has_siblings) return record_view::siblings(key);
+
+  // A write that follows is based on all siblings, so none of them counts as lost.
   const auto found = records_.siblings_of(key);
   read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
   std::vector<record_bytes> siblings;
@@ -109,10 +119,11 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
 }
 
 void request_view::erase(std::string_view key) {
+  // An erase of a record that does not exist is no change, and needs no log entry.
   const auto* buffered = write_set_.find(key);
-  if (buffered != nullptr ? buffered->kind == understudy::change_kind::put
-                          : !write_set_.is_cleared() && records_.contains(key))
-    write_set_.erase(key);
+  const bool exists = buffered != nullptr ? buffered->kind == understudy::change_kind::put
+                                          : !write_set_.is_cleared() && records_.contains(key);
+  if (exists) write_set_.erase(key);
 }
 
 std::uint64_t request_view::size() {
@@ -120,42 +131,57 @@ std::uint64_t request_view::size() {
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const bool existed = !write_set_.is_cleared() && records_.contains(each.key);
     const bool exists = each.kind == understudy::change_kind::put;
-    count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
+    if (exists && !existed) ++count;
+    if (existed && !exists) --count;
   });
   return count;
 }
 
 std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
                                  const record_callback& visit) {
+  // First the stored records that the request has not changed.
   std::uint32_t next = 0;
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
-      if (write_set_.find(key) != nullptr) return;
-      const bool has_cells = found.form == record_form::cells;
-      const auto* plan = has_cells || !renewing_peers_.empty() ? plans_.find(key) : nullptr;
-      if (!has_cells || !is_single_value(plan)) {
-        const auto value = resolve(key, std::move(found)).value;
-        const bool may_wait = is_single_value(plan) && has_expired(*plan, *value, now_ms());
-        if (!may_wait || !single_value_record{*plan, records_, key, now_ms()}.is_awaiting_renewals(
-                             renewing_peers_))
-          visit(key, *value);
-        return;
-      }
-      const single_value_record record{*plan, records_, key, now_ms()};
-      if (!record.is_awaiting_increments() && !record.is_awaiting_renewals(renewing_peers_))
-        visit(key, record.read());
+      if (write_set_.find(key) == nullptr) visit_stored(key, std::move(found), visit);
     });
+
+  // Then the request's own writes, as far as they fall into the slots that were scanned.
   write_set_.for_each_latest([&](const request_changes::value_type& each) {
     const auto slot = state::slot_of(each.key);
-    if (each.kind == understudy::change_kind::put && slot >= first_slot &&
-        (next == 0 || slot < next))
-      visit(each.key, each.value);
+    const bool is_scanned = slot >= first_slot && (next == 0 || slot < next);
+    if (each.kind == understudy::change_kind::put && is_scanned) visit(each.key, each.value);
   });
   return next;
 }
 
+/// Calls `visit` with a stored record, unless the record has expired and must not be erased yet.
+void request_view::visit_stored(std::string_view key, record_store::winner found,
+                                const record_callback& visit) const {
+  const bool has_cells = found.form == record_form::cells;
+  const auto* plan = has_cells || !renewing_peers_.empty() ? plans_.find(key) : nullptr;
+
+  // A value with increments or renewals may be waiting for more of either.
+  if (has_cells && is_single_value(plan)) {
+    const single_value_record record{*plan, records_, key, now_ms()};
+    if (!record.is_awaiting_increments() && !record.is_awaiting_renewals(renewing_peers_))
+      visit(key, record.read());
+    return;
+  }
+
+  // Any other record can wait only for a first renewal, and only once it has expired.
+  const auto value = resolve(key, std::move(found)).value;
+  if (is_single_value(plan) && has_expired(*plan, *value, now_ms())) {
+    const single_value_record record{*plan, records_, key, now_ms()};
+    if (record.is_awaiting_renewals(renewing_peers_)) return;
+  }
+  visit(key, *value);
+}
+
 std::uint64_t request_view::revision(std::string_view key) {
   if (write_set_.is_cleared() || write_set_.find(key) != nullptr) return 0;
+
+  // The revision is a hash of the entries that wrote the record. The low bit keeps it from being 0.
   const auto found = records_.get(key);
   if (found.form == record_form::cells) {
     std::uint64_t hash = 0;  // A sum, so that the order of the tags does not matter.
@@ -171,6 +197,8 @@ std::uint64_t request_view::revision(std::string_view key) {
 std::size_t request_view::bytes() const {
   auto total = write_set_.bytes();
   if (!write_set_.is_cleared()) return total;
+
+  // A clear also writes a reset for each counter, which may be far larger than the request.
   std::vector<change> resets;
   append_counter_resets(resets);
   for (const auto& each : resets) total += each.key.size() + each.value.size();
@@ -197,6 +225,8 @@ std::vector<change> request_view::changes(const dot& entry_id, std::vector<chang
     try {
   auto result = std::move(reusable);
   result.clear();
+
+  // A clear comes first, because the write set's latest changes all follow it.
   if (write_set_.is_cleared()) {
     append_counter_resets(result);
     result.push_back({change_kind::clear, {}, {}, {}});
@@ -232,21 +262,26 @@ dot request_view::base_of_blind_write(std::string_view key,
 
 change request_view::make_change(const request_changes::value_type& buffered,
                                  const dot& entry_id) const {
+  // Merge rules may turn the write into operations on the record's cells.
   if (auto merge = make_delta(buffered, entry_id))
     return {change_kind::merge, buffered.key, retain(std::move(*merge)), {}};
+
+  // Otherwise the write replaces the whole record, and names the version that it is based on.
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const auto found = records_.get(buffered.key);
   const auto recorded_base = read_bases_.find(buffered.key);
-  const auto origin_base = recorded_base == read_bases_.end()
-                               ? read_base{base_of_blind_write(buffered.key, found)}
-                               : recorded_base->second;
+  const auto base = recorded_base == read_bases_.end()
+                        ? read_base{base_of_blind_write(buffered.key, found)}
+                        : recorded_base->second;
   if (found.form != record_form::cells)
-    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value,
-            origin_base.id, origin_base.saw_all_siblings};
+    return {is_put ? change_kind::put : change_kind::erase, buffered.key, buffered.value, base.id,
+            base.saw_all_siblings};
+
+  // A plain put or erase would leave the increments in place, so only a delta can replace cells.
   auto delta = encode_overwrite_delta(buffered.value, is_put, records_.cells_of(buffered.key),
                                       records_.tag_resolver());
-  return {change_kind::merge, buffered.key, retain(std::move(delta)), origin_base.id,
-          origin_base.saw_all_siblings};
+  return {change_kind::merge, buffered.key, retain(std::move(delta)), base.id,
+          base.saw_all_siblings};
 }
 
 /// Returns the encoded cell delta for a buffered write, or nullopt if the record is written or
@@ -257,6 +292,8 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
   const bool is_put = buffered.kind == understudy::change_kind::put;
   const bool is_update = is_put && !buffered.overwrites;
   if (plan == nullptr) return std::nullopt;
+
+  // A single value needs a delta only for an increment or a renewal.
   if (!plan->uses_cells) {
     // A merge function or a handler that asks for siblings needs each write as a whole version.
     const bool renews = plan->expiry_field && !plan->custom_merge && !plans_.exposes_siblings();
@@ -264,6 +301,8 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
     return single_value_record{*plan, records_, buffered.key, now_ms()}.encode_edit(
         buffered.value, entry_id.origin);
   }
+
+  // A record of cells always does: the difference between what the handler read and wrote.
   const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
   record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
   if (before.value) write.before = *before.value;

@@ -91,6 +91,8 @@ class request_view : public request_view_base {
   resolved_record resolve(std::string_view key) const { return resolve(key, records_.get(key)); }
   resolved_record resolve_cells(std::string_view key) const;
   resolved_record resolve_siblings(std::string_view key, record_store::winner found) const;
+  void visit_stored(std::string_view key, record_store::winner found,
+                    const record_callback& visit) const;
   dot base_of_blind_write(std::string_view key, const record_store::winner& found) const;
   change make_change(const request_changes::value_type& buffered, const dot& entry_id) const;
   std::optional<std::string> make_delta(const request_changes::value_type& buffered,

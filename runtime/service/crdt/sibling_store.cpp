@@ -10,6 +10,7 @@
 namespace understudy::crdt {
 namespace {
 
+/// The highest indexes are reserved for `siblings_tag` and `cells_tag`.
 constexpr std::size_t writers_max = 0xfff0;
 constexpr std::size_t word_bytes = sizeof(std::uint64_t);
 
@@ -42,14 +43,17 @@ sibling pop_sibling(std::string_view& remaining) {
 sibling_store::sibling_store() : state_(make_memory_state()) {}
 
 std::optional<std::uint64_t> sibling_store::make_tag(const dot& entry, std::string_view node) {
+  // Consecutive entries usually share an origin, which saves the lookup.
   if (last_index_ >= writers_.size() || writers_[last_index_].origin != entry.origin) {
     const auto index = intern_origin(entry.origin, node);
     if (!index) return std::nullopt;
     last_index_ = *index;
   }
+
+  // An origin belongs to one node for good. The mark protects the writer from a running scan.
   if (writers_[last_index_].node != node) return std::nullopt;
   writers_[last_index_].referenced = true;
-  return std::uint64_t{last_index_} << 48 | entry.number;
+  return std::uint64_t{last_index_} << tag_number_bits | entry.number;
 }
 
 /// Returns the origin's index in the writer table, adding the origin if necessary. Returns nullopt
@@ -57,6 +61,8 @@ std::optional<std::uint64_t> sibling_store::make_tag(const dot& entry, std::stri
 std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::string_view node) {
   if (const auto known = writer_indexes_.find(origin.value); known != writer_indexes_.end())
     return known->second;
+
+  // Reuse an index that a snapshot has freed, before the table grows.
   auto index = writers_.size();
   if (!free_indexes_.empty()) {
     index = free_indexes_.back();
@@ -81,9 +87,12 @@ void sibling_store::begin_chunk(std::uint32_t first_slot) {
 }
 
 void sibling_store::end_chunk(std::uint32_t first_slot, std::uint32_t next_slot) {
+  // The marks are complete only if the chunks have covered all slots without a gap.
   if (first_slot != scanned_to_) return;
   scanned_to_ = next_slot;
   if (next_slot != 0) return;
+
+  // Sweep: free the writers that no record refers to.
   for (std::size_t index = 0; index < writers_.size(); ++index) {
     auto& each = writers_[index];
     if (each.referenced || each.origin.none()) continue;
@@ -105,6 +114,7 @@ void sibling_store::sort_newest_first(std::vector<sibling>& siblings) const {
 }
 
 sibling_store::record_summary sibling_store::decode_summary(std::string_view bytes) {
+  // The second word is either a version's tag, or a marker for one of the two other layouts.
   const sibling first{{word_at(bytes, 0)}, word_at(bytes, 1), bytes.substr(2 * word_bytes)};
   if (first.tag == cells_tag) return {first, record_form::cells};
   if (first.tag != siblings_tag) return {first, record_form::single};
@@ -116,7 +126,10 @@ void sibling_store::decode_siblings(std::string_view bytes, std::vector<sibling>
   out.clear();
   const auto summary = decode_summary(bytes);
   ensure(summary.form != record_form::cells, bytes.size());
-  if (summary.form == record_form::single) return out.push_back(summary.newest);
+  if (summary.form == record_form::single) {
+    out.push_back(summary.newest);
+    return;
+  }
   for (auto remaining = bytes.substr(2 * word_bytes); !remaining.empty();)
     out.push_back(pop_sibling(remaining));
 }
@@ -148,6 +161,8 @@ cell_map sibling_store::read_cells(std::string_view key) const {
     decode_siblings(*bytes, record_cells.get_or_insert({}).siblings);
     return record_cells;
   }
+
+  // This store has encoded the cells itself, so they are valid.
   auto decoded = cell_map::decode(bytes->substr(2 * word_bytes));
   ensure(decoded.has_value(), bytes->size());
   return std::move(*decoded);
@@ -161,8 +176,16 @@ void sibling_store::write(std::string_view key, const sibling& version) {
 }
 
 void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) {
-  if (siblings.empty()) return erase(key);
-  if (siblings.size() == 1) return write(key, siblings.front());
+  if (siblings.empty()) {
+    erase(key);
+    return;
+  }
+  if (siblings.size() == 1) {
+    write(key, siblings.front());
+    return;
+  }
+
+  // The values may point into the stored record, so the new record is built in a buffer.
   sort_newest_first(siblings);
   buffer_.clear();
   put_words({siblings.size(), siblings_tag}, buffer_);
@@ -176,10 +199,20 @@ void sibling_store::write(std::string_view key, std::vector<sibling>& siblings) 
 
 void sibling_store::write(std::string_view key, cell_map& record_cells) {
   record_cells.drop_empty();
-  if (record_cells.items().empty()) return erase(key);
+  if (record_cells.items().empty()) {
+    erase(key);
+    return;
+  }
+
+  // A record that has only whole versions gets one of the two compact layouts.
   const auto& first = record_cells.items().front();
-  if (record_cells.items().size() == 1 && first.id.empty() && first.contributions.empty())
-    return write(key, record_cells.get_or_insert({}).siblings);
+  const bool has_only_versions =
+      record_cells.items().size() == 1 && first.id.empty() && first.contributions.empty();
+  if (has_only_versions) {
+    write(key, record_cells.get_or_insert({}).siblings);
+    return;
+  }
+
   for (auto& each : record_cells.items()) sort_newest_first(each.siblings);
   buffer_.clear();
   put_words({0, cells_tag}, buffer_);

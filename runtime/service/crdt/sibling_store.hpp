@@ -28,6 +28,9 @@
 
 namespace understudy::crdt {
 
+/// The low bits of a tag, which hold the entry's number.
+inline constexpr int tag_number_bits = 48;
+
 enum class record_form : unsigned char {
   single,    ///< The record has one version.
   siblings,  ///< The record has several concurrent versions.
@@ -57,7 +60,7 @@ class sibling_store {
   /// `writers_` is full.
   std::optional<std::uint64_t> make_tag(const dot& entry, std::string_view node);
   dot dot_of(std::uint64_t tag) const { return {writer_of(tag).origin, tag & dot_number_max}; }
-  const writer& writer_of(std::uint64_t tag) const { return writers_[tag >> 48]; }
+  const writer& writer_of(std::uint64_t tag) const { return writers_[tag >> tag_number_bits]; }
   const std::vector<writer>& writers() const { return writers_; }
 
   /// Returns the record's form and winning version, or nullopt if the record does not exist.
@@ -97,7 +100,7 @@ class sibling_store {
 
   // -- garbage collection of the writer table during a snapshot scan, which starts at slot 0
   /// Marks the writer of `tag` as still referenced by a record.
-  void mark_referenced(std::uint64_t tag) { writers_[tag >> 48].referenced = true; }
+  void mark_referenced(std::uint64_t tag) { writers_[tag >> tag_number_bits].referenced = true; }
   void begin_chunk(std::uint32_t first_slot);
   /// Ends the scan of the records for one snapshot chunk. `next_slot` is the hash slot at which the
   /// scan resumes, or 0 if all records were scanned. A complete scan removes from `writers_` every
@@ -107,8 +110,8 @@ class sibling_store {
   std::size_t new_writer_count() const { return new_writer_count_; }
 
  private:
-  static constexpr std::uint64_t siblings_tag = std::uint64_t{0xffff} << 48;
-  static constexpr std::uint64_t cells_tag = std::uint64_t{0xfffe} << 48;
+  static constexpr std::uint64_t siblings_tag = std::uint64_t{0xffff} << tag_number_bits;
+  static constexpr std::uint64_t cells_tag = std::uint64_t{0xfffe} << tag_number_bits;
 
   static record_summary decode_summary(std::string_view bytes);
   static void decode_siblings(std::string_view bytes, std::vector<sibling>& out);

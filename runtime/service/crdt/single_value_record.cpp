@@ -77,10 +77,13 @@ single_value_record::single_value_record(const merge_plan& plan, const record_st
       alive_at_ms_(never) {
   load_versions();
   choose_winner();
+
+  // A record that was only ever incremented lives as long as its longest-lived contribution.
   if (!winner_ && renewals_.empty())
     for (const auto& each : cells_.items())
       for (const auto& contributed : each.contributions)
         deadline_ms_ = std::max(deadline_ms_, to_deadline(contributed.expires_at_ms));
+
   if (!is_expired()) drop_ended_contributions();
   is_deleted_ =
       !winner_ && !renewals_.empty() && std::ranges::none_of(cells_.items(), has_contributions);
@@ -91,13 +94,17 @@ bool single_value_record::has_ended(std::int64_t deadline_ms) const {
   return deadline_ms <= now_ms_ && deadline_ms < alive_at_ms_;
 }
 
+/// Fills renewals_ and versions_ from the cells.
 void single_value_record::load_versions() {
   if (const auto* renewals = cells_.find(renewal_cell_id))
     for (const auto& each : renewals->siblings) renewals_.push_back(decode_renewal(each.value));
   const auto* values = cells_.find({});
   if (values == nullptr) return;
+
   for (const auto& each : values->siblings) {
     const auto writer = records_.info_of(each.tag);
+    // A renewal overrides the version's own expiry time. Of concurrent renewals, the latest time
+    // wins.
     std::optional<std::int64_t> deadline_ms;
     for (const auto& renewed : renewals_)
       if (std::ranges::count(renewed.versions, writer.id) > 0)
@@ -112,6 +119,7 @@ void single_value_record::load_versions() {
 /// Sets winner_, deadline_ms_ and alive_at_ms_. If all versions and renewals have expired, the
 /// newest version wins, and the record has expired.
 void single_value_record::choose_winner() {
+  // Find out whether any part is unexpired, and since when the current record is known to exist.
   bool is_alive = false;
   const auto count_if_alive = [&](std::int64_t deadline_ms, std::int64_t alive_at_ms) {
     if (deadline_ms <= now_ms_) return;
@@ -123,6 +131,8 @@ void single_value_record::choose_winner() {
     count_if_alive(each.deadline_ms, each.alive_at_ms);
     deadline_ms_ = std::max(deadline_ms_, each.deadline_ms);
   }
+
+  // Versions that expired before then belong to an earlier record. The newest other one wins.
   if (is_alive)
     std::erase_if(versions_, [&](const auto& each) { return has_ended(each.deadline_ms); });
   if (versions_.empty()) return;
@@ -132,6 +142,7 @@ void single_value_record::choose_winner() {
   deadline_ms_ = std::max(deadline_ms_, winner_->deadline_ms);
 }
 
+/// Removes the increments of earlier records. encode_edit() later cancels them on all replicas.
 void single_value_record::drop_ended_contributions() {
   for (auto& each : cells_.items())
     std::erase_if(each.contributions, [&](const contribution& contributed) {
@@ -151,31 +162,42 @@ std::string single_value_record::read() const {
   if (is_deleted_) {
     small_message_builder empty;
     auto root = empty.initRoot<capnp::DynamicStruct>(plan_.type);
-    if (plan_.expiry_field) root.set(*plan_.expiry_field, 1);
+    if (plan_.expiry_field) root.set(*plan_.expiry_field, 1);  // Long ago; 0 would mean never.
     return to_bytes(empty);
   }
+
+  // The value is the winning version plus the increments. The copy also aligns the version.
   std::string record;
-  if (winner_) record = winner_->record;
-  if (!winner_)
+  if (winner_) {
+    record = winner_->record;
+    if (std::ranges::any_of(cells_.items(), has_contributions))
+      record = apply_contributions(plan_, record, cells_);
+  } else {
     record = apply_contributions(plan_, std::nullopt, cells_);
-  else if (std::ranges::any_of(cells_.items(), has_contributions))
-    record = apply_contributions(plan_, record, cells_);
-  if (!plan_.expiry_field || (renewals_.empty() && (winner_ || deadline_ms_ == never)))
-    return record;
+  }
+
+  // The expiry time needs a correction if it comes from a renewal or from the increments.
+  const bool has_own_deadline = renewals_.empty() && (winner_ || deadline_ms_ == never);
+  if (!plan_.expiry_field || has_own_deadline) return record;
   return with_deadline(plan_, record, deadline_ms_);
 }
 
 bool single_value_record::is_awaiting_increments() const {
   const auto* renewals = cells_.find(renewal_cell_id);
-  if (!plan_.is_counter_record || renewals == nullptr || !(is_expired() || is_deleted_) ||
-      deadline_ms_ <= now_ms_ - await_peers_ms_max)
-    return false;
+  if (!plan_.is_counter_record || renewals == nullptr) return false;
+  if (!is_expired() && !is_deleted_) return false;
+  const bool has_waited_enough = deadline_ms_ <= now_ms_ - await_peers_ms_max;
+  if (has_waited_enough) return false;
+
+  // A replica that lacks a renewal increments without its expiry time, if the value is a number.
   const auto is_stable = [&](const sibling& each) { return records_.info_of(each.tag).is_stable; };
   return !std::ranges::all_of(renewals->siblings, is_stable) && holds_numbers(plan_, read());
 }
 
 bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> peers) const {
   if (is_deleted_ || !is_expired()) return false;
+
+  // Find the earliest time at which a peer may have had the record.
   auto created_ms = never;
   for (const auto& each : versions_) created_ms = std::min(created_ms, each.timestamp.ms());
   for (const auto& each : renewals_) created_ms = std::min(created_ms, each.alive_at_ms);
@@ -183,6 +205,9 @@ bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> pee
   for (const auto& each : cells_.items())
     for (const auto& contributed : each.contributions)
       if (records_.info_of(contributed.tag).is_stable) created_ms = 0;
+
+  // A peer may have renewed the record if it had it, and has not been heard since before the
+  // expiry.
   return std::ranges::any_of(peers, [&](const peer_horizon& peer) {
     return peer.synchronized_ms < deadline_ms_ && created_ms <= peer.shared_until_ms;
   });
@@ -190,11 +215,14 @@ bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> pee
 
 std::optional<std::string> single_value_record::encode_edit(std::string_view after,
                                                             origin_id origin) const {
+  // An edit of an expired record that sets another expiry time is the first write of a new record.
   const auto deadline_ms = deadline_of(plan_, after);
   const bool exists = !cells_.items().empty();
   const bool starts_record =
       !exists || is_deleted_ || (is_expired() && deadline_ms != deadline_ms_);
   const bool changes_expiry = deadline_ms != (starts_record ? never : deadline_ms_);
+
+  // Try to express the edit as increments, as a renewal, or as both.
   std::optional<std::string> before;
   if (!starts_record) before = read();
   const auto dot_of = records_.tag_resolver();
@@ -206,11 +234,14 @@ std::optional<std::string> single_value_record::encode_edit(std::string_view aft
                                                  : differ_only_in_expiry(plan_, *before, after));
   if (!increments && !only_renews) return std::nullopt;
 
+  // A new record replaces all remains of the old one. In any case, cancel the ended increments.
   auto delta = exists && starts_record ? cells_.make_reset_delta(dot_of) : cell_delta{};
   for (const auto& each : ended_)
     delta.change_for(each.cell_id).observed_totals.push_back(each.observed);
-  if (!only_renews)
+
+  if (!only_renews) {
     for (auto& each : *increments) {
+      // Increments of 0 are kept only if there is no other, because they make the record exist.
       if (is_zero(each) && !only_zeros) continue;
       auto& change = delta.change_for(each.cell_id);
       each.increment.expires_at_ms = to_expiry(deadline_ms);
@@ -218,11 +249,14 @@ std::optional<std::string> single_value_record::encode_edit(std::string_view aft
       if (const auto* counter = cells_.find(each.cell_id); counter != nullptr && !starts_record)
         compact_counter(*counter, records_, change);
     }
-  std::string renewed;
+  }
+
+  std::string renewed;  // The delta points into these bytes until it is encoded.
   if (only_renews || changes_expiry) {
     renewed = make_renewal(deadline_ms, starts_record);
     delta.change_for(renewal_cell_id) = {renewal_cell_id, true, {}, renewed};
   }
+
   std::string bytes;
   delta.encode(bytes);
   return bytes;

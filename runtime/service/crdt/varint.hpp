@@ -68,7 +68,10 @@ class varint_writer {
     if (!value.empty()) bytes(value.data(), value.size());
   }
   [[gnu::always_inline]] void bytes(const void* input, std::size_t count) {
-    if (count > sizeof buffer_ - used_) return append(input, count);
+    if (count > sizeof buffer_ - used_) {
+      append(input, count);
+      return;
+    }
     std::memcpy(buffer_ + used_, input, count);
     used_ += count;
   }

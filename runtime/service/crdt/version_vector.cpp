@@ -9,11 +9,14 @@
 namespace understudy::crdt {
 
 bool version_vector::covers(const version_vector& other) const {
+  // With different bases, each origin of `other` must be looked up.
   if (base_ != other.base_) {
     const auto is_covered = [this](const dot& each) { return covers(each); };
     if (other.base_ != nullptr && !std::ranges::all_of(other.base_->dots, is_covered)) return false;
     return std::ranges::all_of(other.delta_, is_covered);
   }
+
+  // With the same base, only the deltas matter. Both are sorted, so one pass compares them.
   auto it = delta_.begin();
   for (const auto& other_dot : other.delta_) {
     while (it != delta_.end() && it->origin < other_dot.origin) ++it;
@@ -34,12 +37,14 @@ std::uint64_t version_vector::number_of(const std::vector<dot>& sorted_dots, ori
 }
 
 void version_vector::insert_origin(const dot& entry) {
+  // The delta holds only what is newer than the base.
   if (!covers(entry))
     delta_.insert(delta_.begin() + lower_bound_index(delta_, entry.origin), entry);
 }
 
 void version_vector::merge(const version_vector& other) {
   if (base_ == nullptr && other.base_ != nullptr) {
+    // Adopt the other base, so that its many origins are shared instead of copied.
     const auto own_dots = std::exchange(delta_, {});
     base_ = other.base_;
     for (const auto& own_dot : own_dots) advance_to(own_dot);
@@ -50,11 +55,14 @@ void version_vector::merge(const version_vector& other) {
 }
 
 void version_vector::intersect(const version_vector& other) {
+  // The result may be below this vector's base, unless both vectors cover the same one.
   if (base_ != other.base_) {
     delta_ = dots();
     base_ = nullptr;
   }
   for (auto& own_dot : delta_) own_dot.number = std::min(own_dot.number, other[own_dot.origin]);
+
+  // Restore the invariant that the delta holds only what is newer than the base.
   std::erase_if(delta_, [this](const dot& each) {
     return each.number <= (base_ == nullptr ? 0 : number_of(base_->dots, each.origin));
   });
@@ -66,13 +74,18 @@ version_vector version_vector::difference(const version_vector& other) const {
     std::ranges::copy_if(candidates, std::back_inserter(result.delta_),
                          [&](const dot& own_dot) { return !other.covers(own_dot); });
   };
-  base_ == other.base_ ? add(delta_) : add(dots());
+  if (base_ == other.base_)
+    add(delta_);
+  else
+    add(dots());
   return result;
 }
 
 void version_vector::rebase(const base_vector_ptr& base) {
   if (base == nullptr || base == base_) return;
+  // A delta can only add entries, so a base with further entries would change the meaning.
   if (!std::ranges::all_of(base->dots, [this](const dot& each) { return covers(each); })) return;
+
   delta_ = dots();
   base_ = base;
   std::erase_if(delta_,
@@ -81,13 +94,19 @@ void version_vector::rebase(const base_vector_ptr& base) {
 
 std::vector<dot> version_vector::dots() const {
   if (base_ == nullptr) return delta_;
+
+  // Merge the two sorted lists. Where both have an origin, the delta is newer.
   std::vector<dot> sorted_dots;
   sorted_dots.reserve(base_->dots.size() + delta_.size());
   auto it = delta_.begin();
   for (const auto& each : base_->dots) {
     for (; it != delta_.end() && it->origin < each.origin; ++it) sorted_dots.push_back(*it);
-    const bool overridden = it != delta_.end() && it->origin == each.origin;
-    sorted_dots.push_back(overridden ? *it++ : each);
+    if (it != delta_.end() && it->origin == each.origin) {
+      sorted_dots.push_back(*it);
+      ++it;
+    } else {
+      sorted_dots.push_back(each);
+    }
   }
   sorted_dots.insert(sorted_dots.end(), it, delta_.end());
   return sorted_dots;
@@ -110,8 +129,10 @@ std::optional<version_vector> version_vector::decode(std::string_view& input) {
   decoded.delta_.reserve(count);
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     const dot next{{in.fixed64()}, in.varint()};
-    in.require(next.number > 0 && next.number <= dot_number_max &&
-               next.origin > (decoded.delta_.empty() ? origin_id{} : decoded.delta_.back().origin));
+
+    // The input may come from a peer, and lookups rely on ascending origins.
+    const auto previous = decoded.delta_.empty() ? origin_id{} : decoded.delta_.back().origin;
+    in.require(next.number > 0 && next.number <= dot_number_max && next.origin > previous);
     decoded.delta_.push_back(next);
   }
   if (!in.ok()) return std::nullopt;
@@ -123,8 +144,10 @@ bool version_vector::is_successor(std::string_view earlier, std::string_view lat
   varint_reader after{later};
   auto count = before.varint();
   after.require(after.varint() == count);
-  for (; count > 0 && after.ok(); --count)
-    after.require(after.fixed64() == before.fixed64() && after.varint() >= before.varint());
+  for (; count > 0 && after.ok(); --count) {
+    const bool is_same_origin = after.fixed64() == before.fixed64();
+    after.require(is_same_origin && after.varint() >= before.varint());
+  }
   return before.ok() && after.ok();
 }
 
@@ -165,7 +188,10 @@ void base_vector_set::encode(std::string& out) const {
     put_fixed64(each->id.origin.value, out);
     put_varint(each->id.number, out);
     out.push_back(is_delta ? 1 : 0);
-    (is_delta ? full.difference(before) : full).encode(out);
+    if (is_delta)
+      full.difference(before).encode(out);
+    else
+      full.encode(out);
     before = std::move(full);
   }
 }

@@ -69,15 +69,18 @@ class version_vector {
   /// if the vector covers no entry of that writer.
   std::uint64_t operator[](origin_id origin) const {
     const auto it = find_origin(delta_, origin);
-    return it != delta_.end() ? it->number : base_ == nullptr ? 0 : number_of(base_->dots, origin);
+    if (it != delta_.end()) return it->number;
+    return base_ == nullptr ? 0 : number_of(base_->dots, origin);
   }
   bool covers(const dot& entry) const { return (*this)[entry.origin] >= entry.number; }
   bool covers(const version_vector& other) const;
   /// Extends this vector to cover `entry` and all earlier entries of the same origin.
   void advance_to(const dot& entry) {
     const auto it = find_origin(delta_, entry.origin);
-    if (it == delta_.end()) return insert_origin(entry);
-    it->number = std::max(it->number, entry.number);
+    if (it == delta_.end())
+      insert_origin(entry);
+    else
+      it->number = std::max(it->number, entry.number);
   }
   /// Sets this vector to the pointwise maximum of both vectors.
   void merge(const version_vector& other);

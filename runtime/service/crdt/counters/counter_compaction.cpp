@@ -7,6 +7,7 @@
 namespace understudy::crdt {
 namespace {
 
+/// A contribution, with the entry of its latest increment.
 struct candidate {
   const contribution* contributed;
   record_store::entry_info writer;
@@ -21,6 +22,8 @@ void compact_node(std::span<const candidate> of_node, cell_change& change) {
   const auto is_stable = [](const candidate& each) { return each.writer.is_stable; };
   if (!is_stable(of_node.back())) of_node = of_node.first(of_node.size() - 1);
   if (of_node.size() < 2 || !std::ranges::all_of(of_node, is_stable)) return;
+
+  // The newest stable contribution receives the values of all older ones.
   const auto& receiver = of_node.back();
   const auto older = of_node.first(of_node.size() - 1);
   auto sum = receiver.contributed->carried;
@@ -28,11 +31,14 @@ void compact_node(std::span<const candidate> of_node, cell_change& change) {
   auto receiver_value = receiver.contributed->net_value();
   for (const auto& each : older) {
     const auto value = each.contributed->net_value();
-    if (__builtin_add_overflow(sum.amount, value, &sum.amount) ||
-        __builtin_add_overflow(receiver_value, value, &receiver_value))
-      return;
+
+    // On overflow, leave the counter as it is. The compaction must not change its value.
+    if (__builtin_add_overflow(sum.amount, value, &sum.amount)) return;
+    if (__builtin_add_overflow(receiver_value, value, &receiver_value)) return;
     sum.rank += each.contributed->carried.rank + each.writer.id.number;
   }
+
+  // Cancel the older contributions, and carry their sum, in one change.
   for (const auto& each : older)
     change.observed_totals.push_back({each.writer.id.origin, each.contributed->total});
   change.carries.push_back({receiver.writer.id.origin, sum});
@@ -42,6 +48,8 @@ void compact_node(std::span<const candidate> of_node, cell_change& change) {
 
 void compact_counter(const cell& counter, const record_store& records, cell_change& change) {
   if (counter.contributions.size() < 2) return;
+
+  // Group the contributions by node, oldest first, and compact each group.
   std::vector<candidate> all;
   all.reserve(counter.contributions.size());
   for (const auto& each : counter.contributions) all.push_back({&each, records.info_of(each.tag)});

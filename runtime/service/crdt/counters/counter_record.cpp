@@ -18,6 +18,8 @@ std::optional<std::int64_t> counter_value(const capnp::DynamicValue::Reader& cou
                         ? counter.as<capnp::Text>().asArray()
                         : counter.as<capnp::Data>().asChars();
   if (text.size() == 0) return 0;
+
+  // Only the canonical form is a counter. "007" would otherwise turn into "7" by adding 0.
   std::int64_t number = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
   if (error != std::errc{} || end != text.end()) return std::nullopt;
@@ -47,6 +49,8 @@ std::optional<std::vector<field_increment>> find_increments(const merge_plan& pl
   record_message after_message{write.after};
   const auto before = before_message.as(plan.type);
   const auto after = after_message.as(plan.type);
+
+  // Either all counters can be incremented, or the caller overwrites the whole record.
   std::vector<field_increment> increments;
   for (const auto& merged : plan.merged_fields) {
     const auto old_value = counter_value(before.get(merged.field));
@@ -75,6 +79,7 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
     (void)merge_lww_fields(plan, lww->siblings, builder);
   else
     builder.setRoot(record_message{base_record}.as(plan.type));
+
   auto record = builder.getRoot<capnp::DynamicStruct>(plan.type);
   for (const auto& merged : plan.merged_fields) {
     if (merged.kind != merge_kind::counter) continue;
@@ -82,6 +87,8 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
     const auto* cell = record_cells.find(id);
     auto base = counter_value(record.asReader().get(merged.field));
     if (!base) continue;  // A non-numeric value cannot be incremented.
+
+    // Such a version stores the base of a counter in the counter's cell.
     const auto* written = base_record ? nullptr : record_cells.newest_version(id);
     if (written != nullptr) base = decode_counter_base(written->value);
     if (cell != nullptr || written != nullptr)

@@ -18,9 +18,12 @@ void reset_log::add(location key, const counter_reset& reset, const version_vect
   // A reset of an origin's own increments needs no record, because every later entry of that origin
   // has observed the reset.
   if (reset.reset_by.origin == key.origin) return;
+
+  // Keep only the reset that has observed the most. From now on, follow the origin's context.
   origin_contexts_.try_emplace(key.origin);
   const auto [it, added] = resets_.try_emplace(std::move(key), reset);
   if (!added && it->second.until < reset.until) it->second = reset;
+
   evict_obsolete(gc_steps_per_add, stable_vector);
 }
 
@@ -40,6 +43,8 @@ void reset_log::evict_obsolete(std::size_t count, const version_vector& stable_v
     return stable_vector.covers(reset_by) ||
            origin_contexts_.at(each.first.origin).covers(reset_by);
   };
+
+  // Continue where the previous call has stopped, and wrap around at the end.
   auto it = resets_.lower_bound(gc_cursor_);
   for (auto remaining = std::min(count, resets_.size()); remaining > 0; --remaining) {
     if (it == resets_.end()) it = resets_.begin();

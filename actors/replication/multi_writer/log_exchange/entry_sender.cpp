@@ -10,7 +10,7 @@ namespace understudy::multi_writer {
 namespace {
 
 constexpr int retransmit_after_heartbeats = 10;
-constexpr unsigned backoff_doublings_max = 6;
+constexpr int backoff_factor_max = 64;
 /// The speed that the retransmission timeout assumes for the peer's disk: 10 MB/s.
 constexpr std::size_t slow_disk_bytes_per_us = 10;
 /// The target size of a frame. A larger entry batch is sent alone.

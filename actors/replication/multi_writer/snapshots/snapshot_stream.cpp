@@ -83,7 +83,7 @@ bool snapshot_stream::is_outdated(const cursor& position) const {
 /// Reads the log at `position`, makes a block of the entries, and then continues with read().
 void snapshot_stream::read_entries(std::uint64_t offset, cursor position,
                                    snapshot_upload::chunk_callback callback) {
-  store_.log().read(position.next_entry, limits_.chunk_bytes,
+  store_.log().read(position.next_entry, limits_.snapshot_chunk_bytes,
                     [weak = weak_from_this(), offset, position, callback = std::move(callback),
                      block_count = block_count_](result<std::vector<log_entry>> entries) {
                       // The transfer may have ended during the read, or have moved to another

@@ -126,7 +126,7 @@ void log_compactor::compact() {
   if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
   auto first_needed = synced_snapshot_;
   if (!pinned_index_.is_none()) first_needed = std::min(first_needed, pinned_index_);
-  log.compact_before(first_needed, is_disk_tight() ? log_retention{0, {}} : limits_.retain);
+  log.compact_before(first_needed, is_disk_tight() ? log_retention{0, {}} : limits_.retention);
 }
 
 void log_compactor::pin(log_index first) {

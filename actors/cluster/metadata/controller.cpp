@@ -132,7 +132,7 @@ class controller final : public node_actor {
   struct command {
     understudy::address from;  ///< Differs for each command, and stays the same in a repeat.
     frame request = {};
-    result<std::string> outcome = std::string{};
+    result<command_reply> outcome = command_reply{};
   };
 
   void tick() {
@@ -388,7 +388,7 @@ class controller final : public node_actor {
     if (!state_) return;
     (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
       if (!finished.outcome) return write_rejection(finished.outcome.error(), out);
-      out.setText(*finished.outcome);
+      out.setText((*finished.outcome).text);
       describe(out);
     });
   }

@@ -60,17 +60,16 @@ void start_move(cluster_view& view, const planned_move& move) {
 }
 
 /// Pauses or resumes all moves. With `cancels`, also gives up the copies in progress.
-std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
+status set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
   view.are_moves_paused = is_paused;
   for (auto& [name, group] : view.placements)
     for (auto& row : group.partitions)
       if (cancels && name != metadata_group_name && is_still_copying(group.protocol, row))
         row = cancel_move(group.protocol, row, view.version).value_or(row);
-  return {};
+  return done{};
 }
 
-result<std::string> store_schemas(cluster_view& view,
-                                  message::ClusterCommand::AddSchemas::Reader command) {
+status store_schemas(cluster_view& view, message::ClusterCommand::AddSchemas::Reader command) {
   const auto bytes = command.getCatalog().asChars();
   const auto sent = decode_catalog_update({bytes.begin(), bytes.size()});
   if (!sent || (*sent).versions.empty())
@@ -78,44 +77,59 @@ result<std::string> store_schemas(cluster_view& view,
   auto next = (*sent).restored_services.empty() ? add_versions(view.schemas.get(), (*sent).versions,
                                                                command.getAcceptedChange().cStr())
                                                 : adopt_restored_catalog(view.schemas.get(), *sent);
-  if (!next) return next;
+  if (!next) return next.error();
   view.schemas = shared_bytes{std::move(*next)};
-  return std::string{};
+  return done{};
+}
+
+result<command_reply> reply_to(const status& applied) {
+  if (!applied) return applied.error();
+  return command_reply{};
+}
+
+result<command_reply> reply_to(const result<std::string>& text) {
+  if (!text) return text.error();
+  return command_reply{*text};
 }
 
 }  // namespace
 
-result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
-                                  const command_context& context) {
+result<command_reply> apply_command(cluster_metadata& state,
+                                    message::ClusterCommand::Reader command,
+                                    const command_context& context) {
   using kind = message::ClusterCommand;
   const auto change_membership = [&](const std::string& name, node_membership next) {
     return set_membership(state.view, name, next, context);
   };
   switch (command.which()) {
-    case kind::DESCRIBE: return std::string{};
+    case kind::DESCRIBE: return command_reply{};
     case kind::JOIN: return join_node(state, command.getJoin(), context);
-    case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
+    case kind::UPDATE_NODE: return reply_to(update_node(state, command.getUpdateNode(), context));
     case kind::UPDATE_SHARED:
-      return update_shared(state.view, command.getUpdateShared(), context.sender);
+      return reply_to(update_shared(state.view, command.getUpdateShared(), context.sender));
     case kind::UPDATE_MISSING_GROUPS:
-      return update_missing_groups(state.view, context.sender,
-                                   read_names(command.getUpdateMissingGroups()));
+      return reply_to(update_missing_groups(state.view, context.sender,
+                                            read_names(command.getUpdateMissingGroups())));
     case kind::NAME_DIRECTORY:
-      return name_directory(state.view, context.sender, command.getNameDirectory());
-    case kind::ADD_SCHEMAS: return store_schemas(state.view, command.getAddSchemas());
-    case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
-    case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
-    case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);
-    case kind::ADD_TOKEN: return add_token(state, command.getAddToken(), context);
-    case kind::REVOKE_TOKEN: return revoke_token(state.view, command.getRevokeToken());
-    case kind::REVOKE_NODE: return revoke_node(state.view, command.getRevokeNode(), context);
-    case kind::PAUSE_MOVES: return set_paused(state.view, true);
-    case kind::RESUME_MOVES: return set_paused(state.view, false);
-    case kind::CANCEL_MOVES: return set_paused(state.view, true, /*cancels=*/true);
+      return reply_to(name_directory(state.view, context.sender, command.getNameDirectory()));
+    case kind::ADD_SCHEMAS: return reply_to(store_schemas(state.view, command.getAddSchemas()));
+    case kind::DRAIN:
+      return reply_to(change_membership(command.getDrain(), node_membership::draining));
+    case kind::UNDRAIN:
+      return reply_to(change_membership(command.getUndrain(), node_membership::active));
+    case kind::REMOVE:
+      return reply_to(change_membership(command.getRemove(), node_membership::leaving));
+    case kind::ADD_TOKEN: return reply_to(add_token(state, command.getAddToken(), context));
+    case kind::REVOKE_TOKEN: return reply_to(revoke_token(state.view, command.getRevokeToken()));
+    case kind::REVOKE_NODE:
+      return reply_to(revoke_node(state.view, command.getRevokeNode(), context));
+    case kind::PAUSE_MOVES: return reply_to(set_paused(state.view, true));
+    case kind::RESUME_MOVES: return reply_to(set_paused(state.view, false));
+    case kind::CANCEL_MOVES: return reply_to(set_paused(state.view, true, /*cancels=*/true));
     case kind::RECOVER:
-      return apply_recovery(state.view, read_order(command.getRecover()), context);
+      return reply_to(apply_recovery(state.view, read_order(command.getRecover()), context));
     case kind::RENEW_CERTIFICATE:
-      return renew_certificate(state, command.getRenewCertificate(), context);
+      return reply_to(renew_certificate(state, command.getRenewCertificate(), context));
   }
   return failure{errc::invalid_config,
                  "the controller runs an older version that does not support this command; "

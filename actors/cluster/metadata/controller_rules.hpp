@@ -35,11 +35,17 @@ struct command_context {
   bool uses_tls = true;
 };
 
+/// What the controller replies to a command that it has accepted.
+struct command_reply {
+  std::string text = {};  ///< For example a certificate. Most commands have no text.
+};
+
 /// Applies `command` to `state`, whose view already has the version that a change will get.
-/// @returns the text for the reply, or the reason for a rejection. The caller discards `state`
-///   after a rejection.
-result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
-                                  const command_context& context);
+/// @returns the reply, or the reason for a rejection. The caller discards `state` after a
+///   rejection.
+result<command_reply> apply_command(cluster_metadata& state,
+                                    message::ClusterCommand::Reader command,
+                                    const command_context& context);
 
 /// Advances the moves in progress by `reports`, starts the moves that the planner proposes, and
 /// removes the nodes that have left. `view` already has the version that a change will get.

@@ -220,18 +220,18 @@ class founder final : public node_actor {
     const auto origin = node().identity->origin();
     const auto proposed_id = origin.proposed_nodes == names_ ? origin.proposed_id : cluster_id{};
     const cluster_id wanted{request.getProposedId()};
-    const auto refusal = find_refusal(request, origin, node().name_of(from.node));
+    const auto allowed = check_founding_request(request, origin, node().name_of(from.node));
     const auto reply = [this, to = from.reply_address(), round = request.getRound()](
-                           const std::string& problem, cluster_id prepared) {
+                           const status& answer, cluster_id prepared) {
       (void)send_frame<message::FoundingReply>(to, {}, [&](auto out) {
         out.setRound(round);
-        out.setRefusal(problem);
+        out.setRefusal(answer ? "" : answer.error().text);
         out.setClusterId(node().identity->id().value);
         out.setProposedId(prepared.value);
       });
     };
-    if (!refusal.empty() || wanted.is_none() || wanted == proposed_id)
-      return reply(refusal, proposed_id);
+    if (!allowed) return reply(allowed, proposed_id);
+    if (wanted.is_none() || wanted == proposed_id) return reply(done{}, proposed_id);
     if (std::exchange(is_storing_, true)) return;
     // The view agent stores the first view in the same lane, and so reads the final proposal.
     run_on_lane(
@@ -240,13 +240,15 @@ class founder final : public node_actor {
          next = directory_origin{wanted, names_}] { return store_origin(*disk, *identity, next); },
         [this, reply, wanted](const status& stored) {
           is_storing_ = false;
-          reply(stored ? "" : node().name + " cannot store the cluster id: " + stored.error().text,
-                wanted);
+          if (stored) return reply(stored, wanted);
+          const auto& [code, cause] = stored.error();
+          reply(failure{code, node().name + " cannot store the cluster id: " + cause}, wanted);
         });
   }
 
-  std::string find_refusal(message::FoundingRequest::Reader request, const directory_origin& origin,
-                           const std::string& initiator) const {
+  status check_founding_request(message::FoundingRequest::Reader request,
+                                const directory_origin& origin,
+                                const std::string& initiator) const {
     const auto own = node().identity->id();
     const cluster_id wanted{request.getProposedId()};
     const bool is_storing_view = own != first_id_ && !is_initiator();
@@ -254,25 +256,30 @@ class founder final : public node_actor {
     const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
     if (!is_waiting() || is_storing_view || was_member ||
         (!own.is_none() && !wanted.is_none() && own != wanted))
-      return describe_member();
+      return failure{errc::invalid_config, describe_member()};
     if (read_names(request.getNodes()) != names_ || initiator != names_.front())
-      return describe_other_file(initiator);
+      return failure{errc::invalid_config, describe_other_file(initiator)};
     if (const auto differences =
             compare_settings(request.getSettings(), node().view()->settings.text);
         !differences.empty())
-      return "the files of " + initiator + " and " + node().name + " differ in " +
-             differences.front().key + "; correct the wrong file, and restart its node";
+      return failure{errc::invalid_config, "the files of " + initiator + " and " + node().name +
+                                               " differ in " + differences.front().key +
+                                               "; correct the wrong file, and restart its node"};
     if (const auto& users = node().view()->users.text;
         request.hasUsers() && request.getUsers().cStr() != users)
-      return "the users files of " + initiator + " and " + node().name + " differ in " +
-             describe_first_difference(request.getUsers(), users) +
-             "; copy the right file to the other node, and restart that node";
+      return failure{errc::invalid_config,
+                     "the users files of " + initiator + " and " + node().name + " differ in " +
+                         describe_first_difference(request.getUsers(), users) +
+                         "; copy the right file to the other node, and restart that node"};
     if (const auto& bound = origin.proposed_nodes;
         !bound.empty() && bound.front() != initiator && bound.front() != node().name)
-      return node().name + " has taken part in an interrupted init of " + join_names(bound) +
-             "; list these nodes in its file again, or empty its data directory";
-    if (!auto_init_ && !request.getIsRequested()) return "auto_init is off on " + node().name;
-    return {};
+      return failure{errc::invalid_config,
+                     node().name + " has taken part in an interrupted init of " +
+                         join_names(bound) +
+                         "; list these nodes in its file again, or empty its data directory"};
+    if (!auto_init_ && !request.getIsRequested())
+      return failure{errc::invalid_config, "auto_init is off on " + node().name};
+    return done{};
   }
 
   std::string describe_member() const {

@@ -95,7 +95,8 @@ status check_witnesses(const cluster_view& view, const peer& node) {
   if (!node.is_witness) return done{};
   if (!node.host.empty())
     return join_rejection("a witness needs a machine of its own; omit --host");
-  if (auto problem = witness_problem(view); !problem.empty()) return join_rejection(problem);
+  if (const auto allowed = check_groups_allow_witnesses(view); !allowed)
+    return join_rejection(allowed.error().text);
   auto active = view.nodes;
   std::erase_if(active,
                 [](const peer& each) { return each.membership != node_membership::active; });
@@ -204,9 +205,9 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
 
 }  // namespace
 
-result<std::string> join_node(cluster_metadata& state,
-                              message::ClusterCommand::Join::Reader command,
-                              const command_context& context) {
+result<command_reply> join_node(cluster_metadata& state,
+                                message::ClusterCommand::Join::Reader command,
+                                const command_context& context) {
   auto node = read_node(command.getNode());
   const auto priority = command.getNode().getPriority();
   if (const auto valid = check_description(node, priority); !valid) return valid.error();
@@ -246,21 +247,23 @@ result<std::string> join_node(cluster_metadata& state,
   if (replaced.key_hash != node.key_hash || !uses_token) revoke_keys_of(state.view, replaced);
   if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
   if (command.hasRoom() && node.joined_at == state.view.version)
-    if (auto shortage =
-            join_shortage(state.view, context.room, node.id, read_room(command.getRoom()));
-        !shortage.empty())
-      return join_rejection("node " + node.name + " is too small: " + shortage +
+    if (const auto fits =
+            check_room_for_join(state.view, context.room, node.id, read_room(command.getRoom()));
+        !fits)
+      return join_rejection("node " + node.name + " is too small: " + fits.error().text +
                             "; give it more memory or a larger disk");
   std::erase_if(state.join_attempts,
                 [&](const auto& each) { return !state.view.find(each.first); });
   state.join_attempts[node.id] = command.getAttemptId();
-  if (!uses_token) return std::string{};
-  return issue_node_certificate(state, node, command.getSigningRequest(),
-                                read_names(command.getHosts()), context);
+  if (!uses_token) return command_reply{};
+  const auto certificate = issue_node_certificate(state, node, command.getSigningRequest(),
+                                                  read_names(command.getHosts()), context);
+  if (!certificate) return certificate.error();
+  return command_reply{*certificate};
 }
 
-result<std::string> update_node(cluster_metadata& state, message::ClusterNode::Reader node,
-                                const command_context& context) {
+status update_node(cluster_metadata& state, message::ClusterNode::Reader node,
+                   const command_context& context) {
   auto next = read_node(node);
   if (const auto valid = check_description(next, node.getPriority()); !valid) return valid.error();
   const auto* known = state.view.find(next.id);
@@ -288,7 +291,7 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   }
   put_node(state.view, next, node.getPriority());
   revoke_keys_of(state.view, dropped);
-  return std::string{};
+  return done{};
 }
 
 result<std::string> add_token(cluster_metadata& state,
@@ -333,12 +336,12 @@ result<std::string> add_token(cluster_metadata& state,
   return root_hash(state.authority);
 }
 
-result<std::string> revoke_token(cluster_view& view, const std::string& id) {
+status revoke_token(cluster_view& view, const std::string& id) {
   if (!id.empty() && std::ranges::count(view.tokens, id, &join_token::id) == 0)
     return join_rejection("the cluster has no token " + id +
                           "; `nodes token --list` shows the ids");
   for (auto& each : view.tokens) each.is_revoked |= id.empty() || each.id() == id;
-  return std::string{};
+  return done{};
 }
 
 result<std::string> renew_certificate(cluster_metadata& state,

@@ -73,12 +73,11 @@ std::optional<missing_successor> successor_problem(const cluster_view& view,
   return {};
 }
 
-/// Returns why the cluster cannot do without the active node `node`, or an empty string.
-std::string departure_problem(const cluster_view& view, const peer& node,
-                              const command_context& context) {
+/// Checks that the cluster can do without the active node `node`.
+status check_departure(const cluster_view& view, const peer& node, const command_context& context) {
   const auto remaining = active_nodes_without(view, node.id);
   if (const auto problem = successor_problem(view, remaining))
-    return problem->cause + "; " + problem->next_step;
+    return failure{errc::invalid_config, problem->cause + "; " + problem->next_step};
   const auto before = count_failure_domains(active_nodes_without(view, {}));
   const auto after = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
@@ -87,13 +86,17 @@ std::string departure_problem(const cluster_view& view, const peer& node,
     if (!view.is_dropped(name) && after.zones < before.zones &&
         after.zones < zones_required(replicas) && before.zones >= zones_required(replicas) &&
         !context.absent.contains(node.id))
-      return describe_factor(name, replicas) + ", which requires " +
-             std::to_string(zones_required(replicas)) +
-             " zones, and the node is the last one of its zone; join another node in zone \"" +
-             node.zone + "\" first";
+      return failure{
+          errc::invalid_config,
+          describe_factor(name, replicas) + ", which requires " +
+              std::to_string(zones_required(replicas)) +
+              " zones, and the node is the last one of its zone; join another node in zone \"" +
+              node.zone + "\" first"};
   }
-  const auto shortage = departure_shortage(view, context.absent, context.room, node.id);
-  return shortage.empty() ? shortage : shortage + "; " + more_room_advice;
+  if (const auto fits = check_room_for_departure(view, context.absent, context.room, node.id);
+      !fits)
+    return failure{errc::invalid_config, fits.error().text + "; " + more_room_advice};
+  return done{};
 }
 
 bool depends_on(const assignment& current, node_id node) {
@@ -118,31 +121,33 @@ std::optional<missing_successor> successor_problem(const cluster_view& view) {
   return successor_problem(view, active_nodes_without(view, {}));
 }
 
-std::string witness_problem(const cluster_view& view) {
+status check_groups_allow_witnesses(const cluster_view& view) {
   const auto witness = std::ranges::find_if(view.nodes, &peer::is_witness);
-  if (witness == view.nodes.end()) return {};
+  if (witness == view.nodes.end()) return done{};
   for (const auto& [name, group] : view.placements)
     if (!view.is_dropped(name) && (group.has_several_writers() || group.replication_factor != 0))
-      return witness->name + " cannot be a witness of \"" + name +
-             "\": in a cluster with a witness, every replicated service must be leader-follower, "
-             "without the key `replicas`";
-  return {};
+      return failure{
+          errc::invalid_config,
+          witness->name + " cannot be a witness of \"" + name +
+              "\": in a cluster with a witness, every replicated service must be leader-follower, "
+              "without the key `replicas`"};
+  return done{};
 }
 
-result<std::string> set_membership(cluster_view& view, const std::string& name,
-                                   node_membership next, const command_context& context) {
+status set_membership(cluster_view& view, const std::string& name, node_membership next,
+                      const command_context& context) {
   const auto node = std::ranges::find(view.nodes, name, &peer::name);
   if (node == view.nodes.end()) {
     if (next == node_membership::leaving && std::ranges::count(view.removed_nodes, name) > 0)
-      return std::string{};
+      return done{};
     return unknown_node(name);
   }
   if (next != node_membership::active && node->membership == node_membership::active)
-    if (const auto problem = departure_problem(view, *node, context); !problem.empty())
+    if (const auto allowed = check_departure(view, *node, context); !allowed)
       return failure{
           errc::invalid_config,
           (next == node_membership::leaving ? "cannot remove node " : "cannot drain node ") + name +
-              ": " + problem};
+              ": " + allowed.error().text};
   // A removal includes the drain, so a late drain must not undo the removal.
   if (next != node_membership::draining || node->membership != node_membership::leaving)
     node->membership = next;
@@ -150,7 +155,7 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
   if (next == node_membership::leaving && context.absent.contains(node->id))
     return revoke_node(view, name, context);
   if (next == node_membership::leaving) revoke_unannounced_keys(view, *node, context);
-  return std::string{};
+  return done{};
 }
 
 status set_replication_factor(const cluster_view& view, const std::string& name,
@@ -185,8 +190,7 @@ void revoke_unannounced_keys(cluster_view& view, const peer& node, const command
   if (!node.certificate_name.empty()) revoke_name(view, node.certificate_name, context.time_ms);
 }
 
-result<std::string> revoke_node(cluster_view& view, const std::string& name,
-                                const command_context& context) {
+status revoke_node(cluster_view& view, const std::string& name, const command_context& context) {
   const auto node = std::ranges::find(view.nodes, name, &peer::name);
   const bool is_member = node != view.nodes.end();
   if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return unknown_node(name);
@@ -194,11 +198,11 @@ result<std::string> revoke_node(cluster_view& view, const std::string& name,
   revoke_unannounced_keys(view, revoked, context);
   if (is_member) node->file_keys.clear();
   revoke_keys_of(view, revoked);
-  return std::string{};
+  return done{};
 }
 
-result<std::string> update_missing_groups(cluster_view& view, node_id node,
-                                          const std::vector<std::string>& names) {
+status update_missing_groups(cluster_view& view, node_id node,
+                             const std::vector<std::string>& names) {
   const auto entry = std::ranges::find(view.nodes, node, &peer::id);
   if (entry == view.nodes.end())
     return failure{errc::invalid_config, "the sender is not a node of the cluster"};
@@ -206,14 +210,14 @@ result<std::string> update_missing_groups(cluster_view& view, node_id node,
   for (const auto& [name, group] : view.placements)
     if (name != metadata_group_name && std::ranges::count(names, name) > 0)
       entry->missing_groups.push_back(name);
-  return std::string{};
+  return done{};
 }
 
-result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id) {
+status name_directory(cluster_view& view, node_id node, std::uint64_t id) {
   for (auto& each : view.nodes)
     if (each.id == node && directory_generation(id) > directory_generation(each.directory_id))
       each.directory_id = id;
-  return std::string{};
+  return done{};
 }
 
 void remove_departed_nodes(cluster_view& view, const absences& absent, const cluster_room& room) {

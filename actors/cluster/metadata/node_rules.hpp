@@ -3,6 +3,8 @@
 /// changes the replication factor. Each command has the contract of apply_command() in
 /// controller_rules.hpp.
 
+#include <understudy/error.hpp>
+
 #include "actors/cluster/metadata/controller_rules.hpp"
 
 namespace understudy::metadata {
@@ -15,8 +17,8 @@ struct missing_successor {
 
 /// Gives the node `name` the membership `next`. Rejects a drain or removal after which the
 /// remaining nodes could not store or lead every service.
-result<std::string> set_membership(cluster_view& view, const std::string& name,
-                                   node_membership next, const command_context& context);
+status set_membership(cluster_view& view, const std::string& name, node_membership next,
+                      const command_context& context);
 
 /// Returns why the active nodes could not take over from a node that is drained or removed, or
 /// nullopt if they can.
@@ -36,16 +38,15 @@ void revoke_keys_of(cluster_view& view, const peer& node);
 void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context);
 
 /// Revokes the keys of the node `name`, which stays in the view until it is removed or replaced.
-result<std::string> revoke_node(cluster_view& view, const std::string& name,
-                                const command_context& context);
+status revoke_node(cluster_view& view, const std::string& name, const command_context& context);
 
 /// Records the groups that the program of `node` does not run. Ignores groups without a placement.
-result<std::string> update_missing_groups(cluster_view& view, node_id node,
-                                          const std::vector<std::string>& names);
+status update_missing_groups(cluster_view& view, node_id node,
+                             const std::vector<std::string>& names);
 
 /// Records the directory `id` for `node`, unless the view already names a directory of the same or
 /// a later generation (runtime/node/cluster/former_member_mark.hpp).
-result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id);
+status name_directory(cluster_view& view, node_id node, std::uint64_t id);
 
 /// Removes each leaving node on which no partition depends any more, and which has no clients.
 /// An unreachable leaving node no longer has to hand over its multi-writer entries. Dropped groups
@@ -56,7 +57,7 @@ void remove_departed_nodes(cluster_view& view, const absences& absent,
 /// Takes `node` out of the cluster, and revokes its keys. Leaves the assignments as they are.
 void erase_node(cluster_view& view, peer node);
 
-/// Returns why a group of `view` cannot run beside the view's witnesses, or an empty string.
-std::string witness_problem(const cluster_view& view);
+/// Checks that each group of `view` can run beside the view's witnesses.
+status check_groups_allow_witnesses(const cluster_view& view);
 
 }  // namespace understudy::metadata

@@ -110,8 +110,8 @@ node_id recovery_driver(const cluster_view& view, const recovery_order& order) {
   return {};
 }
 
-result<std::string> apply_recovery(cluster_view& view, const recovery_order& order,
-                                   const command_context& context) {
+status apply_recovery(cluster_view& view, const recovery_order& order,
+                      const command_context& context) {
   for (const auto& name : order.lost) {
     const auto* node = view.find(node_id_of(name));
     if (node == nullptr) continue;
@@ -143,7 +143,7 @@ result<std::string> apply_recovery(cluster_view& view, const recovery_order& ord
             ? frozen_assignment(view, each, *current, empty_replica)
             : surviving_assignment(view, group.protocol, *current, empty_replica);
   }
-  return std::string{};
+  return done{};
 }
 
 }  // namespace understudy::metadata

@@ -57,7 +57,7 @@ node_id recovery_driver(const cluster_view& view, const recovery_order& order);
 
 /// Carries out `order` on `view`, which already has its new version. Rejects the order if a lost
 /// node is not absent, or if an assignment has changed since the plan.
-result<std::string> apply_recovery(cluster_view& view, const recovery_order& order,
-                                   const command_context& context);
+status apply_recovery(cluster_view& view, const recovery_order& order,
+                      const command_context& context);
 
 }  // namespace understudy::metadata

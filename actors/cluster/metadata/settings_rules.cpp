@@ -116,20 +116,19 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
 
 }  // namespace
 
-result<std::string> update_shared(cluster_view& view,
-                                  message::ClusterCommand::Shared::Reader command, node_id sender) {
+status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
+                     node_id sender) {
   auto updated = update_users(view, read_text(command.getUsers()));
   if (updated) updated = update_settings(view, read_text(command.getSettings()));
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
-  if (auto problem = witness_problem(view); !problem.empty())
-    return failure{errc::invalid_config, std::move(problem)};
+  if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
   if (const auto hash = command.getFileHash(); hash != 0) {
     if (command.getSettings().getText().size() > 0) view.file_hash = hash;
     for (auto& each : view.nodes)
       if (each.id == sender) each.file_hash = hash;
   }
-  return std::string{};
+  return done{};
 }
 
 status check_shared(cluster_view view, const versioned_text& settings,

@@ -12,9 +12,8 @@ namespace understudy::metadata {
 /// Replaces the settings or the users, and places the groups that the view lacks. Revokes the join
 /// tokens of the users that lose the role `operate`. Records the hash of the file of `sender`, if
 /// the command has one. Has the contract of apply_command().
-result<std::string> update_shared(cluster_view& view,
-                                  message::ClusterCommand::Shared::Reader command,
-                                  node_id sender = {});
+status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
+                     node_id sender = {});
 
 /// Returns the reason for which update_shared() would refuse these texts, if any.
 status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);

@@ -60,7 +60,7 @@ struct JoinRules : testing::Test {
     const auto outcome = apply_command(next, command.asReader(), context);
     if (!outcome) return outcome.error().text;
     state = next;
-    reply = *outcome;
+    reply = (*outcome).text;
     return {};
   }
 

@@ -49,8 +49,8 @@ bool has_plenty_of_room(const cluster_view& view, const cluster_room& room) {
 
 }  // namespace
 
-std::string departure_shortage(cluster_view view, const absences& absent, const cluster_room& room,
-                               node_id node) {
+status check_room_for_departure(cluster_view view, const absences& absent, const cluster_room& room,
+                                node_id node) {
   std::ranges::find(view.nodes, node, &peer::id)->membership = node_membership::draining;
   node_table nodes{view, absent, room};
   std::deque<std::pair<const cluster_view::placement*, group_layout>> groups;
@@ -65,12 +65,13 @@ std::string departure_shortage(cluster_view view, const absences& absent, const 
   room_shortage own;
   for (auto& [group, layout] : groups)
     place_elsewhere(layout, *group, node, nodes.index_of(node), own);
-  return own.replicas == 0 ? std::string{} : nodes.describe(own);
+  if (own.replicas > 0) return failure{errc::invalid_config, nodes.describe(own)};
+  return done{};
 }
 
-std::string join_shortage(const cluster_view& view, cluster_room room, node_id node,
-                          node_room own) {
-  if (!room.nodes) return {};
+status check_room_for_join(const cluster_view& view, cluster_room room, node_id node,
+                           node_room own) {
+  if (!room.nodes) return done{};
   const auto index = static_cast<node_index>(view.find(node) - view.nodes.data());
   const room_table sizes{view, room};
   room_shortage needed;
@@ -95,8 +96,9 @@ std::string join_shortage(const cluster_view& view, cluster_room room, node_id n
   const cluster_view alone{.nodes = {view.nodes[index]}};
   room.nodes = std::map<node_id, node_room>{{node, std::move(own)}};
   const room_table table{alone, room};
-  return table.fits(0, needed.size, room_demand::enough) ? std::string{}
-                                                         : table.describe(needed, {0});
+  if (!table.fits(0, needed.size, room_demand::enough))
+    return failure{errc::invalid_config, table.describe(needed, {0})};
+  return done{};
 }
 
 std::string loss_warning(const cluster_view& view, const absences& absent,
@@ -114,8 +116,8 @@ std::string loss_warning(const cluster_view& view, const absences& absent,
     if (by_size.size() > checked_nodes_max) by_size.erase(std::prev(by_size.end()));
   }
   for (const auto& [bytes, node] : by_size)
-    if (auto shortage = departure_shortage(view, absent, room, node->id); !shortage.empty())
-      return "the loss of " + node->name + " could not be repaired: " + shortage;
+    if (const auto fits = check_room_for_departure(view, absent, room, node->id); !fits)
+      return "the loss of " + node->name + " could not be repaired: " + fits.error().text;
   return {};
 }
 

@@ -145,9 +145,9 @@ request_sequence service_client::submit(
     return first;
   };
   if (options_.replication)
-    if (const auto error = unsupported_option_error(*options_.replication, batch_options);
-        !error.empty())
-      return reject_all(message::Reason::MALFORMED, error);
+    if (const auto supported = check_options_supported(*options_.replication, batch_options);
+        !supported)
+      return reject_all(message::Reason::MALFORMED, supported.error().text);
   if (batches_.request_count() + count > options_.pending_max) {
     channel_.node().observed->failures.record_failure(group_,
                                                       "too many requests wait for an outcome",

@@ -156,8 +156,8 @@ void validate_entities(const app& application, const cluster_config& config) {
   auto named = all;  // One class may serve several ports, because no ref addresses a connection.
   for (const auto& each : application.actors)
     if (each.connection) named.push_back(*each.connection);
-  if (const auto error = detail::validate_receivers(named); !error.empty())
-    throw std::invalid_argument{error};
+  if (const auto valid = detail::validate_receivers(named); !valid)
+    throw std::invalid_argument{valid.error().text};
   for (const auto& each : application.services)
     for (const auto& receiver : each.receivers()) {
       if (each.name().find('/') != std::string::npos)

@@ -307,7 +307,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
 };
 
 entity_harness::entity_harness(receiver_info entity, std::string key) {
-  if (const auto error = validate_parts(entity); !error.empty()) throw std::invalid_argument{error};
+  if (const auto valid = validate_parts(entity); !valid)
+    throw std::invalid_argument{valid.error().text};
   partition_ = std::make_unique<partition>(std::move(entity), std::move(key));
 }
 

@@ -37,7 +37,7 @@ std::optional<key_report> ask_for_keys(const cluster_config& file, const node_co
   const auto record_key = [&report](const std::string& key_hash, bool is_from_cluster) {
     report.own_key = key_hash;
     report.is_from_cluster = is_from_cluster;
-    return std::string{};
+    return status{done{}};
   };
   const auto response = http_call(
       admin_endpoint(node), {"GET", std::string{node_keys_path}, ""}, std::chrono::seconds{1},
@@ -59,27 +59,33 @@ const key_report* find_revocation(const std::string& key_hash) {
   return found == key_reports.end() ? nullptr : &*found;
 }
 
-std::string check_server_key(const std::string& key_hash, bool is_from_cluster) {
+status check_server_key(const std::string& key_hash, bool is_from_cluster) {
   if (const auto* accuser = find_revocation(key_hash)) {
     // A vote would let two removed nodes outvote a member, and receive the secret.
     if (const auto* other = find_revocation(accuser->own_key))
-      return "the nodes " + accuser->node + " and " + other->node +
-             " disagree about which keys are revoked; take the nodes that you have removed or "
-             "revoked out of the file";
-    return "the server has a key that node " + accuser->node +
-           " reports as revoked; take the nodes that you have removed or revoked out of the file";
+      return failure{
+          errc::not_permitted,
+          "the nodes " + accuser->node + " and " + other->node +
+              " disagree about which keys are revoked; take the nodes that you have removed or "
+              "revoked out of the file"};
+    return failure{
+        errc::not_permitted,
+        "the server has a key that node " + accuser->node +
+            " reports as revoked; take the nodes that you have removed or revoked out of the file"};
   }
-  if (!is_from_cluster) return {};
+  if (!is_from_cluster) return done{};
   // The thief of the cluster's authority could vouch for any key, so only the other nodes count.
   bool is_doubted = false;
   for (const auto& each : key_reports) {
     if (each.is_from_cluster || find_revocation(each.own_key) != nullptr) continue;
-    if (std::ranges::count(each.pinned, key_hash) > 0) return {};
+    if (std::ranges::count(each.pinned, key_hash) > 0) return done{};
     is_doubted = true;
   }
-  return is_doubted ? "the server's key has not joined the cluster; repeat the command, and if the "
-                      "error stays, rotate the authority"
-                    : "";
+  if (is_doubted)
+    return failure{errc::not_permitted,
+                   "the server's key has not joined the cluster; repeat the command, and if the "
+                   "error stays, rotate the authority"};
+  return done{};
 }
 
 }  // namespace

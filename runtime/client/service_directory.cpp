@@ -102,8 +102,8 @@ result<routed_call> service_directory::apply_options(http_request request, const
                                                      service_entry service, bool cannot_write) {
   for (const auto& each : all_patterns())
     if (each.name == service.getReplication().cStr())
-      if (auto error = unsupported_option_error(each.pattern, call.options); !error.empty())
-        return failure{errc::invalid_input, std::move(error)};
+      if (const auto supported = check_options_supported(each.pattern, call.options); !supported)
+        return supported.error();
   auto routed = with_options(std::move(request), call, service.getReplication(), cannot_write);
   if (!routed) return routed;
   const auto& acknowledge = call.options.acknowledge;

@@ -54,9 +54,10 @@ std::string service::validate() const {
       return "service " + name_ + " has two requests named " + std::string{name} +
              ", but JSON calls identify a request by name: rename one";
   }
-  auto error = detail::validate_receivers(receivers_);
-  if (error.empty()) error = kinds_->validate();
-  return error.empty() ? error : "service " + name_ + ": " + error;
+  auto valid = detail::validate_receivers(receivers_);
+  if (valid) valid = kinds_->validate();
+  if (!valid) return "service " + name_ + ": " + valid.error().text;
+  return {};
 }
 
 request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader request,

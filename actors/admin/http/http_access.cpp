@@ -42,8 +42,8 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
     return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
   principal named{name->second};
   if (groups != absent) named.groups = split_header_list(groups->second);
-  if (const auto problem = validate_principal(named); !problem.empty())
-    return http_error(400, problem);
+  if (const auto valid = validate_principal(named); !valid)
+    return http_error(400, valid.error().text);
   caller_ = std::move(named);
   is_impersonating_ = true;
   return std::nullopt;

@@ -83,16 +83,18 @@ std::optional<std::uint64_t> parse_decimal(std::string_view text) {
   return error == std::errc{} && end == text.end() ? std::optional{number} : std::nullopt;
 }
 
-std::string value_problem(const query_parameter& declared, const std::string& value) {
+status check_query_value(const query_parameter& declared, const std::string& value) {
   using kind = query_parameter::kind;
-  if (value.empty()) return "must not be empty; give a value, or omit the parameter";
+  if (value.empty())
+    return failure{errc::invalid_input, "must not be empty; give a value, or omit the parameter"};
   if (declared.type == kind::boolean && value != "true" && value != "false")
-    return "must be true or false";
-  if (declared.type != kind::number) return {};
+    return failure{errc::invalid_input, "must be true or false"};
+  if (declared.type != kind::number) return done{};
   const auto number = parse_decimal(value);
-  return number && *number >= declared.min && *number <= declared.max
-             ? ""
-             : fmt::format("must be a number from {} to {}", declared.min, declared.max);
+  if (!number || *number < declared.min || *number > declared.max)
+    return failure{errc::invalid_input,
+                   fmt::format("must be a number from {} to {}", declared.min, declared.max)};
+  return done{};
 }
 
 std::string describe_parameters(const route& row) {
@@ -101,23 +103,25 @@ std::string describe_parameters(const route& row) {
   return names.empty() ? "this path has no parameters" : "valid parameters are " + names;
 }
 
-/// Returns what `request` has beyond the input that `row` declares, or an empty string.
-std::string input_problem(const route& row, const http_request& request) {
+/// Checks that `request` has no input beyond what `row` declares.
+status check_declared_input(const route& row, const http_request& request) {
   if (std::holds_alternative<std::monostate>(row.body) && !request.body.empty() &&
       request.body != "{}")
-    return "this request takes no body; " + describe_parameters(row);
+    return failure{errc::invalid_input, "this request takes no body; " + describe_parameters(row)};
   if (row.role == user_role::operate && request.headers.contains(if_match_header))
-    return "If-Match: only a request to a service can be conditional";
-  if (row.has(route::any_parameters)) return {};
+    return failure{errc::invalid_input, "If-Match: only a request to a service can be conditional"};
+  if (row.has(route::any_parameters)) return done{};
   for (const auto& [name, value] : request.query) {
     const auto declared = std::ranges::find(row.parameters, name, &query_parameter::name);
     if (declared == row.parameters.end())
-      return name + ": unknown parameter; " + describe_parameters(row);
-    if (request.query.count(name) > 1) return name + ": duplicate parameter";
-    if (const auto problem = value_problem(*declared, value); !problem.empty())
-      return name + ": " + problem;
+      return failure{errc::invalid_input,
+                     name + ": unknown parameter; " + describe_parameters(row)};
+    if (request.query.count(name) > 1)
+      return failure{errc::invalid_input, name + ": duplicate parameter"};
+    if (const auto valid = check_query_value(*declared, value); !valid)
+      return failure{errc::invalid_input, name + ": " + valid.error().text};
   }
-  return {};
+  return done{};
 }
 
 /// Returns `json` without indentation, and with "..." for the rest of each long member of the
@@ -167,8 +171,8 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
     access.audit(request.method + " " + encode_target(request) + (body.empty() ? "" : " ") + body,
                  call.reply);
   }
-  if (const auto problem = input_problem(row, request); !problem.empty())
-    return http_error(400, problem);
+  if (const auto valid = check_declared_input(row, request); !valid)
+    return http_error(400, valid.error().text);
   return std::nullopt;
 }
 

@@ -94,8 +94,8 @@ void check_service_name(const node_context& node, const std::string& name) {
 /// Throws `rejected` if the end user is invalid.
 principal take_caller(submit_options& options) {
   if (options.on_behalf_of)
-    if (const auto problem = validate_principal(*options.on_behalf_of); !problem.empty())
-      throw rejected{problem};
+    if (const auto valid = validate_principal(*options.on_behalf_of); !valid)
+      throw rejected{valid.error().text};
   return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
 }
 

@@ -15,18 +15,21 @@ bool is_principal_name(std::string_view name) {
 
 }  // namespace
 
-std::string validate_principal(const principal& named) {
+status validate_principal(const principal& named) {
   constexpr const char* rule =
       " must be 1 to 256 bytes of UTF-8, without commas, control characters and spaces at the ends";
-  if (!is_principal_name(named.name)) return std::string{"the caller's name"} + rule;
+  if (!is_principal_name(named.name))
+    return failure{errc::invalid_input, std::string{"the caller's name"} + rule};
   std::size_t bytes = 0;
   for (const auto& group : named.groups) {
-    if (!is_principal_name(group)) return std::string{"the name of a group"} + rule;
+    if (!is_principal_name(group))
+      return failure{errc::invalid_input, std::string{"the name of a group"} + rule};
     bytes += group.size();
   }
   if (named.groups.size() > 64 || bytes > 4096)
-    return "a caller has at most 64 groups, whose names have at most 4096 bytes together";
-  return {};
+    return failure{errc::invalid_input,
+                   "a caller has at most 64 groups, whose names have at most 4096 bytes together"};
+  return done{};
 }
 
 }  // namespace understudy

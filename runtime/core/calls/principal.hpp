@@ -1,6 +1,8 @@
 #pragma once
 /// The identity for which a request is made, as an entity's handler sees it.
 
+#include <understudy/error.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <string>
@@ -25,9 +27,9 @@ struct principal {
   friend bool operator==(const principal&, const principal&) = default;
 };
 
-/// @internal Returns why `named` cannot be the caller of a request, or an empty string. The name
-///   and each group are 1 to 256 bytes of UTF-8, without commas, control characters and spaces at
-///   the ends. There are at most 64 groups, of at most 4,096 bytes together.
-std::string validate_principal(const principal& named);
+/// @internal Checks that `named` can be the caller of a request. The name and each group are 1 to
+///   256 bytes of UTF-8, without commas, control characters and spaces at the ends. There are at
+///   most 64 groups, of at most 4,096 bytes together.
+status validate_principal(const principal& named);
 
 }  // namespace understudy

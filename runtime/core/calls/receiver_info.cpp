@@ -16,13 +16,14 @@ bool is_valid_receiver_name(std::string_view name) {
 }
 
 template <class Part>
-std::string check_unique_names(const receiver_info& receiver, const std::string& noun,
-                               const std::vector<Part>& parts) {
+status check_unique_names(const receiver_info& receiver, const std::string& noun,
+                          const std::vector<Part>& parts) {
   for (const auto& each : parts)
     if (each.name.empty() || std::ranges::count(parts, each.name, &Part::name) > 1)
-      return receiver.name + " has a " + noun + " with the empty or repeated name \"" + each.name +
-             "\": give each " + noun + " its own name";
-  return {};
+      return failure{errc::invalid_config, receiver.name + " has a " + noun +
+                                               " with the empty or repeated name \"" + each.name +
+                                               "\": give each " + noun + " its own name"};
+  return done{};
 }
 
 }  // namespace
@@ -61,40 +62,46 @@ std::string actor_address_error(const std::string& name, std::string_view class_
                             "{}, or name the node, as in " + reference + "{\"a\"}";
 }
 
-std::string validate_parts(const receiver_info& receiver) {
+status validate_parts(const receiver_info& receiver) {
   for (const auto& step : receiver.steps) {
     if (step.is_final && step.undo)
-      return "the final step \"" + step.name + "\" of " + receiver.name +
-             " has an undo, which would never run: remove the undo or as_final()";
+      return failure{errc::invalid_config,
+                     "the final step \"" + step.name + "\" of " + receiver.name +
+                         " has an undo, which would never run: remove the undo or as_final()"};
   }
-  const auto error = check_unique_names(receiver, "table", receiver.tables);
   for (const auto& each : receiver.steps)
     if (each.stored_name != each.name &&
         (each.stored_name.empty() ||
          std::ranges::count(receiver.steps, each.stored_name, &step_info::stored_name) > 1))
-      return receiver.name + " has a step with the empty or repeated former name \"" +
-             each.stored_name + "\": a name in formerly() stays reserved for its step";
-  return error.empty() ? check_unique_names(receiver, "step", receiver.steps) : error;
+      return failure{errc::invalid_config,
+                     receiver.name + " has a step with the empty or repeated former name \"" +
+                         each.stored_name + "\": a name in formerly() stays reserved for its step"};
+  if (auto unique = check_unique_names(receiver, "table", receiver.tables); !unique) return unique;
+  return check_unique_names(receiver, "step", receiver.steps);
 }
 
-std::string validate_receivers(const std::vector<receiver_info>& receivers) {
+status validate_receivers(const std::vector<receiver_info>& receivers) {
   for (const auto& receiver : receivers) {
     if (!is_valid_receiver_name(receiver.name))
-      return "the name \"" + receiver.name + "\" of the class " + class_name(receiver.class_id) +
-             " is invalid: use lowercase letters, digits, '-' and '_'";
+      return failure{errc::invalid_config,
+                     "the name \"" + receiver.name + "\" of the class " +
+                         class_name(receiver.class_id) +
+                         " is invalid: use lowercase letters, digits, '-' and '_'"};
     if (std::ranges::count(receivers, receiver.name, &receiver_info::name) > 1)
-      return "two classes are named \"" + receiver.name + "\": give each class its own name";
-    if (auto error = validate_parts(receiver); !error.empty()) return error;
+      return failure{errc::invalid_config, "two classes are named \"" + receiver.name +
+                                               "\": give each class its own name"};
+    if (auto valid = validate_parts(receiver); !valid) return valid;
     for (const auto& handler : receiver.handlers) {
       if (receiver.find(handler.type(), handler.is_answer) != &handler)
-        return receiver.name + " lists " + handler.name() +
-               " twice in `requests` and `messages`: remove one";
+        return failure{errc::invalid_config, receiver.name + " lists " + handler.name() +
+                                                 " twice in `requests` and `messages`: remove one"};
       if (handler.is_public && receiver.find_public(handler.name()) != &handler)
-        return receiver.name + " has two requests named " + handler.name() +
-               ", but JSON calls identify a request by name: rename one";
+        return failure{errc::invalid_config,
+                       receiver.name + " has two requests named " + handler.name() +
+                           ", but JSON calls identify a request by name: rename one"};
     }
   }
-  return {};
+  return done{};
 }
 
 }  // namespace understudy::detail

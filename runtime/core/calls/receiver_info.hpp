@@ -2,6 +2,8 @@
 /// The run-time description of a receiver: an entity type, an effect or a plain actor. The
 /// templates in handler_table.hpp derive the description from the user's class.
 
+#include <understudy/error.hpp>
+
 #include <capnp/schema.h>
 
 #include <cstdint>
@@ -125,9 +127,9 @@ std::string actor_address_error(const std::string& name, std::string_view class_
                                 bool is_singleton);
 
 /// Checks the names of the tables and steps of `receiver`, like validate_receivers().
-std::string validate_parts(const receiver_info& receiver);
+status validate_parts(const receiver_info& receiver);
 /// Checks the names of `receivers`, and of their public requests, tables and steps.
-/// @returns a description of the first problem, or an empty string.
-std::string validate_receivers(const std::vector<receiver_info>& receivers);
+/// @returns the first problem.
+status validate_receivers(const std::vector<receiver_info>& receivers);
 
 }  // namespace understudy::detail

@@ -102,24 +102,25 @@ const pattern_traits& traits_of(replication_pattern pattern) {
   return *std::ranges::find(patterns, pattern, &pattern_traits::pattern);
 }
 
-std::string unsupported_option_error(replication_pattern pattern, const submit_options& options) {
+status check_options_supported(replication_pattern pattern, const submit_options& options) {
   using level = read_policy::kind;
   const auto needs = [pattern](std::string option, std::string_view patterns) {
-    return option.append(" needs replication = ").append(patterns) + ", but the service is " +
-           std::string{traits_of(pattern).name};
+    return failure{errc::invalid_input, option.append(" needs replication = ").append(patterns) +
+                                            ", but the service is " +
+                                            std::string{traits_of(pattern).name}};
   };
   const auto& reads = options.reads;
   if (reads.mode == level::all && !has_coordinator(pattern))
     return needs("reads: all", "\"leaderless\"");
   if (reads.mode == level::quorum && has_independent_replicas(pattern))
     return needs("reads: quorum", "\"leader-follower\" or \"leaderless\"");
-  if (!has_several_writers(pattern))
-    return reads.min_vector.empty()
-               ? ""
-               : needs("after: a session token", "\"leader-leader\" or \"leaderless\"");
+  if (has_total_order(pattern)) {
+    if (reads.min_vector.empty()) return done{};
+    return needs("after: a session token", "\"leader-leader\" or \"leaderless\"");
+  }
   if (reads.mode == level::linearizable) return needs("reads: linearizable", "\"leader-follower\"");
   if (options.if_match != 0) return needs("If-Match: a precondition", "\"leader-follower\"");
-  return {};
+  return done{};
 }
 
 }  // namespace understudy

@@ -3,6 +3,8 @@
 /// pattern, the table holds the configuration rules, the name of the data directory and the terms
 /// for command output. actors/cluster/partitions/replica_factory.cpp starts the replicas.
 
+#include <understudy/error.hpp>
+
 #include "runtime/core/calls/acknowledgement.hpp"
 
 #include <cstdint>
@@ -109,9 +111,9 @@ inline bool has_independent_replicas(replication_pattern pattern) {
   return traits_of(pattern).has_independent_replicas;
 }
 
-/// Returns why `pattern` cannot keep what `options` ask for, or an empty string. The text starts
-/// with the name of the option, and says what to use instead.
-std::string unsupported_option_error(replication_pattern pattern, const submit_options& options);
+/// Checks that `pattern` can keep what `options` ask for. The error's text starts with the name of
+/// the option, and says what to use instead.
+status check_options_supported(replication_pattern pattern, const submit_options& options);
 
 /// Whether a node should store replicas.
 enum class node_membership : std::uint8_t {

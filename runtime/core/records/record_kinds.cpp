@@ -53,24 +53,28 @@ std::string record_kinds::kind::prefix() const {
   return name.empty() ? std::string{} : kind_prefix(name);
 }
 
-std::string record_kinds::validate() const {
+status record_kinds::validate() const {
   const kind* plain = nullptr;
   for (const auto& each : kinds_) {
     const auto same = [&](const kind& other) {
       return &other != &each && !each.name.empty() && other.name == each.name;
     };
     if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
-      return "the records " + each.display_name() + " and " + other->display_name() +
-             " are both named \"" + each.name + "\": give each type a unique name with kind()";
+      return failure{errc::invalid_config, "the records " + each.display_name() + " and " +
+                                               other->display_name() + " are both named \"" +
+                                               each.name +
+                                               "\": give each type a unique name with kind()"};
     if (each.has_name || !each.is_used) continue;
     if (plain != nullptr)
-      return "the records " + plain->display_name() + " and " + each.display_name() +
-             " have the same keys and would read each other's bytes: give the type that has no "
-             "data yet its own key namespace, for example with kind<" +
-             each.display_name() + ">(\"a name\")";
+      return failure{
+          errc::invalid_config,
+          "the records " + plain->display_name() + " and " + each.display_name() +
+              " have the same keys and would read each other's bytes: give the type that has no "
+              "data yet its own key namespace, for example with kind<" +
+              each.display_name() + ">(\"a name\")"};
     plain = &each;
   }
-  return {};
+  return done{};
 }
 
 record_kinds::parsed_key record_kinds::parse_key(std::string_view stored_key) const {

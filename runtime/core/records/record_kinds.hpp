@@ -7,6 +7,7 @@
 /// name, invisibly to handlers. A service whose kinds could collide fails at startup; see
 /// validate().
 
+#include <understudy/error.hpp>
 #include <understudy/record.hpp>
 
 #include <capnp/schema.h>
@@ -56,9 +57,8 @@ class record_kinds {
   /// type id is `type`.
   template <class F>
   void with_view(record_view& base, std::uint64_t type, F&& f) const;
-  /// Returns a description of the first two record types whose keys could collide, or an empty
-  /// string if no keys can collide.
-  std::string validate() const;
+  /// Checks that no keys can collide. The error names the first two record types whose keys could.
+  status validate() const;
 
   /// The two parts of a stored key.
   struct parsed_key {

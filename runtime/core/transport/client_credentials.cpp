@@ -108,10 +108,10 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> client_credentials::secure(
   auto finished = secured->finish_handshake();
   return finished.then(
       [opened = kj::mv(secured), server, check = check_]() mutable -> kj::Own<kj::AsyncIoStream> {
-        const auto reason =
-            check ? check(server->peer_key_hash(), has_pinned_key(server->peer_names())) : "";
-        if (!reason.empty())
-          kj::throwFatalException(tls_exception(reason, kj::Exception::Type::FAILED));
+        if (!check) return kj::mv(opened);
+        const auto trusted = check(server->peer_key_hash(), has_pinned_key(server->peer_names()));
+        if (!trusted)
+          kj::throwFatalException(tls_exception(trusted.error().text, kj::Exception::Type::FAILED));
         return kj::mv(opened);
       });
 }

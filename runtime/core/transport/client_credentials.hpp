@@ -49,10 +49,9 @@ class client_credentials {
   /// Returns the value for the Authorization header, or an empty string if there is no secret.
   const std::string& authorization() const { return authorization_; }
 
-  /// Returns a reason to distrust the server with the key `key_hash`, or an empty string.
+  /// Fails if the server with the key `key_hash` must not be trusted.
   /// `is_from_cluster` is true if the cluster's own authority has issued the certificate.
-  using server_check =
-      std::function<std::string(const std::string& key_hash, bool is_from_cluster)>;
+  using server_check = std::function<status(const std::string& key_hash, bool is_from_cluster)>;
   /// Returns a copy whose secure() fails for a server that `check` distrusts.
   client_credentials with_check(server_check check) const;
   /// Returns a copy that sends no secret.

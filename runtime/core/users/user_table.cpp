@@ -48,27 +48,37 @@ bool is_valid_prefix(const std::string& prefix) {
   return !prefix.empty() && std::ranges::all_of(prefix, [](char c) { return c > ' ' && c <= '~'; });
 }
 
-/// Returns the reason why `entry` is invalid by itself, or null if the entry is valid.
-const char* problem_of(const user& entry) {
+/// Checks `entry` by itself, without regard to the other users.
+status validate_user(const user& entry) {
   // The name becomes a label of the DNS name in the user's certificate.
   if (entry.name.empty() || entry.name.size() > 63 ||
       entry.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
-    return "a user's name must have 1 to 63 characters from a-z, 0-9 and -";
+    return failure{errc::invalid_input,
+                   "a user's name must have 1 to 63 characters from a-z, 0-9 and -"};
   if (entry.name == "default" || entry.name == "anonymous")
-    return "the names default and anonymous are reserved; choose another name";
-  if (entry.role == user_role::none) return "the role must be read, write or operate";
+    return failure{errc::invalid_input,
+                   "the names default and anonymous are reserved; choose another name"};
+  if (entry.role == user_role::none)
+    return failure{errc::invalid_input, "the role must be read, write or operate"};
   if (entry.role == user_role::operate && !entry.prefixes.empty())
-    return "the role operate applies to the whole cluster; remove the prefixes";
+    return failure{errc::invalid_input,
+                   "the role operate applies to the whole cluster; remove the prefixes"};
   if (!std::ranges::all_of(entry.prefixes, is_valid_prefix))
-    return "a prefix must have one or more printable ASCII characters, without spaces";
-  if (!validate_principal({entry.name, entry.groups}).empty())
-    return "a user has at most 64 groups of 4096 bytes together; the name of a group must be 1 to "
-           "256 bytes of UTF-8, without commas, control characters and spaces at the ends";
+    return failure{errc::invalid_input,
+                   "a prefix must have one or more printable ASCII characters, without spaces"};
+  if (!validate_principal({entry.name, entry.groups}))
+    return failure{
+        errc::invalid_input,
+        "a user has at most 64 groups of 4096 bytes together; the name of a group must be 1 to "
+        "256 bytes of UTF-8, without commas, control characters and spaces at the ends"};
   if (entry.secret_hashes.size() > 2)
-    return "a user has at most two secrets; run `users retire` to remove the older secret";
+    return failure{errc::invalid_input,
+                   "a user has at most two secrets; run `users retire` to remove the older secret"};
   if (!std::ranges::all_of(entry.secret_hashes, is_secret_hash))
-    return "secret_hashes must contain hashes, not secrets; run `users add` to create a user";
-  return nullptr;
+    return failure{
+        errc::invalid_input,
+        "secret_hashes must contain hashes, not secrets; run `users add` to create a user"};
+  return done{};
 }
 
 /// Formats strings without control characters as a TOML array.
@@ -137,7 +147,7 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
     }
     if (const auto revoked = root.table("certificates_revoked"))
       for (const auto& name : revoked->keys()) {
-        if (name != other_names && problem_of({name, user_role::read}) != nullptr)
+        if (name != other_names && !validate_user({name, user_role::read}))
           revoked->fail("", "a key is not the name of a user");
         table.revoked_until_ms_[name] = revoked->integer_or(name, 0, INT64_MAX, 0);
       }
@@ -170,7 +180,7 @@ std::string user_table::to_toml() const {
 }
 
 status user_table::add(user entry) {
-  if (const char* problem = problem_of(entry)) return failure{errc::invalid_input, problem};
+  if (const auto valid = validate_user(entry); !valid) return valid.error();
   if (users_.contains(entry.name))
     return failure{
         errc::invalid_input,

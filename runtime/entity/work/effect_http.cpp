@@ -39,23 +39,29 @@ std::string host_of_url(std::string_view url) {
   return std::string{url.substr(url.rfind('@') + 1)};
 }
 
-/// Returns why `outgoing` cannot be sent, or null.
-const char* problem_of_request(const request& outgoing) {
+/// Checks that `outgoing` can be sent.
+status validate_outgoing_request(const request& outgoing) {
   const auto& url = outgoing.url;
   if (!(url.starts_with("http://") || url.starts_with("https://")) || host_of_url(url).empty())
-    return "the URL must start with http:// or https:// and a host";
+    return failure{errc::invalid_input, "the URL must start with http:// or https:// and a host"};
   if (url.find(' ') != url.npos || printable(url) != url)
-    return "the URL contains a space or a control character; percent-encode the character";
-  if (!is_http_token(outgoing.method)) return "the method must be a word such as GET or POST";
+    return failure{errc::invalid_input,
+                   "the URL contains a space or a control character; percent-encode the character"};
+  if (!is_http_token(outgoing.method))
+    return failure{errc::invalid_input, "the method must be a word such as GET or POST"};
   if (!outgoing.body.empty() && (outgoing.method == "GET" || outgoing.method == "HEAD"))
-    return "GET and HEAD have no body; choose another method";
-  if (outgoing.timeout.count() <= 0) return "the timeout must be positive";
+    return failure{errc::invalid_input, "GET and HEAD have no body; choose another method"};
+  if (outgoing.timeout.count() <= 0)
+    return failure{errc::invalid_input, "the timeout must be positive"};
   for (const auto& [name, value] : outgoing.headers)
     if (!is_http_token(name) || value.find_first_of(std::string_view{"\r\n\0", 3}) != value.npos)
-      return "the name of a header is invalid, or its value contains a line break";
+      return failure{errc::invalid_input,
+                     "the name of a header is invalid, or its value contains a line break"};
   if (has_header(outgoing, "Content-Length") || has_header(outgoing, "Transfer-Encoding"))
-    return "the client sets the length of the body; omit Content-Length and Transfer-Encoding";
-  return nullptr;
+    return failure{
+        errc::invalid_input,
+        "the client sets the length of the body; omit Content-Length and Transfer-Encoding"};
+  return done{};
 }
 
 /// Returns the seconds since the Unix epoch of a date in the form of RFC 9110, 5.6.7, or nullopt.
@@ -102,8 +108,8 @@ response client::send(request outgoing) const {
     outgoing.headers["Idempotency-Key"] = idempotency_key_;
   if (!outgoing.body.empty() && !has_header(outgoing, "Content-Type"))
     outgoing.headers["Content-Type"] = outgoing.content_type;
-  if (const char* problem = problem_of_request(outgoing))
-    throw rejected{std::string{"invalid HTTP request: "} + problem};
+  if (const auto valid = validate_outgoing_request(outgoing); !valid)
+    throw rejected{"invalid HTTP request: " + valid.error().text};
   const auto failed = [&outgoing](const std::string& cause) {
     return retry_after{{}, outgoing.method + " to " + host_of_url(outgoing.url) + ": " + cause};
   };

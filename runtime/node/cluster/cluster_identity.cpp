@@ -97,25 +97,28 @@ std::string format_cluster_id(cluster_id id) {
 
 namespace rules {
 
-std::string check_same_cluster(const std::string& cluster, const node_identity& self,
-                               const node_identity& other, const endpoint& expected_address) {
+status check_same_cluster(const std::string& cluster, const node_identity& self,
+                          const node_identity& other, const endpoint& expected_address) {
   if (!self.id.is_none() && !other.id.is_none()) {
-    if (self.id == other.id) return {};
-    return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +
-           self.name + "' (" + format_cluster_id(self.id) +
-           ") belong to two clusters that are both named '" + cluster +
-           "': correct the address in the configuration file of one of the nodes, or replace the "
-           "data "
-           "directory if it was copied from the other cluster";
+    if (self.id == other.id) return done{};
+    return failure{
+        errc::wrong_owner,
+        "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +
+            self.name + "' (" + format_cluster_id(self.id) +
+            ") belong to two clusters that are both named '" + cluster +
+            "': correct the address in the configuration file of one of the nodes, or replace the "
+            "data "
+            "directory if it was copied from the other cluster"};
   }
-  if (other.address.empty()) return {};
+  if (other.address.empty()) return done{};
   const auto claimed = parse_endpoint(other.address);
-  if (claimed && may_be_same_endpoint(*claimed, expected_address)) return {};
-  return "node '" + other.name + "' has the address " + other.address +
-         " in its own configuration file but " + to_string(expected_address) +
-         " in the file of node '" + self.name +
-         "': either the nodes belong to two clusters named '" + cluster +
-         "', or one of the configuration files must be corrected";
+  if (claimed && may_be_same_endpoint(*claimed, expected_address)) return done{};
+  return failure{errc::wrong_owner,
+                 "node '" + other.name + "' has the address " + other.address +
+                     " in its own configuration file but " + to_string(expected_address) +
+                     " in the file of node '" + self.name +
+                     "': either the nodes belong to two clusters named '" + cluster +
+                     "', or one of the configuration files must be corrected"};
 }
 
 }  // namespace rules

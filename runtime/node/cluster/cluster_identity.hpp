@@ -14,6 +14,7 @@
 /// The class cluster_identity is thread-safe. The functions that access files block.
 
 #include <understudy/config.hpp>
+#include <understudy/error.hpp>
 
 #include "messages/ids.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
@@ -120,10 +121,9 @@ struct node_identity {
 
 /// Checks that `other` belongs to the same cluster as `self`, given that both nodes use the cluster
 /// name `cluster`. `expected_address` is the address of `other` in this node's configuration.
-/// @returns the reason why `other` is considered a foreign node, or an empty string if the check
-///   passes.
-std::string check_same_cluster(const std::string& cluster, const node_identity& self,
-                               const node_identity& other, const endpoint& expected_address);
+/// @returns an error that says why `other` is considered a foreign node.
+status check_same_cluster(const std::string& cluster, const node_identity& self,
+                          const node_identity& other, const endpoint& expected_address);
 
 }  // namespace rules
 }  // namespace understudy

@@ -47,11 +47,12 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
                                   acceptor_context->identity->directory_id()) &&
            !rejects_unknown_node(*acceptor_context, *dialer_context) &&
            !rejects_unknown_node(*dialer_context, *acceptor_context);
-  const auto reason = rules::check_same_cluster(
+  const auto same = rules::check_same_cluster(
       acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
       {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
       address_of(dialer_context->name));
-  if (reason.empty()) return true;
+  if (same) return true;
+  const auto& reason = same.error().text;
   acceptor_context->identity->record_foreign_node(dialer_context->id, reason,
                                                   acceptor_context->ports.clock->now());
   dialer_context->identity->record_foreign_node(acceptor_context->id, reason,

@@ -141,8 +141,9 @@ void client_reads(local_call& c) {
     return c.writer.error(
         "ERR CLIENT READS takes DEFAULT, LINEARIZABLE, QUORUM, ALL, LOCAL, or a maximum staleness "
         "such as 50ms or 2s");
-  const auto error = understudy::unsupported_option_error(c.server.replication, {.reads = *policy});
-  if (!error.empty()) return c.writer.error("ERR " + error);
+  const auto supported =
+      understudy::check_options_supported(c.server.replication, {.reads = *policy});
+  if (!supported) return c.writer.error("ERR " + supported.error().text);
   c.client.reads = *policy == understudy::read_policy{} ? c.server.default_reads : *policy;
   c.client.record_change(session_settings::read_mode, true);
   c.writer.ok();

@@ -47,11 +47,11 @@ struct http_shared_state {
   const user_directory* users() const {
     return node && node->access.users->current() ? node->access.users.get() : nullptr;
   }
-  /// Returns the reason for rejecting the Host header of `request`, or "".
-  std::string check_name(const http_request& request) const {
-    if (uses_tls() || is_open_to_all(request)) return {};
-    const auto reason = check_host(request.headers, names);
-    if (reason.empty() || !node || !node->access.settings) return reason;
+  /// Checks that the Host header of `request` names this server.
+  status check_name(const http_request& request) const {
+    if (uses_tls() || is_open_to_all(request)) return done{};
+    auto known = check_host(request.headers, names);
+    if (known || !node || !node->access.settings) return known;
     return check_host(request.headers, node->access.settings->current()->parsed.http_hosts);
   }
   bool uses_tls() const { return node && node->access.uses_tls(); }
@@ -388,8 +388,8 @@ class http_connection final : private exchange_transport {
         return for_browser(std::move(*refusal), cors_, parsed.is_watch);
     request.headers.erase("Authorization");
     refusal_ = std::move(origin.response);
-    if (const auto reason = server_.check_name(request); !refusal_ && !reason.empty())
-      refusal_ = http_error(403, reason);
+    if (const auto known = server_.check_name(request); !refusal_ && !known)
+      refusal_ = http_error(403, known.error().text);
     is_last_ = !parsed.allows_keep_alive || !has_logged_in();
     body_started_at_ = socket_.now();
     return std::nullopt;

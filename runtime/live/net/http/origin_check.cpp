@@ -92,16 +92,18 @@ http_response for_browser(http_response response, const http_headers& cors, bool
   return response;
 }
 
-std::string check_host(const http_headers& headers, const std::vector<std::string>& names) {
+status check_host(const http_headers& headers, const std::vector<std::string>& names) {
   const auto host = host_without_port(host_header_of(headers));
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
   if (host.find('.') == host.npos || is_ip_address(host) ||
       std::ranges::any_of(names, [&](const std::string& name) {
         return equals_ignoring_case(without_final_dot(name), host);
       }))
-    return {};
-  return "the Host header does not name this node: use the node's IP address, or add the name to "
-         "http_hosts in [cluster]";
+    return done{};
+  return failure{
+      errc::not_permitted,
+      "the Host header does not name this node: use the node's IP address, or add the name to "
+      "http_hosts in [cluster]"};
 }
 
 }  // namespace understudy

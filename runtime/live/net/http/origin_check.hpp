@@ -2,6 +2,8 @@
 /// Recognizes requests that a page of another web site may have sent from an operator's browser.
 /// The module performs no I/O.
 
+#include <understudy/error.hpp>
+
 #include "runtime/core/transport/message.hpp"
 
 #include <string>
@@ -33,10 +35,10 @@ origin_verdict check_origin(const http_request& request, const node_context* nod
 /// watch gets a stream with one `stale` event in place of a response with status 503.
 http_response for_browser(http_response response, const http_headers& cors, bool is_watch);
 
-/// Returns the reason for rejecting a cleartext request, or an empty string to accept the request.
+/// Checks the Host header of a cleartext request.
 /// An attacker can point their own name at this server (DNS rebinding). Host must therefore be an
 /// IP address, a name without a dot, or one of `names`. TLS needs no such check, because a browser
 /// compares the name with the server's certificate.
-std::string check_host(const http_headers& headers, const std::vector<std::string>& names);
+status check_host(const http_headers& headers, const std::vector<std::string>& names);
 
 }  // namespace understudy

@@ -117,12 +117,12 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
   if (expected_address == nullptr && !has_other_id) return reject_unknown_node(self, handshake);
   // The address of a dialed node needs no check, because this node connected to the expected
   // address.
-  auto reason = rules::check_same_cluster(
+  const auto same = rules::check_same_cluster(
       self.cluster, {self.name, own_id, {}},
       {handshake.node, handshake.id, dialed.empty() ? handshake.address : std::string{}},
       expected_address ? *expected_address : endpoint{});
-  if (reason.empty()) return {};
-  return {.reason = std::move(reason),
+  if (same) return {};
+  return {.reason = same.error().text,
           .foreign_node = node_id_of(handshake.node),
           .peer_cluster = handshake.id,
           .foreign_name = handshake.node};

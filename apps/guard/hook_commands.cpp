@@ -32,12 +32,16 @@ std::string file_of(const std::string& program) {
 
 }  // namespace
 
-std::string program_error(const std::string& program) {
+understudy::status check_program(const std::string& program) {
   const auto file = file_of(program);
-  if (file.empty()) return "no directory of PATH has a program " + program;
-  if (is_executable(file)) return {};
+  if (file.empty())
+    return understudy::failure{understudy::errc::not_found,
+                               "no directory of PATH has a program " + program};
+  if (is_executable(file)) return understudy::done{};
   std::error_code ignored;
-  return file + (std::filesystem::exists(file, ignored) ? " is not executable" : " does not exist");
+  return understudy::failure{
+      understudy::errc::not_found,
+      file + (std::filesystem::exists(file, ignored) ? " is not executable" : " does not exist")};
 }
 
 std::set<std::string> program_files_of(const config& settings) {
@@ -81,7 +85,9 @@ void hook_commands::find_program(hook_kind kind, caf::actor receiver, callback o
   auto error = std::make_shared<std::string>();
   executor_.run(
       understudy::lane::sync,
-      [program = arguments_of(kind).front(), error] { *error = program_error(program); },
+      [program = arguments_of(kind).front(), error] {
+        if (const auto found = check_program(program); !found) *error = found.error().text;
+      },
       std::move(receiver),
       understudy::task{[error, on_done = std::move(on_done)] { on_done(*error); }});
 }

@@ -1,6 +1,8 @@
 #pragma once
 /// Runs the user's hooks as child processes, outside the event loop.
 
+#include <understudy/error.hpp>
+
 #include "actors/failover/active_passive/hooks/hook_runner.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -11,9 +13,9 @@
 
 namespace guard {
 
-/// Returns why `program`, a path or a name in PATH, could not be started, or an empty string.
+/// Checks that `program`, a path or a name in PATH, could be started.
 /// Blocks on the file system.
-std::string program_error(const std::string& program);
+understudy::status check_program(const std::string& program);
 
 /// Returns the files of the programs that the hooks and health checks run. Blocks on the file
 /// system.

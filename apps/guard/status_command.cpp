@@ -255,8 +255,10 @@ int print_config_summary(const config& settings) {
                          addresses.empty() ? "no addresses, only the hooks" : addresses, names);
   // Only a warning, because the file may be meant for other machines.
   const auto look_for = [](const char* key, const std::vector<std::string>& command) {
-    if (const auto error = command.empty() ? "" : program_error(command.front()); !error.empty())
-      understudy::print_line("warning: hook.{} cannot run on this machine: {}", key, error);
+    if (command.empty()) return;
+    if (const auto found = check_program(command.front()); !found)
+      understudy::print_line("warning: hook.{} cannot run on this machine: {}", key,
+                             found.error().text);
   };
   look_for("active", settings.hooks.active);
   look_for("passive", settings.hooks.passive);

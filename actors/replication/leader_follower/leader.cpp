@@ -260,8 +260,8 @@ void handle_transfer_request(leader_actor* self, message::TransferRequest::Reade
     return;
   const node_id target{request.getNode()};
   const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
-  const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);
-  send_transfer_reply(self, reason, from);
+  const status started = pins_self ? done{} : self->state.transfer.start_to(target, true);
+  send_transfer_reply(self, started, from);
 }
 
 /// Wakes a quiescent group, whose heartbeats then apply the new assignment and leader order.

@@ -53,9 +53,9 @@ std::string describe_clients(const client_options& options) {
 /// Removes each plan that does not fit a cluster of `nodes` nodes, and prints the reason.
 void skip_unfit_plans(std::vector<named_plan>& plans, std::size_t nodes) {
   std::erase_if(plans, [&](const named_plan& each) {
-    const auto reason = validate_plan(each.plan, nodes);
-    if (!reason.empty()) std::cerr << each.name << " is skipped: " << reason << "\n";
-    return !reason.empty();
+    const auto valid = validate_plan(each.plan, nodes);
+    if (!valid) std::cerr << each.name << " is skipped: " << valid.error().text << "\n";
+    return !valid;
   });
 }
 

@@ -140,8 +140,8 @@ void validate_experiment(const experiment& spec) {
     throw std::invalid_argument{
         "the experiment has no fault plan; use the plan \"nothing\" to run without faults"};
   for (const auto& each : spec.fault_plans)
-    if (const auto reason = validate_plan(each.plan, spec.nodes); !reason.empty())
-      throw std::invalid_argument{each.name + ": " + reason};
+    if (const auto valid = validate_plan(each.plan, spec.nodes); !valid)
+      throw std::invalid_argument{each.name + ": " + valid.error().text};
   const bool is_each_node_actor = spec.stateless_actor && spec.stateless_actor->receiver &&
                                   !spec.stateless_actor->is_singleton();
   if (spec.stateless_actor && !is_each_node_actor)

@@ -65,25 +65,31 @@ result<named_plan> load_named_plan(const std::string& file) {
   return read_named_plan(*text, file);
 }
 
-std::string validate_plan(const fault_plan& plan, std::size_t nodes) {
+status validate_plan(const fault_plan& plan, std::size_t nodes) {
   const auto length = std::max(plan.length, plan.generate ? plan.generate->length : duration{0});
-  if (length <= duration{0}) return "the plan has zero length: set `length`";
+  if (length <= duration{0})
+    return failure{errc::invalid_input, "the plan has zero length: set `length`"};
   for (const auto& each : plan.faults) {
     if (each.at >= length)
-      return "the plan ends after " + format_duration(length) +
-             ", before this fault begins: " + to_string(each) + "; increase `length`";
+      return failure{errc::invalid_input, "the plan ends after " + format_duration(length) +
+                                              ", before this fault begins: " + to_string(each) +
+                                              "; increase `length`"};
     for (const auto& name : each.nodes)
       if (changes_nodes(each.kind) && name == current_leader) {
-        return to_string(each.kind) + " needs the name of a node, not leader";
+        return failure{errc::invalid_input,
+                       to_string(each.kind) + " needs the name of a node, not leader"};
       } else if (each.kind == fault_kind::join) {
         if (is_node(name, nodes))
-          return name + " cannot join, because the cluster has such a node already";
+          return failure{errc::invalid_input,
+                         name + " cannot join, because the cluster has such a node already"};
       } else if (name != current_leader && !is_node(name, nodes))
-        return "there is no node " + name + "; choose from a" +
-               (nodes < 2 ? "" : std::string{" to "} + static_cast<char>('a' + nodes - 1)) +
-               ", or leader";
+        return failure{
+            errc::invalid_input,
+            "there is no node " + name + "; choose from a" +
+                (nodes < 2 ? "" : std::string{" to "} + static_cast<char>('a' + nodes - 1)) +
+                ", or leader"};
   }
-  return "";
+  return done{};
 }
 
 }  // namespace understudy::compare

@@ -29,8 +29,7 @@ std::vector<named_plan> all_named_plans();
 result<named_plan> load_named_plan(const std::string& file);
 
 /// Checks that every fault starts before the plan ends and names only nodes of a cluster with
-/// `nodes` nodes ("a", "b", ...), and that only new nodes join. Returns a one-line error message,
-/// or an empty string if the plan is valid.
-std::string validate_plan(const fault_plan& plan, std::size_t nodes);
+/// `nodes` nodes ("a", "b", ...), and that only new nodes join.
+status validate_plan(const fault_plan& plan, std::size_t nodes);
 
 }  // namespace understudy::compare

@@ -127,29 +127,34 @@ void leadership_transfer::start_to_any() {
   start({}, 2 * duration{self_->node().timing.election_timeout_min}, false);
 }
 
-std::string leadership_transfer::start_to(node_id target, bool pinned) {
+status leadership_transfer::start_to(node_id target, bool pinned) {
   const auto name = self_->name_of(target);
-  if (target == self_->node().id) return name + " is already the leader";
+  if (target == self_->node().id) return failure{errc::conflict, name + " is already the leader"};
+  if (attempt_ && attempt_->target == target) return done{};
   if (attempt_)
-    return attempt_->target == target ? "" : "a leadership transfer to another node is in progress";
+    return failure{errc::conflict, "a leadership transfer to another node is in progress"};
   const auto* f = self_->state.find(target);
-  if (f == nullptr) return name + " is not a member of this group";
-  if (!f->is_voter()) return name + " does not vote in this group: promote it first";
-  if (f->witness) return name + " is a witness: it stores no records and cannot lead";
-  if (f->disk.is_recovering()) return name + " has lost its disk and has not caught up yet";
-  if (f->disk.is_full()) return "the disk of " + name + " is full";
+  if (f == nullptr) return failure{errc::conflict, name + " is not a member of this group"};
+  if (!f->is_voter())
+    return failure{errc::conflict, name + " does not vote in this group: promote it first"};
+  if (f->witness)
+    return failure{errc::conflict, name + " is a witness: it stores no records and cannot lead"};
+  if (f->disk.is_recovering())
+    return failure{errc::conflict, name + " has lost its disk and has not caught up yet"};
+  if (f->disk.is_full()) return failure{errc::disk_full, "the disk of " + name + " is full"};
   const duration timeout = self_->node().timing.election_timeout_min;
   if (self_->now() - std::max(f->contact.last_reply_at(), self_->state.started_at) > timeout)
-    return name + " is unreachable";
+    return failure{errc::unreachable, name + " is unreachable"};
   if (!f->sync.is_in_sync())
-    return name + " lacks entries (" +
-           std::to_string(self_->log().last_index().value - f->progress.match().value) +
-           "): try again when it has caught up";
+    return failure{errc::conflict,
+                   name + " lacks entries (" +
+                       std::to_string(self_->log().last_index().value - f->progress.match().value) +
+                       "): try again when it has caught up"};
   self_->node().ports.log->write(
       self_->group().partition_event_severity(),
       self_->node().name + " transfers leadership of " + self_->group().name + " to " + name);
   start(target, timeout, pinned);
-  return {};
+  return done{};
 }
 
 bool leadership_transfer::tick() {
@@ -186,17 +191,18 @@ void leadership_transfer::restart_disk_stall_timeout() {
   disk_advanced_at_ = self_->now();
 }
 
-void send_transfer_reply(role_base* self, const std::string& reason, const sender& to) {
-  (void)self->send_frame<message::TransferReply>(to.reply_address(), self->epoch(),
-                                                 [&](message::TransferReply::Builder reply) {
-                                                   reply.setStarted(reason.empty());
-                                                   reply.setReason(reason);
-                                                 });
+void send_transfer_reply(role_base* self, const status& started, const sender& to) {
+  (void)self->send_frame<message::TransferReply>(
+      to.reply_address(), self->epoch(), [&](message::TransferReply::Builder reply) {
+        reply.setStarted(static_cast<bool>(started));
+        reply.setReason(started ? "" : started.error().text);
+      });
 }
 
 typed_handler transfer_rejection_handler(role_base* self) {
   return on<message::TransferRequest>([self](auto, const sender& from) {
-    send_transfer_reply(self, self->node().name + " is not the leader", from);
+    send_transfer_reply(self, failure{errc::conflict, self->node().name + " is not the leader"},
+                        from);
   });
 }
 

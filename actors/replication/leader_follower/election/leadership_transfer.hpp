@@ -13,6 +13,8 @@
 ///
 /// Source: Raft thesis (Ongaro 2014), 3.10.
 
+#include <understudy/error.hpp>
+
 #include "actors/replication/leader_follower/roles.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/ports/clock.hpp"
@@ -24,7 +26,7 @@ namespace understudy::raft {
 
 /// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
 /// and is empty if the leadership transfer has started.
-void send_transfer_reply(role_base* self, const std::string& reason, const sender& to);
+void send_transfer_reply(role_base* self, const status& started, const sender& to);
 /// Returns the handler with which all roles except the leader reject a TransferRequest.
 typed_handler transfer_rejection_handler(role_base* self);
 
@@ -35,9 +37,9 @@ class leadership_transfer {
   /// Starts a leadership transfer to any follower that has the whole log. The leader steps down if
   /// no follower takes over in time.
   void start_to_any();
-  /// Starts a leadership transfer to `target`. Returns an empty string if the transfer has started,
-  /// and otherwise the reason for the rejection. `pinned` is true if an operator chose `target`.
-  std::string start_to(node_id target, bool pinned);
+  /// Starts a leadership transfer to `target`. Fails with the reason for a rejection.
+  /// `pinned` is true if an operator chose `target`.
+  status start_to(node_id target, bool pinned);
   /// Continues a pending leadership transfer: once a suitable follower has the whole log, tells
   /// that follower to start an election (TimeoutNow). Call after each append reply.
   void resume();

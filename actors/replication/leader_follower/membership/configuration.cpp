@@ -1,5 +1,7 @@
 #include "actors/replication/leader_follower/membership/configuration.hpp"
 
+#include <understudy/error.hpp>
+
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/ensure.hpp"
 
@@ -202,22 +204,25 @@ std::string millis_text(duration length) {
   return std::to_string(length / milliseconds{1}) + " ms";
 }
 
-/// Returns the reason why the learner `node` cannot be promoted yet, or an empty string if the
-/// learner is ready.
-std::string promotion_blocker(const conf_change_spec& change, const conf_change_context& context,
-                              node_id node) {
+/// Checks that the learner `node` is ready for its promotion.
+status check_promotion(const conf_change_spec& change, const conf_change_context& context,
+                       node_id node) {
   const auto it = std::find_if(context.followers.begin(), context.followers.end(),
                                [&](const auto& other) { return other.node == node; });
   if (it == context.followers.end() || !it->reachable)
-    return change.name +
-           " is unreachable from the leader: check that the node is running and its address is "
-           "correct";
+    return failure{
+        errc::conflict,
+        change.name +
+            " is unreachable from the leader: check that the node is running and its address is "
+            "correct"};
   if (it->recovering)
-    return change.name + " has not caught up yet: it is still being sent the records";
+    return failure{errc::conflict,
+                   change.name + " has not caught up yet: it is still being sent the records"};
   if (it->lag > context.lag_max)
-    return change.name + " lags " + millis_text(it->lag) +
-           "; it is promoted once that is at most " + millis_text(context.lag_max);
-  return {};
+    return failure{errc::conflict, change.name + " lags " + millis_text(it->lag) +
+                                       "; it is promoted once that is at most " +
+                                       millis_text(context.lag_max)};
+  return done{};
 }
 
 /// Returns true if a majority of the proposed voters is reachable and not recovering, so that the
@@ -268,8 +273,8 @@ conf_change_decision check_promote(const group_configuration& current,
   if (member == nullptr || is_voting_kind(member->kind))
     return reject(change.name + " is not a learner");
   const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
-  if (auto reason = promotion_blocker(change, context, node); !reason.empty())
-    return reject(std::move(reason));
+  if (const auto ready = check_promotion(change, context, node); !ready)
+    return reject(ready.error().text);
   auto members = current.members();
   for (auto& each : members)
     if (each.node == node) each.kind = kind;

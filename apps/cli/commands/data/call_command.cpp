@@ -16,9 +16,9 @@ bool has_entity_type(const service& owner, const std::string& name) {
 }
 
 /// Interprets `words` as `[SERVICE] TYPE JSON` or `[SERVICE] ENTITY KEY [REQUEST [JSON]]`.
-/// @returns a usage error, or an empty string.
-std::string parse_call_words(const std::vector<service>& services, std::vector<std::string> words,
-                             call_options& options) {
+/// A failure is a usage error.
+status parse_call_words(const std::vector<service>& services, std::vector<std::string> words,
+                        call_options& options) {
   const auto owns = [&](const service& each) { return has_entity_type(each, words[0]); };
   const auto handles = [&](const service& each) {
     const auto* type = each.find(words[0]);
@@ -41,28 +41,33 @@ std::string parse_call_words(const std::vector<service>& services, std::vector<s
   } else if (services.size() == 1) {
     options.service = services.front().name();
   } else {
-    return "name the service: call SERVICE TYPE JSON, or call SERVICE ENTITY KEY REQUEST JSON";
+    return failure{
+        errc::invalid_input,
+        "name the service: call SERVICE TYPE JSON, or call SERVICE ENTITY KEY REQUEST JSON"};
   }
   const auto owner = std::ranges::find(services, options.service, &service::name);
   const bool is_entity = owner != services.end() && owns(*owner);
   if (!is_entity && words.size() > 2)
-    return "service " + options.service + " has no entity type " + words[0] + "; see call --help";
-  if (words.size() > 4) return "too many arguments: call [SERVICE] ENTITY KEY REQUEST JSON";
+    return failure{errc::invalid_input, "service " + options.service + " has no entity type " +
+                                            words[0] + "; see call --help"};
+  if (words.size() > 4)
+    return failure{errc::invalid_input,
+                   "too many arguments: call [SERVICE] ENTITY KEY REQUEST JSON"};
   words.resize(4);
   if (is_entity) std::tie(options.entity, options.key) = std::tie(words[0], words[1]);
   std::tie(options.type, options.json) =
       is_entity ? std::tie(words[2], words[3]) : std::tie(words[0], words[1]);
-  return {};
+  return done{};
 }
 
 }  // namespace
 
 int call_service(const app& application, const cluster_config& config, call_options options,
                  std::vector<std::string> words) {
-  if (const auto error =
+  if (const auto parsed =
           parse_call_words(callable_services(application), std::move(words), options);
-      !error.empty())
-    return usage_error(error);
+      !parsed)
+    return usage_error(parsed.error().text);
   const auto nodes = admin_nodes(config, options.node);
   if (nodes.empty())
     return usage_error(options.node.empty() ? config.file + ": no node has an admin address"

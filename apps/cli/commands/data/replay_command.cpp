@@ -63,15 +63,16 @@ bool is_selected(const listed_loss& entry, const losses_options& options) {
                              [&](const std::string& name) { return has_name(entry, name); });
 }
 
-/// Returns why `name` does not select exactly one log entry, or an empty string. Each partition
-/// numbers its entries by itself, so EPOCH/ENTRY can occur in several partitions.
-std::string check_entry_name(const loss_list& list, const std::string& name) {
+/// Checks that `name` selects exactly one log entry. Each partition numbers its entries by itself,
+/// so EPOCH/ENTRY can occur in several partitions.
+status check_entry_name(const loss_list& list, const std::string& name) {
   std::set<std::string> matches;
   for (const auto& entry : list.losses)
     if (has_name(entry, name)) matches.insert(full_name_of(entry));
-  if (matches.empty()) return "there is no loss " + name;
-  if (matches.size() == 1) return {};
-  return fmt::format("the entry {} is ambiguous: use one of {}", name, fmt::join(matches, ", "));
+  if (matches.empty()) return failure{errc::invalid_input, "there is no loss " + name};
+  if (matches.size() == 1) return done{};
+  return failure{errc::invalid_input, fmt::format("the entry {} is ambiguous: use one of {}", name,
+                                                  fmt::join(matches, ", "))};
 }
 
 /// Why a write that may be lost is not replayed.
@@ -283,8 +284,8 @@ int replay_losses(const app& application, const cluster_config& config,
   for (const auto& data : options.data_directories)
     if (auto added = load_losses(list, application, data); !added) return fail(added.error());
   for (const auto& each : options.entries)
-    if (const auto problem = check_entry_name(list, each); !problem.empty())
-      return usage_error(problem);
+    if (const auto valid = check_entry_name(list, each); !valid)
+      return usage_error(valid.error().text);
   replay_state progress{application, config, options};
   for (const auto& data : options.data_directories)
     if (auto result = replay_directory(data, progress); !result) return fail(result.error());

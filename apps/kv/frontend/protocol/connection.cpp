@@ -119,10 +119,10 @@ bool connection::authorize(const command& spec, const server_info& server) {
   }
   if (server.users) {
     if (!needs_no_login(spec) && !claim_share(server)) return false;
-    const auto error = permission_error(*server.users->find(session_.login), spec, arguments);
-    if (!error.empty()) {
+    const auto allowed = check_permission(*server.users->find(session_.login), spec, arguments);
+    if (!allowed) {
       server.report_denial(understudy::denial::not_permitted, session_);
-      reject(server, error);
+      reject(server, allowed.error().text);
       return false;
     }
   }
@@ -310,10 +310,10 @@ void connection::execute_transaction(const server_info& server, const submit_fun
     return reply_error("EXECABORT Transaction discarded because of previous errors.");
   // The user may have lost rights since the commands were queued.
   if (server.users) {
-    const auto error = permission_error(*server.users->find(session_.login), *executed);
-    if (!error.empty()) {
+    const auto allowed = check_permission(*server.users->find(session_.login), *executed);
+    if (!allowed) {
       server.report_denial(understudy::denial::not_permitted, session_);
-      return reply_error(error);
+      return reply_error(allowed.error().text);
     }
   }
   batch_bytes_ += executed->bytes();

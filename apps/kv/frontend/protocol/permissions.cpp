@@ -23,36 +23,41 @@ bool is_operator_command(const command& spec, std::span<const std::string_view> 
          (equals_ignore_case(arguments[1], "LIST") || equals_ignore_case(arguments[1], "USERS"));
 }
 
-std::string permission_error(const understudy::user& rights, const command& spec,
-                             std::span<const std::string_view> arguments) {
-  if (needs_no_login(spec)) return {};
+understudy::status check_permission(const understudy::user& rights, const command& spec,
+                                    std::span<const std::string_view> arguments) {
+  if (needs_no_login(spec)) return understudy::done{};
   // CLIENT LIST accesses no keys, but reveals the state of other users' connections.
   const bool lists_clients = spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
   const bool writes = (spec.flags & command::write) != 0;
   const auto needed = is_operator_command(spec, arguments) ? user_role::operate
                       : writes                             ? user_role::write
                                                            : user_role::read;
-  if (rights.allows(needed)) return {};
+  if (rights.allows(needed)) return understudy::done{};
   const auto refusal = [&](std::string_view right) {
-    return "NOPERM this user has no permissions to run the '" + std::string{spec.name} +
-           "' command, which needs " + std::string{right};
+    return understudy::failure{understudy::errc::not_permitted,
+                               "NOPERM this user has no permissions to run the '" +
+                                   std::string{spec.name} + "' command, which needs " +
+                                   std::string{right}};
   };
   if (rights.role < needed) return refusal(std::string{"the role "} + name_of(needed));
-  if (spec.first_key != 0)
-    return rights.allows(needed, key_set_of(arguments)) ? "" : key_permission_error;
+  if (spec.first_key != 0) {
+    if (rights.allows(needed, key_set_of(arguments))) return understudy::done{};
+    return understudy::failure{understudy::errc::not_permitted, key_permission_error};
+  }
   if (spec.run != nullptr || lists_clients) return refusal("access to all keys");
-  return {};
+  return understudy::done{};
 }
 
-std::string permission_error(const understudy::user& rights, const transaction& queued) {
-  if (rights.allows(user_role::write)) return {};
+understudy::status check_permission(const understudy::user& rights, const transaction& queued) {
+  if (rights.allows(user_role::write)) return understudy::done{};
   for (const auto& [key, revision] : queued.watched())
-    if (!rights.allows(user_role::read, key)) return key_permission_error;
-  std::string error;
+    if (!rights.allows(user_role::read, key))
+      return understudy::failure{understudy::errc::not_permitted, key_permission_error};
+  understudy::status allowed = understudy::done{};
   queued.for_each_command([&](std::span<const std::string_view> arguments) {
-    if (error.empty()) error = permission_error(rights, *find_command(arguments[0]), arguments);
+    if (allowed) allowed = check_permission(rights, *find_command(arguments[0]), arguments);
   });
-  return error;
+  return allowed;
 }
 
 }  // namespace kv

@@ -233,8 +233,9 @@ TEST(Compare, RejectsAnInvalidExperiment) {
 TEST(Compare, ExplainsWhyAFaultPlanIsInvalid) {
   const auto plan_error = [](duration at, const std::string& node, duration length,
                              std::size_t nodes) {
-    return validate_plan({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length},
-                         nodes);
+    const auto valid =
+        validate_plan({.faults = {{at, 1s, fault_kind::crash, {node}}}, .length = length}, nodes);
+    return valid ? "" : valid.error().text;
   };
   EXPECT_EQ(plan_error(1s, "c", 4s, 3), "");
   EXPECT_EQ(plan_error(1s, current_leader, 4s, 1), "");
@@ -243,7 +244,7 @@ TEST(Compare, ExplainsWhyAFaultPlanIsInvalid) {
   EXPECT_THAT(plan_error(1s, "cellar", 4s, 3), HasSubstr("there is no node cellar"));
   EXPECT_THAT(plan_error(4s, "a", 4s, 3),
               HasSubstr("ends after 4s, before this fault begins: at 4.000 s"));
-  EXPECT_THAT(validate_plan({}, 3), HasSubstr("`length`"));
+  EXPECT_THAT(validate_plan({}, 3).error().text, HasSubstr("`length`"));
 }
 
 TEST(Compare, EveryNamedPlanHasADescription) {

@@ -3,7 +3,7 @@
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/pause_rules.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
@@ -183,10 +183,9 @@ class crash_reporter final : public node_actor {
 
   finding finding_of(const request_pause& pause) const {
     const auto& crash = *pause.latest;
-    return {finding_code::handler_parked,
-            {node().name_of(crash.node)},
-            {crash.handler, escape_key(crash.subject.shown_key()),
-             describe_crash_cause(crash.cause), describe_scope(pause)}};
+    const findings::handler_run run{crash.handler, escape_key(crash.subject.shown_key())};
+    return findings::handler_parked({node().name_of(crash.node)}, run,
+                                    describe_crash_cause(crash.cause), describe_scope(pause));
   }
 
   /// Pauses end by time alone. This timer only keeps the reports and the memory up to date.

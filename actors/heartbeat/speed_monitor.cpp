@@ -1,8 +1,6 @@
 #include "actors/heartbeat/speed_monitor.hpp"
 
-#include "runtime/node/findings/finding_code.hpp"
-
-#include <fmt/format.h>
+#include "runtime/node/findings/notices.hpp"
 
 #include <algorithm>
 
@@ -24,13 +22,8 @@ std::uint32_t saturated_micros(duration time) {
   return wrapped_micros(std::min<duration>(time, 1h));
 }
 
-std::string whole_millis(duration time) {
-  return std::to_string(time / 1ms);
-}
-
-/// Dividing by `1.0ms` would give a long double, which fmt 9 does not round if it is small.
-std::string rounded_millis(duration time) {
-  return fmt::format("{:.1f}", std::chrono::duration<double, std::milli>{time}.count());
+std::chrono::milliseconds whole_millis(duration time) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time);
 }
 
 /// An election needs a round trip and a sync within the election timeout.
@@ -43,10 +36,13 @@ finding profile_notice(const node_context& node, node_id other, duration round_t
   for (const auto* name : {"wan", "lan"})
     if (fits_round_trip(*timing::profile(name), round_trip)) profile = name;
   const auto timeout = node.timing.election_timeout_min;
-  return {round_trip < timeout ? finding_code::profile_tight : finding_code::profile_too_fast,
-          {node.name},
-          {node.name_of(other), whole_millis(round_trip), whole_millis(timeout), profile,
-           profile.empty() ? whole_millis(4 * round_trip) : ""}};
+  const findings::long_link link{.peer = node.name_of(other),
+                                 .round_trip = whole_millis(round_trip),
+                                 .election_timeout = whole_millis(timeout),
+                                 .fitting_profile = profile,
+                                 .fitting_timeout = whole_millis(4 * round_trip)};
+  if (round_trip < timeout) return findings::profile_tight({node.name}, link);
+  return findings::profile_too_fast({node.name}, link);
 }
 
 }  // namespace
@@ -173,9 +169,8 @@ std::vector<finding> speed_monitor::notices() const {
   const auto& majority = judge_.majority();
   std::vector<finding> found;
   if (has_slower_disk(own_, majority))
-    found.push_back({finding_code::disk_slow,
-                     {node_.name},
-                     {whole_millis(own_.sync.high), rounded_millis(majority.sync.high)}});
+    found.push_back(
+        findings::disk_slow({node_.name}, whole_millis(own_.sync.high), majority.sync.high));
   std::pair<node_id, node_times> lossiest, longest;
   for (const auto& [id, other] : peers_) {
     if (!node_.observed->links.is_running(id)) continue;
@@ -185,15 +180,12 @@ std::vector<finding> speed_monitor::notices() const {
     if (link.round_trip.low > longest.second.round_trip.low) longest = {id, link};
   }
   if (const auto& [id, link] = lossiest; !id.is_none())
-    found.push_back({finding_code::link_lossy,
-                     {node_.name},
-                     {node_.name_of(id), whole_millis(link.round_trip.high + link.jitter.high),
-                      rounded_millis(link.round_trip.high)}});
+    found.push_back(findings::link_lossy({node_.name}, node_.name_of(id),
+                                         whole_millis(link.round_trip.high + link.jitter.high),
+                                         link.round_trip.high));
   if (has_longer_links(own_, majority))
-    found.push_back(
-        {finding_code::links_slow,
-         {node_.name},
-         {whole_millis(own_.round_trip.high), rounded_millis(majority.round_trip.high)}});
+    found.push_back(findings::links_slow({node_.name}, whole_millis(own_.round_trip.high),
+                                         majority.round_trip.high));
   if (!fits_round_trip(node_.timing, longest.second.round_trip.low))
     found.push_back(profile_notice(node_, longest.first, longest.second.round_trip.high));
   return found;

@@ -6,8 +6,8 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/last_copy.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -207,7 +207,7 @@ class data_directory_monitor final : public node_actor {
     std::vector<finding> notices;
     for (const auto& each : last_copies_)
       for (const auto& pattern : each.second)
-        notices.push_back({finding_code::last_copy, {node().name}, {pattern}});
+        notices.push_back(findings::last_copy({node().name}, pattern));
     node().notices->replace("last copies", std::move(notices));
   }
 

@@ -1,7 +1,7 @@
 #include "runtime/supervision/restart_report.hpp"
 
 #include "runtime/core/printable.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/service/execute.hpp"
 
 namespace understudy::supervision {
@@ -24,10 +24,9 @@ void log_restart(const node_context& node, const planned_restart& next) {
 
 void report_crash_loop(const node_context& node, const planned_restart& next,
                        const restart_policy& policy) {
+  const auto error = cut_rejection_text(printable(next.reason));
   node.notices->replace(next.supervisor + "/" + next.child,
-                        {{finding_code::actor_failing,
-                          {node.name},
-                          {next.child, cut_rejection_text(printable(next.reason))}}},
+                        {findings::actor_failing({node.name}, next.child, error)},
                         node.ports.clock->now() + next.delay + policy.window);
 }
 

@@ -1,6 +1,7 @@
 #include "actors/admin/status/backend_findings.hpp"
 
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/cluster_findings.hpp"
+#include "runtime/node/findings/merging.hpp"
 
 #include <fmt/format.h>
 
@@ -73,15 +74,13 @@ finding name_finding(const std::string& name, const served_name& state) {
   auto down = fmt::format("{} {} down", short_list(state.down), is_one ? "is" : "are");
   if (!state.cause.empty())
     down += is_one ? ": " + state.cause : fmt::format("; {}: {}", state.down.front(), state.cause);
+  const findings::dead_backends dead{
+      .names = short_list(state.down), .description = down, .fails_open = state.fails_open};
+  const auto all = state.backends.size();
   if (state.failing_servers.empty())
-    return {finding_code::backend_down,
-            {},
-            {name, std::to_string(state.backends.size() - state.down.size()),
-             std::to_string(state.backends.size()), down, short_list(state.down)}};
-  const auto* answer = state.fails_open ? "only dead backends" : "SERVFAIL";
-  if (state.failing_servers.size() == state.servers)
-    return {finding_code::name_down, {}, {name, answer, down, short_list(state.down)}};
-  return {finding_code::name_servers_disagree, state.failing_servers, {name, answer, down}};
+    return findings::backend_down(name, all - state.down.size(), all, dead);
+  if (state.failing_servers.size() == state.servers) return findings::name_down(name, dead);
+  return findings::name_servers_disagree(state.failing_servers, name, dead);
 }
 
 /// Adds one warning for each node whose failed checks the other nodes outvote.
@@ -95,7 +94,7 @@ void add_outvoted_checks(const cluster_health& health, std::vector<finding>& fou
       backends.push_back(each.getName());
     }
     if (!backends.empty())
-      found.push_back({finding_code::check_outvoted, {node.name}, {short_list(backends), cause}});
+      found.push_back(findings::check_outvoted({node.name}, short_list(backends), cause));
   }
 }
 

@@ -9,7 +9,7 @@
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 
 #include <capnp/message.h>
@@ -117,12 +117,12 @@ void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) 
 void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
   auto notices = node.notices->all(node.ports.clock->now());
   // A blocked node cannot report its status, so its peers speak for it.
-  for (const auto& each : node.ports.busy_heartbeat->blocking_handlers())
-    if (each.node != node.id && each.length >= node.timing.election_timeout_min)
-      notices.push_back({finding_code::node_blocked,
-                         {node.name_of(each.node)},
-                         {each.handler, escape_key(each.subject.shown_key()),
-                          std::to_string(node.timing.handler_timeout().count())}});
+  for (const auto& each : node.ports.busy_heartbeat->blocking_handlers()) {
+    if (each.node == node.id || each.length < node.timing.election_timeout_min) continue;
+    const findings::handler_run run{each.handler, escape_key(each.subject.shown_key())};
+    notices.push_back(
+        findings::node_blocked({node.name_of(each.node)}, run, node.timing.handler_timeout()));
+  }
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
     const auto& found = notices[i++];

@@ -4,6 +4,10 @@
 #include "actors/admin/status/key_option.hpp"
 #include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/findings/cluster_findings.hpp"
+#include "runtime/node/findings/merging.hpp"
+#include "runtime/node/findings/notices.hpp"
+#include "runtime/node/findings/outages.hpp"
 #include "runtime/node/wall_clocks.hpp"
 
 #include <fmt/format.h>
@@ -16,7 +20,7 @@ namespace understudy {
 
 namespace {
 
-using findings = std::vector<finding>;
+using finding_list = std::vector<finding>;
 using name_list = std::vector<std::string>;
 
 constexpr std::size_t findings_max = 20;
@@ -91,19 +95,25 @@ shared_outage outage_of(const partition_health& partition) {
           .needs_recovery = partition.needs_recovery};
 }
 
-/// The rows of all outages take the same values.
-finding outage_finding(const cluster_health& health, const shared_outage& all) {
-  return {all.outage.code,
-          all.outage.nodes,
-          {join_names(all.subjects), all.is_plural ? "have" : "has", all.outage.detail,
-           all.needs_recovery ? health.recover_command : "",
-           some_of(startable_of(health, all.outage.nodes), all.outage.lacking), all.quorum,
-           join_names(health.recently_heard), all.is_plural ? "their" : "its",
-           first_error_of(health, all.outage.nodes),
-           all.outage.needs_all ? join_names(all.outage.nodes, "or") : ""}};
+findings::outage_facts facts_of(const cluster_health& health, const shared_outage& all) {
+  const auto& nodes = all.outage.nodes;
+  return {.subject = join_names(all.subjects),
+          .is_plural = all.is_plural,
+          .nodes = nodes,
+          .detail = all.outage.detail,
+          .recover_command = all.needs_recovery ? health.recover_command : "",
+          .quorum = all.quorum,
+          .nodes_to_start = some_of(startable_of(health, nodes), all.outage.lacking),
+          .node_error = first_error_of(health, nodes),
+          .recently_heard = health.recently_heard,
+          .needs_all = all.outage.needs_all};
 }
 
-void add_outages(const cluster_health& health, findings& found) {
+finding outage_finding(const cluster_health& health, const shared_outage& all) {
+  return findings::of_outage(all.outage.code, facts_of(health, all));
+}
+
+void add_outages(const cluster_health& health, finding_list& found) {
   using outage_kind = std::tuple<finding_code, std::size_t, std::size_t>;
   std::map<outage_kind, shared_outage> outages;
   for (const auto& [service, partitions] : health.services) {
@@ -135,7 +145,7 @@ void add_outages(const cluster_health& health, findings& found) {
   for (const auto& [kind, all] : outages) found.push_back(outage_finding(health, all));
 }
 
-void add_metadata_outage(const cluster_health& health, findings& found) {
+void add_metadata_outage(const cluster_health& health, finding_list& found) {
   const auto& group = health.metadata.group;
   if (!group.outage) return;
   const auto is_starting = [](const node_health& each) {
@@ -146,17 +156,16 @@ void add_metadata_outage(const cluster_health& health, findings& found) {
     return;
   auto all = outage_of(group);
   all.subjects = {"the metadata group"};
-  auto cause = outage_finding(health, all);
+  const auto facts = facts_of(health, all);
   // Requests do not depend on this group, so its outage only degrades the cluster.
-  if (cause.code == finding_code::no_quorum && !all.outage.needs_all)
-    return found.push_back({finding_code::metadata_no_quorum, cause.nodes, cause.values});
-  cause.values[0] = cause.reason;
-  cause.values[1] = cause.next_step;
-  found.push_back({finding_code::metadata_unavailable, cause.nodes, cause.values});
+  if (all.outage.code == finding_code::no_quorum && !all.outage.needs_all)
+    found.push_back(findings::metadata_no_quorum(facts));
+  else
+    found.push_back(findings::metadata_unavailable(all.outage.code, facts));
 }
 
 /// Adds one finding for all groups that are behind on the same nodes.
-void add_lagging_replicas(const cluster_health& health, findings& found) {
+void add_lagging_replicas(const cluster_health& health, finding_list& found) {
   std::map<name_list, std::pair<name_list, bool>> groups_by_nodes;
   const auto add = [&](const std::string& name, std::span<const partition_health> partitions) {
     const auto behind = names_where(health, [&](std::size_t i) {
@@ -171,16 +180,16 @@ void add_lagging_replicas(const cluster_health& health, findings& found) {
   };
   for (const auto& [service, partitions] : health.services) add(service->name, partitions);
   if (health.metadata.replicas > 0) add("the metadata group", {&health.metadata.group, 1});
-  for (const auto& [nodes, behind] : groups_by_nodes)
-    found.push_back({finding_code::replica_behind,
-                     nodes,
-                     {join_names(behind.first), behind.first.size() == 1 ? "is" : "are",
-                      behind.second ? health.recover_command : ""}});
+  for (const auto& [nodes, behind] : groups_by_nodes) {
+    const auto& [groups, needs_recovery] = behind;
+    found.push_back(
+        findings::replica_behind(nodes, groups, needs_recovery ? health.recover_command : ""));
+  }
 }
 
 /// Reports the requests that have just failed, and the partitions that are unserved at every
 /// reporting node. The responses thereby reveal the faults that no replica has noticed.
-void add_failed_requests(const cluster_health& health, findings& found) {
+void add_failed_requests(const cluster_health& health, finding_list& found) {
   std::size_t reporters = 0;
   std::map<std::string, std::size_t> unserved_counts;
   std::map<std::pair<std::string, bool>, std::string> errors;
@@ -193,21 +202,19 @@ void add_failed_requests(const cluster_health& health, findings& found) {
     // The nodes with failures of the same partition share the first error, and so one finding.
     const auto& [key, error] =
         *errors.try_emplace({first.getName(), first.getLacksRoom()}, first.getError()).first;
-    found.push_back({key.second ? finding_code::requests_refused : finding_code::requests_failed,
-                     {node.name},
-                     {key.first, error}});
+    const auto& [group, lacks_room] = key;
+    found.push_back(lacks_room ? findings::requests_refused({node.name}, group, error)
+                               : findings::requests_failed({node.name}, group, error));
   }
   std::erase_if(unserved_counts, [&](const auto& each) { return each.second < reporters; });
-  if (const auto count = unserved_counts.size(); count > 0)
-    found.push_back({finding_code::unserved,
-                     {},
-                     {unserved_counts.begin()->first, count > 1 ? std::to_string(count - 1) : ""}});
+  if (!unserved_counts.empty())
+    found.push_back(findings::unserved(unserved_counts.begin()->first, unserved_counts.size() - 1));
 }
 
 // -- Singletons and virtual addresses
 
 void add_holder_findings(const cluster_health& health, const service_health& group,
-                         findings& found) {
+                         finding_list& found) {
   const auto& name = group.layout->name;
   const auto& partition = group.partitions.front();
   name_list holders;
@@ -227,7 +234,7 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
         has_standby |= cause == condition_cause::NONE || cause == condition_cause::NO_LEADER;
       }
     }
-  if (holders.size() > 1) found.push_back({finding_code::split_brain, holders, {name}});
+  if (holders.size() > 1) found.push_back(findings::split_brain(holders, name));
   if (partition.outage) {
     auto all = outage_of(partition);
     all.subjects = {(group.layout->type == service_layout::kind::singleton
@@ -235,10 +242,11 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
                          : "holds the virtual addresses of ") +
                     name};
     const bool is_obstructed = all.outage.code == finding_code::no_holder && !advice.empty();
-    return found.push_back(
-        is_obstructed
-            ? finding{finding_code::no_eligible_holder, {}, {all.subjects[0], obstacles, advice}}
-            : outage_finding(health, all));
+    if (is_obstructed)
+      found.push_back(findings::no_eligible_holder(all.subjects[0], obstacles, advice));
+    else
+      found.push_back(outage_finding(health, all));
+    return;
   }
   // A service reports a missing standby by a notice, because its election decides who takes over.
   if (has_standby || health.metadata.replicas > 0 ||
@@ -254,20 +262,19 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
     advice = "start or restart " + some_of(missing, 1) + ", or repair the network";
   }
   if (!obstacles.empty())
-    found.push_back({finding_code::no_takeover,
-                     {health.nodes[*partition.leader].name},
-                     {name, obstacles, advice.empty() ? "wait a few seconds" : advice}});
+    found.push_back(findings::no_takeover(health.nodes[*partition.leader].name, name, obstacles,
+                                          advice.empty() ? "wait a few seconds" : advice));
 }
 
 // -- Nodes and links
 
-void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& found) {
+void add_absent_nodes(const cluster_health& health, bool has_cluster, finding_list& found) {
   const auto silent = names_where(health, [&](std::size_t i) {
     const auto& node = health.nodes[i];
     return node.is_member && node.presence == node_presence::silent && !node.is_foreign;
   });
   if (!silent.empty())
-    found.push_back({finding_code::node_silent, silent, {first_error_of(health, silent)}});
+    found.push_back(findings::node_silent(silent, first_error_of(health, silent)));
   name_list at_risk;
   bool has_outage = false;
   for (const auto& [service, partitions] : health.services) {
@@ -287,29 +294,25 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& 
              node.is_revoked == is_revoked;
     });
     if (missing.empty()) continue;
-    const bool is_one = missing.size() == 1;
-    found.push_back({finding_code::node_unreachable,
-                     missing,
-                     {has_outage ? "" : join_names(at_risk), is_revoked ? join_names(missing) : "",
-                      !can_remove || is_revoked ? ""
-                      : is_one                  ? missing[0]
-                                                : "a node",
-                      is_one ? missing[0] : "NAME", first_error_of(health, missing),
-                      is_revoked ? "" : join_names(missing)}});
+    found.push_back(
+        findings::node_unreachable({.nodes = missing,
+                                    .services_at_risk = has_outage ? name_list{} : at_risk,
+                                    .node_error = first_error_of(health, missing),
+                                    .are_revoked = is_revoked,
+                                    .can_remove = can_remove}));
   }
 }
 
 /// Returns the finding for a cluster of which no node has reported.
 finding no_response_finding(const cluster_health& health) {
   const auto foreign = std::ranges::find(health.nodes, true, &node_health::is_foreign);
-  if (foreign != health.nodes.end()) return {finding_code::no_response, {}, {foreign->error}};
+  if (foreign != health.nodes.end()) return findings::no_response(foreign->error);
   // If node a is down and the certificate of node b has expired, the longer error tells more.
   const auto most = std::ranges::max_element(health.nodes, {},
                                              [](const auto& each) { return each.error.size(); });
   const bool is_known = most != health.nodes.end() && !most->error.empty();
-  return {finding_code::no_response,
-          {},
-          {"no node responds" + (is_known ? "; " + most->name + ": " + most->error : "")}};
+  return findings::no_response("no node responds" +
+                               (is_known ? "; " + most->name + ": " + most->error : ""));
 }
 
 bool is_deaf_to(const node_health& listener, const std::string& speaker) {
@@ -318,7 +321,7 @@ bool is_deaf_to(const node_health& listener, const std::string& speaker) {
   return false;
 }
 
-void add_link_findings(const cluster_health& health, const node_health& node, findings& found) {
+void add_link_findings(const cluster_health& health, const node_health& node, finding_list& found) {
   const auto peers = node.status->getNodes();
   name_list distrusted;
   for (unsigned i = 0; i < std::min<std::size_t>(peers.size(), assessed_nodes_max); ++i) {
@@ -327,63 +330,55 @@ void add_link_findings(const cluster_health& health, const node_health& node, fi
     const auto known = std::ranges::find(health.nodes, name, &node_health::name);
     if (const auto offset_ms = other.getClockOffsetMillis();
         name == node.name && (offset_ms > clock_skew_max_ms || offset_ms < -clock_skew_max_ms))
-      found.push_back({finding_code::clock_skew,
-                       {name},
-                       {fmt::format("{:+.1f}", static_cast<double>(offset_ms) / 1000)}});
+      found.push_back(findings::clock_is_off({name}, std::chrono::milliseconds{offset_ms}));
     const bool is_foreign = other.getForeign().size() > 0;
-    if (is_foreign)
-      found.push_back({finding_code::foreign_node, {node.name}, {name, other.getForeign()}});
+    if (is_foreign) found.push_back(findings::foreign_node({node.name}, name, other.getForeign()));
     // A drained node may be stopped.
     if (other.getState() == "alive" || known == health.nodes.end() || !known->is_member) continue;
     if (const std::string error = other.getDialError(); error.ends_with(not_dialed_text))
       distrusted.push_back(name);
     else if (!error.empty())
-      found.push_back({finding_code::dial_failed,
-                       {node.name},
-                       {name, error, "check that " + name + " runs at this address"}});
+      found.push_back(findings::dial_failed({node.name}, name, error,
+                                            "check that " + name + " runs at this address"));
     // The first of the two nodes reports a link that fails in both directions.
     const bool is_mutual = is_deaf_to(*known, node.name);
     if (known->status && !is_foreign && !(is_mutual && name < node.name))
-      found.push_back({finding_code::link_cut, {node.name}, {name, is_mutual ? name : ""}});
+      found.push_back(findings::link_cut({node.name}, name, is_mutual));
   }
   if (!distrusted.empty())
-    found.push_back({finding_code::dial_failed,
-                     {node.name},
-                     {join_names(distrusted),
-                      "the stored addresses, which a node does not dial after its own has changed",
-                      std::string{not_dialed_advice}}});
+    found.push_back(findings::dial_failed(
+        {node.name}, join_names(distrusted),
+        "the stored addresses, which a node does not dial after its own has changed",
+        std::string{not_dialed_advice}));
 }
 
-/// Returns the size, the type and the receiver of a backlog that may have filled the memory.
-name_list describe_backlog(message::NodeStatus::Reader status) {
+/// Returns a backlog that may have filled the memory, or an empty one.
+findings::message_backlog find_backlog(message::NodeStatus::Reader status) {
   constexpr std::uint64_t backlog_min = 1000;
   for (const auto outbox : status.getOutboxes())
     for (const auto each : outbox.getTypes())
       if (each.getCount() >= backlog_min && each.getKind() == "message")
-        return {std::to_string(each.getCount()), each.getType(), each.getReceiver()};
+        return {each.getCount(), each.getType(), each.getReceiver()};
   return {};
 }
 
-void add_resource_findings(const node_health& node, findings& found) {
-  const auto add = [&](finding_code code, name_list values = {}) {
-    found.push_back({code, {node.name}, std::move(values)});
-  };
+void add_resource_findings(const node_health& node, finding_list& found) {
+  const name_list nodes{node.name};
   const auto status = *node.status;
   bool is_disk_full = status.getDisk().getExhausted();
   for (auto service : status.getServices()) is_disk_full |= service.getDiskFull();
-  if (is_disk_full) add(finding_code::disk_full);
-  if (status.getMemory().getExhausted()) add(finding_code::memory_full, describe_backlog(status));
-  if (status.getDescriptors().getExhausted()) add(finding_code::too_many_files);
+  if (is_disk_full) found.push_back(findings::disk_full(nodes));
+  if (status.getMemory().getExhausted())
+    found.push_back(findings::memory_full(nodes, find_backlog(status)));
+  if (status.getDescriptors().getExhausted()) found.push_back(findings::too_many_files(nodes));
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
-    add(finding_code::certificate, {std::string{warning}});
+    found.push_back(findings::certificate(nodes, warning));
   if (const auto keys = status.getRestartKeys(); keys.size() > 0)
-    add(finding_code::restart_needed,
-        {std::string{keys[0]}, keys.size() > 1 ? std::to_string(keys.size() - 1) : ""});
+    found.push_back(findings::restart_needed(nodes, keys[0], keys.size() - 1));
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
-      add(finding_code::messages_blocked,
-          {std::string{outbox.getService()}, std::string{outbox.getBlocked()}});
-  for (auto task : status.getParkedTasks()) add(finding_code::task_parked, {std::string{task}});
+      found.push_back(findings::messages_blocked(nodes, outbox.getService(), outbox.getBlocked()));
+  for (auto task : status.getParkedTasks()) found.push_back(findings::task_parked(nodes, task));
 }
 
 /// Returns the finding of `notice`. A code of a newer release keeps the sender's texts.
@@ -394,22 +389,23 @@ finding read_notice(message::NodeStatus::Notice::Reader notice) {
       texts.push_back(list[i]);
     return texts;
   };
-  if (const auto code = parse_finding_code(notice.getCode().cStr()))
-    return {*code, read(notice.getNodes()), read(notice.getValues())};
-  return {notice.getIsWarning() ? finding_code::unknown_warning : finding_code::unknown,
-          read(notice.getNodes()),
-          {std::string{notice.getReason()}, std::string{notice.getNextStep()}}};
+  const auto nodes = read(notice.getNodes());
+  const auto code = parse_finding_code(notice.getCode().cStr());
+  if (code) {
+    if (auto rebuilt = rebuild_finding(*code, nodes, read(notice.getValues())))
+      return std::move(*rebuilt);
+  }
+  const auto fallback =
+      notice.getIsWarning() ? finding_code::unknown_warning : finding_code::unknown;
+  return {code.value_or(fallback), nodes, notice.getReason(), notice.getNextStep()};
 }
 
-void add_notices(const node_health& node, bool has_cluster, findings& found) {
+void add_notices(const node_health& node, bool has_cluster, finding_list& found) {
   const auto notices = node.status->getNotices();
   for (unsigned i = 0; i < std::min<std::size_t>(notices.size(), assessed_nodes_max); ++i) {
     found.push_back(read_notice(notices[i]));
     if (has_cluster && found.back().code == finding_code::not_initialized)
-      found.back() = {
-          finding_code::awaits_cluster,
-          {node.name},
-          node.is_in_cluster ? name_list{"the cluster", ""} : name_list{"", "the cluster"}};
+      found.back() = findings::awaits_cluster({node.name}, node.is_in_cluster);
   }
 }
 
@@ -422,13 +418,13 @@ bool leads_any_group(const cluster_health& health, const std::string& name) {
 }
 
 /// A leader keeps its role while a handler blocks it, so its partitions serve nobody.
-void explain_blocked_nodes(const cluster_health& health, findings& found) {
+void explain_blocked_nodes(const cluster_health& health, finding_list& found) {
   name_list blocked;
   for (auto& each : found) {
     if (each.code != finding_code::node_blocked || each.nodes.empty()) continue;
     blocked.push_back(each.nodes.front());
     if (leads_any_group(health, blocked.back()))
-      each = {finding_code::leader_blocked, each.nodes, each.values};
+      each = *rebuild_finding(finding_code::leader_blocked, each.nodes, each.values);
   }
   // The handler explains the silence, so nobody needs to check the network.
   const auto is_blocked = [&](const auto& name) { return std::ranges::count(blocked, name) > 0; };
@@ -440,7 +436,7 @@ void explain_blocked_nodes(const cluster_health& health, findings& found) {
 // -- Entities
 
 /// Adds one finding for each missing step, which names the node with the most affected flows.
-void add_missing_steps(const cluster_health& health, finding_code code, findings& found) {
+void add_missing_steps(const cluster_health& health, bool is_upgrading, finding_list& found) {
   std::map<std::pair<std::string, std::string>, std::pair<std::uint64_t, std::string>> steps;
   for (const auto& node : health.nodes)
     for (const auto outbox : status_or_empty(node).getOutboxes())
@@ -448,50 +444,39 @@ void add_missing_steps(const cluster_health& health, finding_code code, findings
         if (auto& most = steps[{each.getEntity().cStr(), each.getStep().cStr()}];
             each.getFlows() > most.first)
           most = {each.getFlows(), node.name};
-  for (const auto& [names, most] : steps)
-    found.push_back({code,
-                     {most.second},
-                     {names.first, names.second,
-                      fmt::format("{} unfinished {}", most.first,
-                                  most.first == 1 ? "flow needs" : "flows need")}});
+  for (const auto& [names, most] : steps) {
+    const auto& [flows, node] = most;
+    const findings::missing_step missing{
+        .entity = names.first, .step = names.second, .flows = flows};
+    found.push_back(is_upgrading ? findings::step_missing_in_upgrade({node}, missing)
+                                 : findings::step_missing({node}, missing));
+  }
 }
 
 finding parked_work_finding(message::StandingRule::Reader rule) {
-  constexpr std::size_t shown_bytes_max = 256;  // A longer command would be cut.
   const auto name =
       fmt::format("{}{}{}{}", rule.getReceiver().cStr(), rule.getType().size() > 0 ? " " : "",
                   rule.getType().cStr(), key_option(rule.getKey().cStr()));
-  return {finding_code::work_parked,
-          {},
-          name.size() <= shown_bytes_max
-              ? name_list{name, name}
-              : name_list{std::string{rule.getReceiver()}, "", "the rule"}};
+  return findings::work_parked(rule.getReceiver(), name);
 }
 
-void add_entity_findings(const cluster_health& health, findings& found) {
+void add_entity_findings(const cluster_health& health, finding_list& found) {
   std::set<std::string> programs;
   for (const auto& node : health.nodes)
     if (node.status) programs.insert(node.status->getReceiversDigest());
   // During a rolling upgrade, another node may know a type, and the operator may wait for a healthy
   // cluster after each node.
   const bool is_upgrading = programs.size() > 1;
-  add_missing_steps(
-      health, is_upgrading ? finding_code::step_missing_in_upgrade : finding_code::step_missing,
-      found);
+  add_missing_steps(health, is_upgrading, found);
   for (const auto& node : health.nodes)
     for (const auto outbox : status_or_empty(node).getOutboxes()) {
       for (const auto each : outbox.getParkRules()) found.push_back(parked_work_finding(each));
       if (is_upgrading) continue;
       for (const auto each : outbox.getTypes())
         if (each.getUnknown())
-          found.push_back(
-              {finding_code::handler_missing,
-               {},
-               {fmt::format("{} {}", each.getReceiver().cStr(), each.getType().cStr())}});
+          found.push_back(findings::handler_missing(each.getReceiver(), each.getType()));
       for (const auto each : outbox.getUnknownEntityTypes())
-        found.push_back({finding_code::entity_type_missing,
-                         {},
-                         {std::string{outbox.getService()}, std::string{each}}});
+        found.push_back(findings::entity_type_missing(outbox.getService(), each));
     }
 }
 
@@ -499,7 +484,7 @@ void add_entity_findings(const cluster_health& health, findings& found) {
 
 /// Warns if processes outnumber the replicas that run handlers. Nodes on separate hosts get no
 /// warning, because they add fault tolerance. A further process on a host adds only a core.
-void add_idle_processes(const cluster_health& health, findings& found) {
+void add_idle_processes(const cluster_health& health, finding_list& found) {
   std::size_t partitions = 0;
   std::size_t executors = 0;
   for (const auto& [service, all] : health.services) {
@@ -508,27 +493,18 @@ void add_idle_processes(const cluster_health& health, findings& found) {
     for (const auto& each : all) executors += service->has_total_order() ? 1 : each.voters;
   }
   if (partitions == 0 || executors >= health.processes) return;
-  found.push_back({finding_code::idle_processes,
-                   {},
-                   {std::to_string(health.processes),
-                    fmt::format("{} partition{}", partitions, partitions == 1 ? "" : "s"),
-                    std::to_string(executors)}});
+  found.push_back(findings::idle_processes(health.processes, partitions, executors));
 }
 
 finding healthy_finding(const cluster_health& health) {
   const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
-  return {finding_code::ok,
-          {},
-          {count == 1 ? "the only node is" : fmt::format("all {} nodes are", count),
-           health.moves == 0   ? ""
-           : health.moves == 1 ? "1 replica is"
-                               : fmt::format("{} replicas are", health.moves)}};
+  return findings::ok(static_cast<std::size_t>(count), health.moves);
 }
 
 /// Shortens the ranked list `found`, but keeps its most severe finding.
-findings shorten(findings found) {
+finding_list shorten(finding_list found) {
   const auto worst = std::ranges::max_element(found, {}, &finding::level);
-  findings kept;
+  finding_list kept;
   for (auto each = found.begin(); each != found.end(); ++each)
     if (each == worst ||
         (kept.size() + (each < worst) < findings_max &&
@@ -561,7 +537,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   for (const auto& node : health.nodes) {
     // The nodes themselves report a foreign node that has taken the place of a member.
     if (node.is_foreign && (!node.is_in_cluster || node.presence != node_presence::unreachable))
-      found.push_back({finding_code::foreign_node, {reporter->name}, {node.name, node.error}});
+      found.push_back(findings::foreign_node({reporter->name}, node.name, node.error));
     if (!node.status) continue;
     add_notices(node, has_cluster, found);
     add_resource_findings(node, found);

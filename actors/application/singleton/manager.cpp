@@ -7,7 +7,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/roles.hpp"
 #include "runtime/core/printable.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/supervision/restart_report.hpp"
 
@@ -44,10 +44,9 @@ std::string warning_source(const std::string& singleton) {
 /// back, however, and so keeps a warning until its next instance starts.
 void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
   if (!is_preferred(node)) return;
+  const auto error = cut_rejection_text(printable(next.reason));
   node.notices->replace(warning_source(next.child),
-                        {{finding_code::singleton_failed,
-                          {node.name},
-                          {next.child, cut_rejection_text(printable(next.reason))}}});
+                        {findings::singleton_failed({node.name}, next.child, error)});
 }
 
 void run_completion(const manager::completion& to, const status& result) {

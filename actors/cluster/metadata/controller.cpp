@@ -10,7 +10,7 @@
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -52,8 +52,7 @@ void add_missing_replicas(const cluster_view& view, std::vector<finding>& notice
     };
     if (!group.is_lease() && !view.is_dropped(name) &&
         std::ranges::any_of(group.partitions, is_short))
-      notices.push_back(
-          {finding_code::replicas_missing, {}, {name, std::to_string(group.replication_factor)}});
+      notices.push_back(findings::replicas_missing(name, group.replication_factor));
   }
 }
 
@@ -65,7 +64,7 @@ void add_blocked_departure(const cluster_view& view, std::vector<finding>& notic
   if (node == view.nodes.end()) return;
   if (const auto problem = successor_problem(view))
     notices.push_back(
-        {finding_code::departure_blocked, {node->name}, {problem->cause, problem->next_step}});
+        findings::departure_blocked({node->name}, problem->cause, problem->next_step));
 }
 
 /// Warns of a service that would lose its majority with one of the cluster's zones.
@@ -78,14 +77,14 @@ void add_zone_with_majority(const cluster_view& view, std::vector<finding>& noti
       std::map<std::string_view, std::size_t> counts;
       for (const auto each : row.replicas)
         if (const auto* node = view.find(each)) ++counts[node->zone];
-      for (const auto& [zone, count] : counts)
-        if (count > 1 && 2 * count >= row.replicas.size())
-          return notices.push_back({finding_code::zone_imbalance,
-                                    {},
-                                    {(zone.empty() ? "the nodes without a zone hold "
-                                                   : "zone " + std::string{zone} + " holds ") +
-                                         (2 * count > row.replicas.size() ? "a majority" : "half"),
-                                     name}});
+      for (const auto& [zone, count] : counts) {
+        if (count <= 1 || 2 * count < row.replicas.size()) continue;
+        const auto holders = zone.empty() ? "the nodes without a zone hold "
+                                          : "zone " + std::string{zone} + " holds ";
+        const auto* share = 2 * count > row.replicas.size() ? "a majority" : "half";
+        notices.push_back(findings::zone_imbalance(holders + share, name));
+        return;
+      }
     }
   }
 }
@@ -362,17 +361,17 @@ class controller final : public node_actor {
     std::vector<finding> notices;
     pause_reason_ = planned.pause_reason;
     if (!planned.shortage.empty()) {
-      notices.push_back({finding_code::no_room, {}, {planned.shortage, more_room_advice}});
+      notices.push_back(findings::no_room(planned.shortage, more_room_advice));
       if (pause_reason_.empty()) pause_reason_ = planned.shortage + "; " + more_room_advice;
     }
     for (std::size_t i = 0; i < std::min(stuck.size(), noticed_moves_max); ++i)
-      notices.push_back({finding_code::move_stuck, {}, {stuck[i].description}});
+      notices.push_back(findings::move_stuck(stuck[i].description));
     add_missing_replicas(state_->view, notices);
     add_blocked_departure(state_->view, notices);
     add_zone_with_majority(state_->view, notices);
-    if (state_->view.are_moves_paused) notices.emplace_back(finding_code::moves_paused);
+    if (state_->view.are_moves_paused) notices.push_back(findings::moves_paused());
     if (!loss_warning_.empty() && planned.shortage.empty())
-      notices.push_back({finding_code::no_spare_room, {}, {loss_warning_, more_room_advice}});
+      notices.push_back(findings::no_spare_room(loss_warning_, more_room_advice));
     node().notices->replace(name(), std::move(notices));
   }
 

@@ -4,7 +4,7 @@
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
 
 #include <caf/actor_system.hpp>
@@ -104,7 +104,7 @@ class founder final : public node_actor {
 
   void report_waiting() {
     if (!is_waiting()) return node().notices->replace(name(), {});
-    const finding waiting{finding_code::not_initialized, {node().name}, {find_obstacle()}};
+    const auto waiting = findings::not_initialized({node().name}, find_obstacle());
     node().notices->replace(name(), {waiting});
     if (now() >= logs_from_ && std::exchange(logged_, waiting.reason) != waiting.reason)
       node().ports.log->write(severity::event, waiting.reason + "; " + waiting.next_step);

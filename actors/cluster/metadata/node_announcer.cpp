@@ -7,7 +7,7 @@
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/priorities.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -334,13 +334,13 @@ class node_announcer final : public node_actor {
   void start_again(node_settings& settings) {
     is_restarting_ = true;
     const auto keys = join_names(settings.current()->restart_keys);
-    stay_unready({finding_code::restart_needed, {node().name}, {keys, ""}});
+    stay_unready(findings::restart_needed({node().name}, keys, /*further_keys=*/0));
     report("starts again for the changed setting " + keys);
     settings.start_again();
   }
 
   finding not_added(const char* what, const std::string& reason, const std::string& advice) const {
-    return {finding_code::services_not_added, {node().name}, {reason, what, advice}};
+    return findings::services_not_added({node().name}, what, reason, advice);
   }
 
   void stay_unready(finding cause) const {

@@ -13,7 +13,7 @@
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
@@ -224,7 +224,7 @@ class view_agent final : public node_actor {
       if (failed->version == received_version_) store(failed);
     });
     node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
-    node().notices->replace(name(), {{finding_code::view_not_stored, {node().name}, {error.text}}});
+    node().notices->replace(name(), {findings::view_not_stored({node().name}, error.text)});
     if (!controller_) return;
     // A controller with an old view does not hear the nodes that have joined since.
     const auto members = node().view()->replicas_of(metadata_group_name, 0);

@@ -8,7 +8,7 @@
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -269,11 +269,12 @@ class partition_manager final : public supervisor {
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
     std::string reason;
-    if (const finding waiting{finding_code::not_initialized, {node().name}, {""}};
-        node().view()->is_provisional)
+    if (node().view()->is_provisional) {
+      const auto waiting = findings::not_initialized({node().name}, /*obstacle=*/"");
       reason = waiting.reason + "; " + waiting.next_step;
-    else if (wanted.type == kind::awaits_view)
+    } else if (wanted.type == kind::awaits_view) {
       reason = node().name + " is waiting for the cluster view: start a majority of the nodes";
+    }
     auto settings = settings_of(*environment_->config, definition.name());
     settings.name = definition.name();
     return spawn_partition_proxy(system(), shared_node(), settings, partition.id, reason);

@@ -1,7 +1,7 @@
 #include "actors/failover/active_passive/standby_report.hpp"
 
-#include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <utility>
@@ -75,16 +75,16 @@ void standby_report::set_disk_error(const std::string& error) {
   }
   if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
   // Without a lease, the file only keeps the epoch and the maintenance mode across a restart.
-  const auto code = group_->safety == safety::heartbeat ? finding_code::maintenance_not_stored
-                                                        : finding_code::lease_file_failing;
-  node_->notices->replace(disk_notice_source(*group_),
-                          {{code, {node_->name}, {group_->name, error}}});
+  const auto notice = group_->safety == safety::heartbeat
+                          ? findings::maintenance_not_stored({node_->name}, group_->name, error)
+                          : findings::lease_file_failing({node_->name}, group_->name, error);
+  node_->notices->replace(disk_notice_source(*group_), {notice});
 }
 
 void standby_report::set_corruption(const std::string& error) {
   if (std::exchange(disk_error_, error) == error) return;
   update_metrics();
-  const finding notice{finding_code::lease_file_corrupted, {node_->name}, {group_->name, error}};
+  const auto notice = findings::lease_file_corrupted({node_->name}, group_->name, error);
   log_event(notice.reason + "; " + notice.next_step);
   node_->notices->replace(disk_notice_source(*group_), {notice});
 }
@@ -94,9 +94,10 @@ void standby_report::compare_timing(node_id peer, const peer_timing& advertised)
   const auto current = differing_key(*group_, advertised);
   if (std::exchange(differing_keys_[peer], current) == current) return;
   const auto describe = [this](node_id other, std::string_view key) {
-    return finding{key == safety_key ? finding_code::safety_differs : finding_code::timing_differs,
-                   {node_->name},
-                   {node_->name_of(other), std::string{key}}};
+    const auto other_name = node_->name_of(other);
+    return key == safety_key
+               ? findings::safety_differs({node_->name}, other_name, std::string{key})
+               : findings::timing_differs({node_->name}, other_name, std::string{key});
   };
   if (!current.empty()) log_event(describe(peer, current).reason);
   std::vector<finding> notices;

@@ -10,7 +10,7 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/scheduling/periodic_tasks.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -246,10 +246,10 @@ void schedule_time_check(leader_actor* self) {
     const auto ahead = std::chrono::milliseconds{self->group_time_ms() - node.cluster_time_ms()};
     const auto& service = self->group().service.name();
     if (ahead < 1min || service == metadata_group_name) return;
-    node.notices->replace(
-        "time of " + service,
-        {{finding_code::clock_skew, {node.name}, {"", service, std::to_string(ahead / 1s)}}},
-        self->now() + 2 * interval);
+    const auto lead = std::chrono::duration_cast<std::chrono::seconds>(ahead);
+    node.notices->replace("time of " + service,
+                          {findings::group_time_is_ahead({node.name}, service, lead)},
+                          self->now() + 2 * interval);
   });
 }
 

@@ -1,9 +1,15 @@
 #pragma once
 /// A finding is one statement about the health of a cluster, such as "the disk of c is full".
 ///
-/// Nodes, `guard` and `balance` share one table (finding.cpp), which gives each code its level,
-/// rank, sentence and advice. Whoever detects a problem only supplies the code, the nodes and the
-/// values in the sentence. Programs decide by the code, because the wording may change.
+/// Each finding is a function in the namespace `findings`, which turns its parameters into a reason
+/// and a next step. Nodes, `guard` and `balance` share these functions:
+///
+///   notices.hpp            what one node knows, and reports in its status
+///   outages.hpp            why a group does not serve
+///   cluster_findings.hpp   the other conclusions from the reports of all nodes
+///
+/// One table (finding.cpp) gives each code its level and its rank. Programs decide by the code,
+/// because the wording may change. CONTRIBUTING.md says how to add a finding.
 
 #include <optional>
 #include <span>
@@ -21,18 +27,11 @@ const char* name_of(health_level level);
 /// Defined in finding_code.hpp, so that a new code does not recompile every actor.
 enum class finding_code : unsigned char;
 
-/// One row of the table. The two texts start in lowercase, have no final period, and may contain:
-///
-///   {nodes}       the finding's nodes, as in "a, b and c"
-///   {is|are}      the first word if the finding has one node, and otherwise the second
-///   {0} to {9}    the finding's values
-///   <, and {0}>   a part that is left out if a value in it is empty
+/// One row of the table.
 struct finding_kind {
   finding_code code;
   const char* name;  ///< The `code` in JSON and in metrics. Never changes after a release.
   health_level level;
-  const char* sentence;
-  const char* advice;
   bool makes_unready = false;  ///< True if /readyz returns 503 on a node that has this notice.
 };
 
@@ -45,22 +44,30 @@ const char* name_of(finding_code code);
 std::optional<finding_code> parse_finding_code(std::string_view name);
 
 struct finding {
-  /// Takes the level and the texts from the table. `nodes` are the nodes that need attention or,
-  /// for a link, the nodes that have noticed the fault.
-  finding(finding_code code, std::vector<std::string> nodes = {},
-          std::vector<std::string> values = {});
+  /// Takes the level from the table.
+  finding(finding_code code, std::vector<std::string> nodes, std::string reason,
+          std::string next_step, std::vector<std::string> values);
+  /// Creates a finding that is never worded again, so that its two texts can serve as its `values`.
+  finding(finding_code code, std::vector<std::string> nodes, const std::string& reason,
+          const std::string& next_step);
 
   finding_code code;
+  /// The nodes that need attention or, for a link, the nodes that have noticed the fault.
   std::vector<std::string> nodes;
-  std::vector<std::string> values;
   health_level level;
-  std::string reason;
-  std::string next_step;
+  std::string reason;     ///< Starts in lowercase, and has no final period.
+  std::string next_step;  ///< Likewise.
+  /// What tells two findings of one code apart, other than their nodes (merging.hpp).
+  std::vector<std::string> values;
   bool makes_unready;  ///< See finding_kind. The source of a notice may set it for any code.
 };
 
-/// Sorts `found` by rank, and merges the findings that differ only in their nodes.
-std::vector<finding> rank_and_merge(std::vector<finding> found);
+namespace findings {
+
+/// The names of the nodes that a finding is about.
+using node_names = std::vector<std::string>;
+
+}  // namespace findings
 
 /// Joins names as in "a, b and c". `conjunction` stands before the last name.
 std::string join_names(const std::vector<std::string>& names, std::string_view conjunction = "and");

@@ -1,7 +1,7 @@
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 
 #include "runtime/node/cluster/node_contact.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/ports/whole_file.hpp"
 
@@ -86,7 +86,7 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   }
   startup_deadline_ = now() + longest + node().timing.heartbeat;
   serial_ = load_serial(*node().ports.disk);
-  node().notices->replace(name(), {{finding_code::checks_pending, {node().name}}});
+  node().notices->replace(name(), {findings::checks_pending({node().name})});
   register_as(zone_actor_key());
 }
 

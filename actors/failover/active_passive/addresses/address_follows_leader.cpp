@@ -3,7 +3,7 @@
 #include "actors/failover/active_passive/addresses/address_fitness.hpp"
 #include "actors/failover/active_passive/role_supervisor.hpp"
 #include "runtime/core/records/partition.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -161,9 +161,8 @@ class leader_watcher final : public node_actor {
       return each != holder && node().observed->links.is_running(each);
     });
     if (2 * left > count) return std::nullopt;
-    return finding{count < 3 ? finding_code::two_replicas : finding_code::no_standby_majority,
-                   {node().name},
-                   {service_, std::to_string(left), std::to_string(count)}};
+    if (count < 3) return findings::two_replicas({node().name}, service_, left, count);
+    return findings::no_standby_majority({node().name}, service_, left, count);
   }
 
   /// Returns why none of the `standbys` could take over from this node, or nullopt if one could.
@@ -172,9 +171,8 @@ class leader_watcher final : public node_actor {
     for (const auto each : standbys)
       if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
     if (problems.size() < standbys.size()) return find_missing_majority(node().id);
-    return finding{finding_code::no_standby,
-                   {node().name},
-                   {service_, fmt::format("{}", fmt::join(problems, "; "))}};
+    return findings::no_standby({node().name}, service_,
+                                fmt::format("{}", fmt::join(problems, "; ")));
   }
 
   /// Each node reports its own problem, and the holder reports that it has no standby.
@@ -187,10 +185,9 @@ class leader_watcher final : public node_actor {
                     holders.size() + may_hold);
     std::vector<finding> notices;
     if (may_hold && !is_fit)
-      notices.push_back({fitness == address_fitness::unfit ? finding_code::address_unfit
-                                                           : finding_code::address_failed_before,
-                         {node().name},
-                         {service_, reason}});
+      notices.push_back(fitness == address_fitness::unfit
+                            ? findings::address_unfit({node().name}, service_, reason)
+                            : findings::address_failed_before({node().name}, service_, reason));
     if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt)
       notices.push_back(std::move(*found));
     node().notices->replace(group_, std::move(notices));

@@ -3,8 +3,8 @@
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/group_tracker.hpp"
 #include "actors/health_checker/health_checker.hpp"
-#include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
@@ -80,7 +80,7 @@ class hook_runner final : public node_actor {
   }
 
   finding missing_program(hook_kind kind) const {
-    return {finding_code::hook_missing, {node().name}, {to_string(kind), program_errors_.at(kind)}};
+    return findings::hook_missing({node().name}, to_string(kind), program_errors_.at(kind));
   }
 
   /// Tells the group whether a takeover would lack a program, and returns a warning for each hook
@@ -203,17 +203,14 @@ class hook_runner final : public node_actor {
     auto notices = report_programs();
     auto text = "the hook " + to_string(wanted->kind) + " has not ended yet";
     if (is_failing) {
-      notices.push_back({finding_code::hook_failing,
-                         {node().name},
-                         {to_string(wanted->kind), schedule_.last_error()}});
+      notices.push_back(
+          findings::hook_failing({node().name}, to_string(wanted->kind), schedule_.last_error()));
       text = notices.back().reason;
     }
     const bool wants_active = wanted->kind == hook_kind::active;
     if (!lasting_error_.empty() && !(is_failing && wants_active))
-      notices.push_back(
-          {wants_active ? finding_code::hook_unconfirmed : finding_code::hook_failed_before,
-           {node().name},
-           {lasting_error_}});
+      notices.push_back(wants_active ? findings::hook_unconfirmed({node().name}, lasting_error_)
+                                     : findings::hook_failed_before({node().name}, lasting_error_));
     node().notices->replace(name(), std::move(notices));
     if (!guard_.hooks.contains(hook_kind::active)) return;
     tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});

@@ -1,7 +1,7 @@
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 
-#include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notice_board.hpp"
+#include "runtime/node/findings/notices.hpp"
 
 namespace understudy {
 
@@ -10,7 +10,7 @@ std::optional<rejection> check_key_room(const node_context& node, const std::str
   const auto full = node.memory->find_full_key_share(key);
   if (!full) return std::nullopt;
   // The finding outlasts the pause of a client that retries after its timeout.
-  node.notices->replace("keys of " + service, {{finding_code::keys_full, {*full}, {service}}},
+  node.notices->replace("keys of " + service, {findings::keys_full({*full}, service)},
                         node.ports.clock->now() + 2 * node.timing.request_timeout);
   const auto* cure = key.kind == key_kind::lasting
                          ? "lower idempotency_seconds, or raise memory_max"

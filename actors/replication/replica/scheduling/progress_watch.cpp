@@ -1,7 +1,7 @@
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
@@ -77,10 +77,8 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
       const auto& node = watch->self_.node();
       const auto now = watch->self_.now();
       const auto length = std::chrono::duration_cast<std::chrono::milliseconds>(now - since);
-      node.notices->replace(
-          "stalled disk",
-          {{finding_code::disk_stalled, {node.name}, {std::to_string(length.count())}}},
-          now + 2 * interval);
+      node.notices->replace("stalled disk", {findings::disk_stalled({node.name}, length)},
+                            now + 2 * interval);
       watch->report_stalled_disk(since, interval);
     });
   }

@@ -5,7 +5,7 @@
 #include "runtime/live/net/unauthenticated_connections.hpp"
 #include "runtime/node/cluster/join_token.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/findings/finding_code.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
@@ -165,8 +165,7 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
     node_->identity->record_foreign_node(reason.foreign_node, reason.reason, now, !dialed.empty());
   else if (!reason.foreign_name.empty())
     node_->notices->replace(
-        "foreign node",
-        {{finding_code::foreign_node, {node_->name}, {reason.foreign_name, reason.reason}}},
+        "foreign node", {findings::foreign_node({node_->name}, reason.foreign_name, reason.reason)},
         now + foreign_contact_ttl);
   if (!should_log(std::string{dialed} + reason.reason)) return;
   if (foreign)

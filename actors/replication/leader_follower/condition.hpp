@@ -51,14 +51,19 @@ inline replica_condition condition_of(const replica_facts& replica, duration gra
   if (replica.is_only_copy_lost) return refuses(cause::ONLY_COPY_LOST);
   if (replica.quorum_problem != cause::NONE) return refuses(replica.quorum_problem);
   if (replica.role == role::leader) return {service_state::SERVES, vote};
+
   // A retiring replica may get no heartbeats, and finds the leader as a proxy does.
-  if (replica.leaderless_for && !(replica.is_retiring && vote != vote_state::CURRENT))
-    return {*replica.leaderless_for < grace ? service_state::WAITS : service_state::REFUSES, vote,
-            cause::NO_LEADER};
+  const bool acts_as_proxy = replica.is_retiring && vote != vote_state::CURRENT;
+  if (replica.leaderless_for && !acts_as_proxy) {
+    const bool is_electing = *replica.leaderless_for < grace;
+    return {is_electing ? service_state::WAITS : service_state::REFUSES, vote, cause::NO_LEADER};
+  }
+
+  // The replica forwards requests in any case. The cause explains why its vote is not current.
+  if (vote == vote_state::CURRENT || vote == vote_state::NONE)
+    return {service_state::FORWARDS, vote, cause::NONE};
   return {service_state::FORWARDS, vote,
-          vote == vote_state::CURRENT || vote == vote_state::NONE ? cause::NONE
-          : replica.is_disk_full                                  ? cause::DISK_FULL
-                                                                  : cause::CATCHING_UP};
+          replica.is_disk_full ? cause::DISK_FULL : cause::CATCHING_UP};
 }
 
 }  // namespace understudy::raft

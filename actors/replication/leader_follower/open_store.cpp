@@ -24,6 +24,7 @@ std::string sibling_path(const std::string& log_directory, const char* name) {
   return parent.empty() ? name : parent + "/" + name;
 }
 
+/// Builds a store from the files of a replica: the log, the loss journal and the newest snapshot.
 class store_loader {
  public:
   store_loader(const ports& node_ports, std::string directory, const replica_limits& limits,
@@ -35,6 +36,8 @@ class store_loader {
     // Opening the log syncs the common parent, which makes the snapshot directory durable too.
     if (auto created = ports_.disk->make_directory(files->directory); !created)
       return created.error();
+
+    // Open the log and the loss journal. Damage in the log is fatal only if no snapshot covers it.
     auto opened = open_log_after_damage(ports_, directory_, limits_.log);
     if (!opened) return opened.error();
     store_->log = std::move(opened->log);
@@ -42,6 +45,9 @@ class store_loader {
         loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
     if (!losses) return losses.error();
     store_->losses = std::move(*losses);
+
+    // Load the newest snapshot that the log continues. If there is none, the damage of the log is
+    // the better explanation.
     snapshot_loader loader{
         ports_, *files, *store_->log, engine_, {ports_.disk, record_directory(directory_)}};
     auto snapshot = loader.run();
@@ -49,6 +55,8 @@ class store_loader {
       return snapshot.error().code == errc::corrupted ? opened->damage.value_or(snapshot.error())
                                                       : snapshot.error();
     if (opened->damage) ports_.log->write(severity::event, covered_damage_text(*opened->damage));
+
+    // Replay the log, and only then delete the files that the restored state does not need.
     if (auto restored = restore(std::move(*snapshot)); !restored) return restored.error();
     if (auto cleaned = loader.clean_up(*store_->state); !cleaned) return cleaned.error();
     store_->snapshots =
@@ -66,6 +74,7 @@ class store_loader {
     store.sessions = std::move(snapshot.sessions);
     store.history = std::move(snapshot.epochs);
     store.configurations.restore(std::move(snapshot.members));
+
     const auto& info = snapshot.info;
     store.applied = info.id.index;
     // Every entry that a disk-based engine has already applied was committed.
@@ -76,6 +85,8 @@ class store_loader {
     // entries.
     if (!info.installed) store.commit = std::max(store.commit, store.consistent_index);
     if (info.installed) resolve_covered_losses();
+
+    // Usually the log continues the snapshot. Otherwise it restarts right after the snapshot.
     if (snapshot.use != rules::snapshot_use::resets_log) return false;
     coverage_mark(coverage_point::snapshot_without_log);
     store.commit = store.applied;
@@ -100,6 +111,7 @@ class store_loader {
         });
   }
 
+  /// Starts from `snapshot`, or from empty records, and replays the log entries that follow.
   status restore(std::optional<loaded_snapshot> snapshot) {
     auto& store = *store_;
     auto& log = *store.log;
@@ -113,6 +125,8 @@ class store_loader {
       store.state = std::move(*created);
       store.applied = log.first_index().previous();
     }
+
+    // Apply the entries that are known to be committed. The others wait for a leader's verdict.
     const auto last = log.last_index();
     auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
       store.track_metadata(entry);
@@ -120,6 +134,8 @@ class store_loader {
       (void)store.state->prepare_apply(last);  // All replayed entries are already synced.
       store.apply(entry);
     });
+
+    // The group's time must not fall behind the last entry, even if the snapshot covers that entry.
     if (restored && last >= log.first_index())
       restored = log.replay(last, last, [&](const log_entry& entry) {
         store.clock.observe_entry(created_ms_of(entry));
@@ -142,6 +158,7 @@ unsynced_tail unsynced_tail_of(disk& storage, const recovery_state& previous) {
   return boot_id != 0 && previous.boot_id == boot_id ? unsynced_tail::cached : unsynced_tail::lost;
 }
 
+/// Runs the loader, and turns an exception of the storage engine into an error.
 result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
                                                         const std::string& directory,
                                                         const replica_limits& limits,
@@ -168,6 +185,7 @@ class startup_recovery {
         engine_(engine),
         peers_(peers),
         recovery_path_(recovery_state_file(directory_)) {
+    // With a sync interval, the next start must be able to tell whether the machine has rebooted.
     const auto boot = ports_.disk->boot_id();
     if (limits_.log.sync_interval > duration{0}) boot_id_ = boot != 0 ? boot : unknown_boot_id;
   }
@@ -178,16 +196,22 @@ class startup_recovery {
       return flushed.error();
     if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
       return finished.error();
+
+    // Read the recovery state. A missing file is normal for a new replica.
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return replace_recovery_state(recovery.error().text);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
     if (recovery) limits_.log.tail_state = unsynced_tail_of(*ports_.disk, *recovery);
     if (recovery && recovery->diverged) return set_last_copy_aside(*recovery);
+
+    // Open the store. If its files are damaged, set them aside and start empty.
     auto opened = open();
     if (!opened && opened.error().code == errc::corrupted)
       return rebuild(opened.error().text, quarantine_state::unexamined);
     if (!opened) return opened;
+
+    // Look for signs that the files are older than what the replica has acknowledged.
     auto copied = is_log_copied(*ports_.disk, directory_);
     if (!copied) return copied.error();
     auto lost_end = describe_lost_end(*ports_.disk, directory_);
@@ -202,6 +226,8 @@ class startup_recovery {
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                            !(*opened)->log->last_index().is_none()));
     maybe_rolled_back_ = (*copied || lost_end_ || recovery_is_stale);
+
+    // Derive the new recovery state from the stored state and from these signs.
     const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty) return rebuild(directory_ + ": the change log is missing");
@@ -220,6 +246,9 @@ class startup_recovery {
     auto segments = list_segments(*ports_.disk, directory_);
     if (!segments) return segments.error();
     if (segments->empty()) return rebuild(reason);
+
+    // Save the vote before the log is set aside, so that the replica can still take part in
+    // elections.
     auto old_log = scan_log(*ports_.disk, directory_);
     auto rebuilt = rebuild(reason, quarantine_state::last_copy);
     if (rebuilt && old_log)
@@ -244,6 +273,8 @@ class startup_recovery {
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
+
+    // In both cases, the replica may lack acknowledged entries, and must catch up before it counts.
     if (maybe_rolled_back_) {
       // A copy of a new directory says no more than an empty directory. If the replica recovered,
       // its peers would conclude that the group exists, and no replica would ever create it.
@@ -263,6 +294,8 @@ class startup_recovery {
                             ": the machine went down before everything was synced (durability = "
                             "\"interval\"): this replica rejoins the quorum after catching up");
     }
+
+    // The state must be on disk before the replica acts on it.
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(recovery));
@@ -272,9 +305,11 @@ class startup_recovery {
   /// one that a move has added before the group was created.
   bool is_copy_without_data(const replica_store& store,
                             const raft::recovery_state& recovery) const {
-    if (!recovery.is_copy || recovery.can_vote() || lost_end_ || peers_ == peer_replicas::none ||
-        !store.applied.is_none() || !store.epoch().is_none())
-      return false;
+    const bool is_plain_copy = recovery.is_copy && !recovery.can_vote() && !lost_end_;
+    const bool has_history = !store.applied.is_none() || !store.epoch().is_none();
+    if (!is_plain_copy || has_history || peers_ == peer_replicas::none) return false;
+
+    // Files that were set aside show that the replica once had data.
     const auto set_aside = list_quarantines(*ports_.disk, parent_of(directory_));
     return set_aside && (*set_aside).empty();
   }
@@ -295,8 +330,10 @@ class startup_recovery {
 
   static bool is_only_voter(const replica_store& store, const raft::recovery_state& recovery) {
     const auto& members = store.configurations.latest();
-    return (members.index().is_none() ? recovery.initial_members.size() : members.voter_count()) <
-           2;
+    // A log without a configuration entry still has the initial members.
+    const auto voters =
+        members.index().is_none() ? recovery.initial_members.size() : members.voter_count();
+    return voters <= 1;
   }
 
   /// An uncertain vote wins if all voters agree, so the only voter would elect itself and serve
@@ -359,6 +396,8 @@ class startup_recovery {
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
       return stored.error();
+
+    // Set the old files aside, and tell the operator where they are.
     std::string text = peers_ == peer_replicas::some
                            ? "data is damaged and will be rebuilt from the other replicas"
                            : "data is damaged, and there is no other replica to rebuild it from";
@@ -368,16 +407,23 @@ class startup_recovery {
       text += "; the old files are kept in " + files->pattern();
     }
     ports_.log->write(severity::event, text + ": " + reason, {{"event", "log_damaged"}});
-    if (std::exchange(next.diverged, false))
+
+    // The diverged log is gone now, so the next start must not set the new log aside.
+    if (next.diverged) {
+      next.diverged = false;
       if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
         return stored.error();
+    }
+
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));
   }
 
+  /// Returns a random id that is never 0, which means "no id".
   std::uint64_t new_disk_id() { return ports_.random->next() | 1; }
 
+  /// Stands in for the boot id on a machine that reports none. It matches no later boot.
   static constexpr std::uint64_t unknown_boot_id = UINT64_MAX;
 
   const ports& ports_;
@@ -418,6 +464,7 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
   if (!store) return store;
   auto held = load_quarantines(node_ports.disk, parent_of(directory), *engine);
   if (!held) return held.error();
+
   // A fresh replica may create the group again, whose entries then repeat the old epochs and
   // indexes.
   for (auto& each : *held) {

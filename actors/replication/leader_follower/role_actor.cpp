@@ -23,8 +23,11 @@ namespace understudy::raft {
 
 namespace {
 
-constexpr int vote_latency_factor =
-    4;  ///< The election timeout is extended by this multiple of the time needed to persist a vote.
+/// The election timeout is extended by this multiple of the time needed to persist a vote.
+constexpr int vote_latency_factor = 4;
+
+/// The expected size of a status reply, in words.
+constexpr std::size_t role_status_words = 128;
 
 /// Returns the group's initial members as recorded at bootstrap. Without such a record, returns the
 /// initial replicas of the assignment.
@@ -83,173 +86,10 @@ void role_base::on_exit() {
   group_.reset();
 }
 
-bool role_base::is_retired() const {
-  return store_->recovery.counts_for_quorum() &&
-         store_->configurations.is_removed(node().id, store_->commit);
-}
-
-bool role_base::is_joining() const {
-  if (store_->recovery.counts_for_quorum() ? configuration().is_voter(node().id)
-                                           : store_->is_named_voter.value_or(false))
-    return false;
-  const auto assigned = group_->current_assignment();
-  return assigned && rules::is_joining(*assigned, node().id);
-}
-
-bool role_base::has_granted_lease() const {
-  return now() < store_->lease_granted_until;
-}
-
-duration role_base::election_timeout() {
-  const auto min = static_cast<std::uint64_t>(duration{node().timing.election_timeout_min}.count());
-  const duration base_timeout{
-      static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
-  return rules::election_backoff(epoch(), store_->last_leader_epoch) * base_timeout +
-         vote_latency_factor * store_->vote_sync_latency;
-}
-
-void role_base::attach_log(std::function<void()> on_durable) {
-  if (!store_->backlog) store_->backlog = std::make_unique<log_backlog>(node());
-  const auto release_and_notify = [store = &*store_,
-                                   on_durable = std::move(on_durable)](log_index durable) {
-    store->backlog->release(durable, store->log->last_index());
-    on_durable();
-  };
-  log().attach(handle(),
-               {release_and_notify, [](const failure& f) { throw std::runtime_error{f.text}; }});
-}
-
-void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {
-  // Epochs that a candidate skips are not failed elections and must not increase the election
-  // backoff.
-  if (new_vote.epoch > epoch())
-    store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
-  log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
-    // Without the limit, a disk that hung for an hour would delay the next campaign for hours.
-    if (leader_.is_none())
-      store_->vote_sync_latency =
-          std::min<duration>(now() - started_at, node().timing.request_timeout);
-    on_done();
-  });
-}
-
-void role_base::transition_to(role next, std::string reason, frame pending, bool transfer) {
-  if (is_ending()) return;
-  begin_ending();
-  transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
-  if (!pending.empty()) transition_->pending.push_back(std::move(pending));
-  drain_pending(transition_->pending);
-  attach_log([this] { finish_when_idle(); });
-  node().registry->cancel_redirect(group_->replica,
-                                   handle());  // Route frames to the supervisor again.
-  finish_when_idle();
-}
-
-void role_base::on_late_message(const local_message& msg) {
-  // The next role subscribes to the heartbeat monitor itself, and no role follows a stop request.
-  if (msg.get<node_status_changed>() != nullptr || msg.get<stop_request>() != nullptr) return;
-  const auto* f = msg.get<frame>();
-  if (f == nullptr) return defer_to_next_role(msg);
-  if (!transition_) return;
-  // A leader with a stalled disk has withdrawn its claim, and may never end.
-  if (const auto head = f->head(); role_ == role::leader && !is_leader() &&
-                                   head.from.node == node().id &&
-                                   (f->type() == capnp::typeId<message::SubmitBatch>() ||
-                                    f->type() == capnp::typeId<message::OpenSession>())) {
-    post(supervisor(), proxied_request{*f, {head.from.node, head.from.actor, head.epoch}});
-    return;
-  }
-  // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
-  // the disk may take, the request could be executed after its reply had been sent and lost.
-  if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)
-    return report_dropped(node(), *f, "no_actor");
-  // Keep vote requests for the next role. The candidate would retry only after a timeout, during
-  // which the group would have no leader.
-  std::erase_if(transition_->pending, [f](const frame& older) {
-    return older.type() == f->type() && older.head().from.node == f->head().from.node;
-  });
-  transition_->pending.push_back(*f);
-}
-
-void role_base::release_store() {
-  --store_holds_;
-  finish_when_idle();
-}
-
-void role_base::finish_when_idle() {
-  if (!transition_ || store_holds_ > 0) return;
-  // A log on a full disk never becomes idle. In that case the role ends without returning the
-  // store, and reopening the log discards the pending writes.
-  if (!log().is_idle() && !log().is_full()) return;
-  auto ended = std::move(*transition_);
-  transition_.reset();
-  stop_inspection(*this);  // Must precede the move: an inspected role needs its store.
-  if (log().is_idle())
-    ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
-  hand_over(local_message{std::move(ended)});
-}
-
-void role_base::publish_size() {
-  if (!store_->snapshots) return;
-  const auto& records = *store_->state;
-  const bool is_in_memory = store_->state->persistence() == nullptr;
-  const auto* snapshot = store_->snapshots->newest();
-  const auto stored = !is_in_memory ? records.bytes() : snapshot == nullptr ? 0 : snapshot->bytes;
-  node().disk_space->set_replica_size(group_->replica, records.bytes(),
-                                      is_in_memory ? records.size() : 0,
-                                      stored + log().disk_bytes());
-}
-
-void role_base::on_view_changed() {
-  if (role_ != role::frozen && must_freeze(*group_, *store_))
-    return transition_to(role::frozen, "an operator recovers the group");
-  maintain_state();
-}
-
-void role_base::maintain_state() {
-  publish_size();
-  if (store_->snapshots) store_->snapshots->advance();
-  if (!store_->quarantines.empty()) release_quarantines(*this);
-  // Free cleared records on a background thread, because freeing millions of records is slow.
-  if (auto cleared = store_->state->release_cleared())
-    node().ports.executor->run(
-        lane::idle, [cleared = std::move(cleared)]() mutable { cleared.reset(); }, handle(),
-        task{});
-}
-
-void role_base::announce_leader(node_id leader, std::string reason) {
-  leader_ = leader;
-  if (!leader.is_none()) {
-    store_->last_leader_epoch = epoch();
-    store_->vote_sync_latency = {};
-    store_->leaderless_since.reset();
-  } else if (!store_->leaderless_since) {
-    store_->leaderless_since = now();
-  }
-  post(supervisor(), leader_update{leader, epoch(), std::move(reason)});
-}
-
-void role_base::attach_loss_journal() {
-  if (!store_->losses) return;
-  store_->losses->attach(handle(),
-                         [node = shared_node(), group = group_](const loss_journal& losses) {
-                           if (node->metrics)
-                             update_loss_metrics(*node->metrics, group->labels(), losses);
-                         });
-}
-
-std::int64_t role_base::group_time_ms() {
-  const auto now_ms = store_->clock.now_ms(*node().ports.clock, node().observed->clocks);
-  if (const auto step_ms = store_->clock.take_step_ms(); step_ms > 0)
-    node().ports.log->write(severity::event,
-                            "the time of " + group_->name + " has jumped " +
-                                std::to_string(step_ms / 1000) +
-                                " s ahead with the clocks of most nodes, so timers and expiry "
-                                "times are due that much earlier");
-  return now_ms;
-}
+// -- The handlers that all roles share
 
 caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
+  // The store outlives the roles, so its parts must learn which actor now receives their events.
   if (store_->snapshots)
     store_->snapshots->attach(handle(), *store_, group_->limits, node().disk_space);
   publish_size();
@@ -259,6 +99,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   store_->sessions.keys().charge_to(store_->memory);
   watch_progress(*this, key(), "log writes",
                  [this] { return store_ ? write_progress_of(log()) : std::nullopt; });
+
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
   // that the supervisor handles.
   const auto pass_back = [this](const frame& f, const understudy::sender&) {
@@ -266,21 +107,13 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   };
   table.add(on_frame<message::WatchLeader>(pass_back));
   table.add(on_frame<message::LeaderChanged>(pass_back));
+
+  // Add the handlers that all roles share.
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // Has no effect if the role has its own handler.
   table.add(on<message::StatusRequest>(
-      [this, add_status = std::move(hooks.on_status), add_facts = std::move(hooks.add_facts)](
-          auto, const understudy::sender& from) {
-        auto facts = collect_facts();
-        if (add_facts) add_facts(facts);
-        (void)send_frame<message::ServiceStatus>(
-            from.reply_address(), epoch(),
-            [&](message::ServiceStatus::Builder status) {
-              fill_status(status, facts);
-              if (add_status) add_status(status);
-            },
-            128);
-      }));
+      [this, hooks](auto, const understudy::sender& from) { send_status(hooks, from); }));
+
   return serve(std::move(table),
                {[on_node_status = std::move(hooks.on_node_status)](const node_status_changed& m) {
                   if (on_node_status) on_node_status(m);
@@ -299,19 +132,372 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                });
 }
 
+void role_base::send_status(const role_hooks& hooks, const understudy::sender& to) {
+  auto facts = collect_facts();
+  if (hooks.add_facts) hooks.add_facts(facts);
+  (void)send_frame<message::ServiceStatus>(
+      to.reply_address(), epoch(),
+      [&](message::ServiceStatus::Builder status) {
+        fill_status(status, facts);
+        if (hooks.on_status) hooks.on_status(status);
+      },
+      role_status_words);
+}
+
+void role_base::on_view_changed() {
+  if (role_ != role::frozen && must_freeze(*group_, *store_))
+    return transition_to(role::frozen, "an operator recovers the group");
+  maintain_state();
+}
+
 void role_base::run_export_step(const export_snapshot& request) {
+  const bool has_all_records = store_->recovery.counts_for_quorum() && !store_->recovery.witness;
   // A removed replica starts no export, but finishes the export that has begun before the removal.
-  if (store_->recovery.counts_for_quorum() && !store_->recovery.witness &&
-      (!is_retired() || store_->feed->is_exporting()))
+  if (has_all_records && (!is_retired() || store_->feed->is_exporting()))
     return request.completion->finish(request.step(*store_->feed, {store_->applied}));
   request.completion->finish(
       failure{errc::unreachable, "the replica has no complete copy of the records"});
 }
 
+// -- The end of a role
+
+void role_base::transition_to(role next, std::string reason, frame pending, bool transfer) {
+  if (is_ending()) return;
+  begin_ending();
+
+  // Collect the frames that the next role must handle.
+  transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
+  if (!pending.empty()) transition_->pending.push_back(std::move(pending));
+  drain_pending(transition_->pending);
+
+  // From now on, the log's progress only brings the end closer, and frames go to the supervisor.
+  attach_log([this] { finish_when_idle(); });
+  node().registry->cancel_redirect(group_->replica, handle());
+  finish_when_idle();
+}
+
+void role_base::on_late_message(const local_message& msg) {
+  // The next role subscribes to the heartbeat monitor itself, and no role follows a stop request.
+  if (msg.get<node_status_changed>() != nullptr || msg.get<stop_request>() != nullptr) return;
+  const auto* f = msg.get<frame>();
+  if (f == nullptr) return defer_to_next_role(msg);
+  if (!transition_) return;
+
+  // A leader with a stalled disk has withdrawn its claim, and may never end. The supervisor passes
+  // the requests of local clients on to the new leader.
+  if (is_stranded_request(*f)) {
+    const auto head = f->head();
+    post(supervisor(), proxied_request{*f, {head.from.node, head.from.actor, head.epoch}});
+    return;
+  }
+
+  // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
+  // the disk may take, the request could be executed after its reply had been sent and lost.
+  if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)
+    return report_dropped(node(), *f, "no_actor");
+
+  // Keep vote requests for the next role. The candidate would retry only after a timeout, during
+  // which the group would have no leader.
+  std::erase_if(transition_->pending, [f](const frame& older) {
+    return older.type() == f->type() && older.head().from.node == f->head().from.node;
+  });
+  transition_->pending.push_back(*f);
+}
+
+bool role_base::is_stranded_request(const frame& f) const {
+  const bool has_withdrawn = role_ == role::leader && !is_leader();
+  const bool is_request = f.type() == capnp::typeId<message::SubmitBatch>() ||
+                          f.type() == capnp::typeId<message::OpenSession>();
+  return has_withdrawn && is_request && f.head().from.node == node().id;
+}
+
+void role_base::release_store() {
+  --store_holds_;
+  finish_when_idle();
+}
+
+void role_base::finish_when_idle() {
+  if (!transition_ || store_holds_ > 0) return;
+  // A log on a full disk never becomes idle. In that case the role ends without returning the
+  // store, and reopening the log discards the pending writes.
+  if (!log().is_idle() && !log().is_full()) return;
+
+  auto ended = std::move(*transition_);
+  transition_.reset();
+  stop_inspection(*this);  // Must precede the move: an inspected role needs its store.
+  if (log().is_idle())
+    ended.store = std::make_shared<std::unique_ptr<replica_store>>(std::move(store_));
+  hand_over(local_message{std::move(ended)});
+}
+
+// -- Elections
+
+bool role_base::has_granted_lease() const {
+  return now() < store_->lease_granted_until;
+}
+
+duration role_base::election_timeout() {
+  const auto min = static_cast<std::uint64_t>(duration{node().timing.election_timeout_min}.count());
+  const duration base_timeout{
+      static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
+  return rules::election_backoff(epoch(), store_->last_leader_epoch) * base_timeout +
+         vote_latency_factor * store_->vote_sync_latency;
+}
+
+void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {
+  // Epochs that a candidate skips are not failed elections and must not increase the election
+  // backoff.
+  if (new_vote.epoch > epoch())
+    store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
+  log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
+    // Without the limit, a disk that hung for an hour would delay the next campaign for hours.
+    if (leader_.is_none())
+      store_->vote_sync_latency =
+          std::min<duration>(now() - started_at, node().timing.request_timeout);
+    on_done();
+  });
+}
+
+void role_base::announce_leader(node_id leader, std::string reason) {
+  leader_ = leader;
+  if (!leader.is_none()) {
+    // The election is over, so the next election timeout starts without backoff.
+    store_->last_leader_epoch = epoch();
+    store_->vote_sync_latency = {};
+    store_->leaderless_since.reset();
+  } else if (!store_->leaderless_since) {
+    store_->leaderless_since = now();
+  }
+  post(supervisor(), leader_update{leader, epoch(), std::move(reason)});
+}
+
+// -- The store
+
+void role_base::attach_log(std::function<void()> on_durable) {
+  if (!store_->backlog) store_->backlog = std::make_unique<log_backlog>(node());
+  // Durable entries leave the backlog before the role reacts, so that the role sees the free room.
+  const auto release_and_notify = [store = &*store_,
+                                   on_durable = std::move(on_durable)](log_index durable) {
+    store->backlog->release(durable, store->log->last_index());
+    on_durable();
+  };
+  log().attach(handle(),
+               {release_and_notify, [](const failure& f) { throw std::runtime_error{f.text}; }});
+}
+
+void role_base::attach_loss_journal() {
+  if (!store_->losses) return;
+  store_->losses->attach(handle(),
+                         [node = shared_node(), group = group_](const loss_journal& losses) {
+                           if (node->metrics)
+                             update_loss_metrics(*node->metrics, group->labels(), losses);
+                         });
+}
+
+void role_base::maintain_state() {
+  publish_size();
+  if (store_->snapshots) store_->snapshots->advance();
+  if (!store_->quarantines.empty()) release_quarantines(*this);
+  // Free cleared records on a background thread, because freeing millions of records is slow.
+  if (auto cleared = store_->state->release_cleared())
+    node().ports.executor->run(
+        lane::idle, [cleared = std::move(cleared)]() mutable { cleared.reset(); }, handle(),
+        task{});
+}
+
+/// Tells the node how much memory and disk space the replica takes.
+void role_base::publish_size() {
+  if (!store_->snapshots) return;
+  const auto& records = *store_->state;
+  const bool is_in_memory = store_->state->persistence() == nullptr;
+  const auto* snapshot = store_->snapshots->newest();
+
+  // Records in memory reach the disk only as a snapshot.
+  const std::uint64_t snapshot_bytes = snapshot == nullptr ? 0 : snapshot->bytes;
+  const std::uint64_t stored = is_in_memory ? snapshot_bytes : records.bytes();
+  node().disk_space->set_replica_size(group_->replica, records.bytes(),
+                                      is_in_memory ? records.size() : 0,
+                                      stored + log().disk_bytes());
+}
+
+std::int64_t role_base::group_time_ms() {
+  const auto now_ms = store_->clock.now_ms(*node().ports.clock, node().observed->clocks);
+  if (const auto step_ms = store_->clock.take_step_ms(); step_ms > 0)
+    node().ports.log->write(severity::event,
+                            "the time of " + group_->name + " has jumped " +
+                                std::to_string(step_ms / 1000) +
+                                " s ahead with the clocks of most nodes, so timers and expiry "
+                                "times are due that much earlier");
+  return now_ms;
+}
+
+// -- Membership and status
+
+bool role_base::is_retired() const {
+  return store_->recovery.counts_for_quorum() &&
+         store_->configurations.is_removed(node().id, store_->commit);
+}
+
+bool role_base::is_joining() const {
+  // The log of a recovering replica may be outdated, so only the leader knows whether it votes.
+  const bool is_voter = store_->recovery.counts_for_quorum()
+                            ? configuration().is_voter(node().id)
+                            : store_->is_named_voter.value_or(false);
+  if (is_voter) return false;
+
+  const auto assigned = group_->current_assignment();
+  return assigned && rules::is_joining(*assigned, node().id);
+}
+
+std::string role_base::name_of(node_id id) const {
+  const auto* member = configuration().find(id);
+  return member != nullptr ? member->name : node().name_of(id);
+}
+
+membership role_base::current_membership() const {
+  const bool counts = store_->recovery.counts_for_quorum();
+  // The leader's word on whether this replica votes. It is unset until a leader has said so.
+  const bool has_heard_leader = store_->is_named_voter.has_value();
+  const bool is_named_voter = store_->is_named_voter.value_or(false);
+
+  // A move adds the replica. The leader's quorums depend on a new voter even before the promotion
+  // has reached its log.
+  const bool is_promoted = is_named_voter && counts;
+  if (is_joining() && !is_promoted)
+    return counts || has_heard_leader ? membership::non_voter : membership::in_doubt;
+
+  // A move has removed the replica.
+  const bool leads_or_campaigns = role_ == role::leader || role_ == role::candidate;
+  if (!leads_or_campaigns && is_retired()) return membership::non_voter;
+
+  // A replica that has lost its data cannot know whether a move has removed it already.
+  if (counts || is_named_voter) return membership::voter;
+  if (!rules::is_retiring(group_->assignment_or_all_nodes(), node().id)) return membership::voter;
+  return has_heard_leader ? membership::non_voter : membership::in_doubt;
+}
+
+/// Returns why this replica does not take part in the group as a member, or an empty string.
+std::string role_base::describe_membership() const {
+  const auto& name = node().name;
+  const auto& current = configuration();
+  if (is_joining())
+    return leader_.is_none() ? name + " waits for the leader to start the move" : std::string{};
+  const auto assigned = group_->assignment_or_all_nodes();
+  const bool is_recovering = !store_->recovery.counts_for_quorum();
+  if (rules::is_retiring(assigned, node().id) || is_retired()) return {};
+
+  // A replica that has lost data can get it back only from another replica, through a leader.
+  const bool is_only_replica = assigned.involved_nodes().size() == 1;
+  if (is_recovering && !store_->recovery.can_vote() && is_only_replica)
+    return name + " has lost data of " + group_->name + ", which has no other replica" +
+           (store_->quarantines.empty()
+                ? ""
+                : "; the damaged files are in " + store_->quarantines.back().files.pattern()) +
+           ": restore the data directory or a backup, or see what `recover` would keep";
+  if (is_recovering && (current.index().is_none() || leader_.is_none()))
+    return name + " has lost data and needs a leader to recover: start any node that is stopped";
+  return {};
+}
+
+replica_facts role_base::collect_facts() const {
+  const auto assigned = group_->assignment_or_all_nodes();
+  const bool has_stuck_leader =
+      role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit;
+  replica_facts facts{
+      .role = role_,
+      .membership = current_membership(),
+      .is_retiring = rules::is_retiring(assigned, node().id) || is_retired(),
+      .has_lost_data = !store_->recovery.counts_for_quorum(),
+      .is_caught_up = store_->catch_up.is_caught_up(),
+      .is_disk_full = store_->log->is_full(),
+      .marker = marker_cause(store_->state->get(restore_marker_key)),
+      .quorum_problem = has_stuck_leader ? condition_cause::CANNOT_COMMIT : condition_cause::NONE};
+  if (leader_.is_none()) facts.leaderless_for = now() - store_->leaderless_since.value_or(now());
+
+  // An empty replica without peers creates its group at once, unless the group has existed.
+  if (assigned.involved_nodes().size() == 1) {
+    if (role_ == role::bootstrap)
+      facts.is_only_copy_lost = facts.leaderless_for >= election_grace(node().timing);
+    else
+      facts.is_only_copy_lost = facts.has_lost_data && !store_->recovery.can_vote();
+  }
+  return facts;
+}
+
+/// Returns the role that an operator sees, which tells the kinds of follower apart.
+message::Role role_base::status_role(const replica_facts& facts) const {
+  if (role_ == role::frozen) return message::Role::FROZEN;
+  if (facts.membership != membership::voter && is_joining()) return message::Role::JOINING;
+  if (role_ == role::candidate && facts.has_lost_data) return message::Role::RECOVERING;
+  if (role_ != role::follower) return static_cast<message::Role>(role_);
+  if (facts.membership == membership::non_voter) return message::Role::RETIRING;
+  if (facts.has_lost_data) return message::Role::RECOVERING;
+  return store_->recovery.witness ? message::Role::WITNESS : message::Role::FOLLOWER;
+}
+
+void role_base::fill_status(message::ServiceStatus::Builder status, const replica_facts& facts) {
+  const auto grace = election_grace(node().timing);
+  write_condition(status, condition_of(facts, grace));
+  fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
+                group_->limits.log.sync_interval);
+  fill_disk_status(status, log(), store_->losses.get());
+  fill_key_usage(status, store_->sessions.keys(), group_time_ms());
+
+  // The replica's place in the group.
+  status.setRole(status_role(facts));
+  status.setEpoch(epoch().value);
+  if (!facts.leaderless_for) status.setLeader(name_of(leader_));
+  fill_members(status);
+
+  // Why the replica is not healthy. An earlier reason takes precedence, except over a marker.
+  status.setCaughtUp(facts.is_caught_up && !facts.has_lost_data);
+  if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
+    status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
+                                      store_->catch_up.target().value_or(log_index{}).value));
+  // A replica that does not vote has nothing to catch up on, once the leader has confirmed that.
+  if (status.getRole() == message::Role::JOINING)
+    status.setCaughtUp(facts.membership == membership::non_voter);
+  if (role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit) {
+    status.setCannotCommit(true);
+    if (!status.hasReason()) status.setReason("the leader " + name_of(leader_) + " cannot commit");
+  }
+  status.setElecting(facts.leaderless_for && *facts.leaderless_for < grace);
+  status.setLastEpoch(log().last_epoch().value);
+  status.setIncomplete(log().last_index() < store_->consistent_index);
+  if (const auto* reason = marker_reason(store_->state->get(restore_marker_key)))
+    status.setReason(reason);
+
+  // How far the replica has come.
+  status.setCommitIndex(store_->commit.value);
+  status.setAppliedIndex(store_->applied.value);
+  status.setRecords(store_->state->size());
+  if (store_->snapshots && store_->snapshots->newest() != nullptr)
+    status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
+}
+
+void role_base::fill_members(message::ServiceStatus::Builder status) const {
+  const auto& current = configuration();
+  const auto cluster = node().view();
+  auto list = status.initMembers(static_cast<unsigned>(current.members().size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& member = current.members()[i];
+    list[i].setName(member.name);
+    list[i].setKind(std::string{raft::name_of(member.kind)});
+    if (const auto* known = cluster->find(member.node)) list[i].setAddress(known->address);
+    list[i].setPriority(group_->priority(member.node));
+  }
+  status.setMembersCommitted(current.index() <= store_->commit);
+  if (const auto reason = describe_membership(); !reason.empty()) status.setReason(reason);
+}
+
+// -- Inspection by the simulator
+
 inspected_replica role_base::view() const {
   // A role that is ending serves no requests, however long the role waits for the disk.
   const auto shown_role = is_ending() ? "ending" : role_name(static_cast<message::Role>(role_));
   const auto& members = configuration();
+  const bool leads_after_lossy_election =
+      !is_ending() && role_ == role::leader && store_->lossy_election_epoch == store_->epoch();
   return {group_->name,
           shown_role,
           store_->epoch(),
@@ -322,7 +508,7 @@ inspected_replica role_base::view() const {
           members.nodes(),
           members.voter_count(),
           store_->opened_at,
-          !is_ending() && store_->lossy_election_epoch == store_->epoch() && role_ == role::leader,
+          leads_after_lossy_election,
           store_->recovery.witness};
 }
 
@@ -343,6 +529,7 @@ std::uint64_t role_base::state_digest() const {
   // Only simulations call this function, so a full scan is acceptable.
   scan_budget unlimited{SIZE_MAX};
   store_->state->scan(0, unlimited, [&sum](std::string_view key, std::string_view value) {
+    // A sum does not depend on the order of the scan, which may differ between replicas.
     sum += key_hash(key) * 31 ^ key_hash(value);
   });
   return sum;
@@ -355,127 +542,6 @@ std::uint64_t role_base::record_bytes() const {
     sum += key.size() + value.size();
   });
   return sum;
-}
-
-std::string role_base::name_of(node_id id) const {
-  const auto* member = configuration().find(id);
-  return member != nullptr ? member->name : node().name_of(id);
-}
-
-void role_base::fill_members(message::ServiceStatus::Builder status) const {
-  const auto& current = configuration();
-  const auto cluster = node().view();
-  auto list = status.initMembers(static_cast<unsigned>(current.members().size()));
-  for (unsigned i = 0; i < list.size(); ++i) {
-    const auto& member = current.members()[i];
-    list[i].setName(member.name);
-    list[i].setKind(std::string{raft::name_of(member.kind)});
-    if (const auto* known = cluster->find(member.node)) list[i].setAddress(known->address);
-    list[i].setPriority(group_->priority(member.node));
-  }
-  status.setMembersCommitted(current.index() <= store_->commit);
-  if (const auto reason = describe_membership(); !reason.empty()) status.setReason(reason);
-}
-
-/// Returns why this replica does not take part in the group as a member, or an empty string.
-std::string role_base::describe_membership() const {
-  const auto& name = node().name;
-  const auto& current = configuration();
-  if (is_joining())
-    return leader_.is_none() ? name + " waits for the leader to start the move" : std::string{};
-  const auto assigned = group_->assignment_or_all_nodes();
-  const bool is_recovering = !store_->recovery.counts_for_quorum();
-  if (rules::is_retiring(assigned, node().id) || is_retired()) return {};
-  if (is_recovering && !store_->recovery.can_vote() && assigned.involved_nodes().size() == 1)
-    return name + " has lost data of " + group_->name + ", which has no other replica" +
-           (store_->quarantines.empty()
-                ? ""
-                : "; the damaged files are in " + store_->quarantines.back().files.pattern()) +
-           ": restore the data directory or a backup, or see what `recover` would keep";
-  if (is_recovering && (current.index().is_none() || leader_.is_none()))
-    return name + " has lost data and needs a leader to recover: start any node that is stopped";
-  return {};
-}
-
-membership role_base::current_membership() const {
-  const bool counts = store_->recovery.counts_for_quorum();
-  const auto is_named_voter = store_->is_named_voter;
-  // The leader's quorums depend on a new voter even before the promotion has reached its log.
-  const bool is_promoted = is_named_voter == true && counts;
-  if (is_joining() && !is_promoted)
-    return counts || is_named_voter ? membership::non_voter : membership::in_doubt;
-  if (role_ != role::leader && role_ != role::candidate && is_retired())
-    return membership::non_voter;
-  if (counts || is_named_voter == true ||
-      !rules::is_retiring(group_->assignment_or_all_nodes(), node().id))
-    return membership::voter;
-  return is_named_voter ? membership::non_voter : membership::in_doubt;
-}
-
-replica_facts role_base::collect_facts() const {
-  const auto assigned = group_->assignment_or_all_nodes();
-  const bool has_stuck_leader =
-      role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit;
-  replica_facts facts{
-      .role = role_,
-      .membership = current_membership(),
-      .is_retiring = rules::is_retiring(assigned, node().id) || is_retired(),
-      .has_lost_data = !store_->recovery.counts_for_quorum(),
-      .is_caught_up = store_->catch_up.is_caught_up(),
-      .is_disk_full = store_->log->is_full(),
-      .marker = marker_cause(store_->state->get(restore_marker_key)),
-      .quorum_problem = has_stuck_leader ? condition_cause::CANNOT_COMMIT : condition_cause::NONE};
-  if (leader_.is_none()) facts.leaderless_for = now() - store_->leaderless_since.value_or(now());
-  // An empty replica without peers creates its group at once, unless the group has existed.
-  facts.is_only_copy_lost =
-      assigned.involved_nodes().size() == 1 &&
-      (role_ == role::bootstrap ? facts.leaderless_for >= election_grace(node().timing)
-                                : facts.has_lost_data && !store_->recovery.can_vote());
-  return facts;
-}
-
-message::Role role_base::status_role(const replica_facts& facts) const {
-  if (role_ == role::frozen) return message::Role::FROZEN;
-  if (facts.membership != membership::voter && is_joining()) return message::Role::JOINING;
-  if (role_ == role::candidate && facts.has_lost_data) return message::Role::RECOVERING;
-  if (role_ != role::follower) return static_cast<message::Role>(role_);
-  if (facts.membership == membership::non_voter) return message::Role::RETIRING;
-  if (facts.has_lost_data) return message::Role::RECOVERING;
-  return store_->recovery.witness ? message::Role::WITNESS : message::Role::FOLLOWER;
-}
-
-void role_base::fill_status(message::ServiceStatus::Builder status, const replica_facts& facts) {
-  const auto grace = election_grace(node().timing);
-  write_condition(status, condition_of(facts, grace));
-  fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
-                group_->limits.log.sync_interval);
-  fill_disk_status(status, log(), store_->losses.get());
-  fill_key_usage(status, store_->sessions.keys(), group_time_ms());
-  status.setRole(status_role(facts));
-  status.setEpoch(epoch().value);
-  if (!facts.leaderless_for) status.setLeader(name_of(leader_));
-  fill_members(status);
-  status.setCaughtUp(facts.is_caught_up && !facts.has_lost_data);
-  if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
-    status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
-                                      store_->catch_up.target().value_or(log_index{}).value));
-  // A replica that does not vote has nothing to catch up on, once the leader has confirmed that.
-  if (status.getRole() == message::Role::JOINING)
-    status.setCaughtUp(facts.membership == membership::non_voter);
-  if (role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit) {
-    status.setCannotCommit(true);
-    if (!status.hasReason()) status.setReason("the leader " + name_of(leader_) + " cannot commit");
-  }
-  status.setElecting(facts.leaderless_for && *facts.leaderless_for < grace);
-  status.setLastEpoch(log().last_epoch().value);
-  status.setIncomplete(log().last_index() < store_->consistent_index);
-  if (const auto* reason = marker_reason(store_->state->get(restore_marker_key)))
-    status.setReason(reason);
-  status.setCommitIndex(store_->commit.value);
-  status.setAppliedIndex(store_->applied.value);
-  status.setRecords(store_->state->size());
-  if (store_->snapshots && store_->snapshots->newest() != nullptr)
-    status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
 }
 
 }  // namespace understudy::raft

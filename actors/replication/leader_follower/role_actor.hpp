@@ -158,6 +158,9 @@ class role_base : public supervised_role, public inspectable {
   void publish_size();
   void on_view_changed();
   void run_export_step(const export_snapshot& request);
+  void send_status(const role_hooks& hooks, const understudy::sender& to);
+  /// Returns true if `f` is a request of a local client that an ending leader cannot serve.
+  bool is_stranded_request(const frame& f) const;
   replica_facts collect_facts() const;
   void fill_status(message::ServiceStatus::Builder status, const replica_facts& facts);
   /// Returns true if a move is adding this replica, which is not a voter yet.

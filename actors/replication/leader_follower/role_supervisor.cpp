@@ -21,6 +21,7 @@ namespace understudy::raft {
 
 namespace {
 
+/// The most epochs that the first election after a start skips. Serves as a bit mask.
 constexpr std::uint64_t epochs_skipped_max = 1023;
 
 }  // namespace
@@ -54,18 +55,12 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
   set_stop_handler([this] { post(current_actor(), stop_request{}); });
 }
 
-void role_supervisor::on_exit() {
-  basic_role_supervisor::on_exit();
-  // The clients subscribe again, to the actor that replaces this replica.
-  if (is_stopping()) watchers_.notify({.epoch = leader_.epoch, .graceful = true});
-  node().registry->remove(loading_key(group_->replica), handle());
-  update_leader_gauge(false);
-  closing_store_.reset();
-}
-
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->replica);
+
+  // The first role starts once the store is open.
   start_opening(lane::log);
+
   using from_type = const understudy::sender&;
   dispatch_table table{{on<message::WatchLeader>([this](auto, from_type from) {
                           watchers_.add(from, current_notice());
@@ -75,18 +70,116 @@ caf::behavior role_supervisor::make_behavior() {
                         })}};
   return supervise(std::move(table),
                    {[this](const leader_update& update) { on_leader_update(update); },
-                    [this](const proxied_request& proxied) {
-                      if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
-                      // A role that waits for its disk asks only to track the leader.
-                      if (proxied.request.empty()) return tracker_.activate();
-                      // A client answers each notice with OpenSession until it has a session.
-                      if (!tracker_.is_confirmed() &&
-                          proxied.request.type() != capnp::typeId<message::OpenSession>())
-                        watchers_.add(proxied.client, current_notice(true));
-                      tracker_.forward(proxied.request, proxied.client);
-                    }});
+                    [this](const proxied_request& proxied) { on_proxied_request(proxied); }});
 }
 
+void role_supervisor::on_exit() {
+  basic_role_supervisor::on_exit();
+  // The clients subscribe again, to the actor that replaces this replica.
+  if (is_stopping()) watchers_.notify({.epoch = leader_.epoch, .graceful = true});
+  node().registry->remove(loading_key(group_->replica), handle());
+  update_leader_gauge(false);
+  closing_store_.reset();
+}
+
+// -- Replacing one role by the next
+
+/// Replaces the role that has ended by the next one. This is how a replica fails over.
+void role_supervisor::on_role_exited(role_ended ended) {
+  // Notify local clients that this node no longer leads, before the next role learns of a new
+  // leader.
+  if (current_role() == role::leader) on_leader_update({{}, leader_.epoch});
+  if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
+
+  // A role keeps its store if its disk is full, and a received snapshot supersedes the store. In
+  // both cases, the replica must be read from disk again.
+  if (!ended.store) return fail("reopening the replica: " + ended.reason);
+  if ((*ended.store)->is_superseded) return reopen(std::move(ended));
+
+  if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
+  start_role(std::move(ended));
+}
+
+caf::actor role_supervisor::spawn_role(role_ended previous) {
+  role_args args{shared_node(),  group_,          handle(),
+                 previous.store, previous.reason, previous.transfer};
+  caf::actor next;
+  switch (previous.next) {
+    case role::bootstrap: next = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
+    case role::frozen: next = system().spawn<frozen_actor>(std::move(args), frozen); break;
+    case role::follower: next = system().spawn<follower_actor>(std::move(args), follower); break;
+    case role::candidate:
+      elections_started_.add();
+      next = system().spawn<candidate_actor>(std::move(args), candidate);
+      break;
+    case role::leader:
+      elections_won_.add();
+      log_election(args);
+      next = system().spawn<leader_actor>(std::move(args), leader);
+      break;
+  }
+
+  // The frames that the previous role left go first. Later frames reach the role directly.
+  for (auto& f : previous.pending) post(next, std::move(f));
+  node().registry->redirect(group_->replica, next);
+  return next;
+}
+
+void role_supervisor::log_election(const role_args& args) {
+  const bool is_only_group = group_->partition.is_sole() && group_->is_only_service;
+  const std::string of_group = is_only_group ? "" : " of " + group_->name;
+  node().ports.log->write(group_->partition_event_severity(),
+                          node().name + " is leader" + of_group + ", epoch " +
+                              to_string((*args.store)->epoch()) + ": " + args.reason,
+                          {{"event", "leader"}});
+}
+
+// -- Telling clients about the leader
+
+void role_supervisor::on_leader_update(const leader_update& update) {
+  // The proxies learn why the leader cannot commit when they renew their subscriptions.
+  const bool is_same_leadership = update.leader == leader_.leader && update.epoch == leader_.epoch;
+  if (is_same_leadership && update.leader == node().id) {
+    leader_.reason = update.reason;
+    return;
+  }
+
+  leader_ = update;
+  update_leader_gauge(update.leader == node().id);
+  if (!update.leader.is_none()) tracker_.reset(update.leader, update.epoch);
+  watchers_.notify(current_notice());
+}
+
+/// Forwards a client's request that the role cannot serve to the leader, as a proxy would.
+void role_supervisor::on_proxied_request(const proxied_request& proxied) {
+  if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
+
+  // A role that waits for its disk asks only to track the leader.
+  if (proxied.request.empty()) return tracker_.activate();
+
+  // A client answers each notice with OpenSession until it has a session.
+  const bool opens_session = proxied.request.type() == capnp::typeId<message::OpenSession>();
+  if (!tracker_.is_confirmed() && !opens_session)
+    watchers_.add(proxied.client, current_notice(true));
+  tracker_.forward(proxied.request, proxied.client);
+}
+
+/// Returns what clients should know of the leader. While the supervisor acts as a proxy, its
+/// tracker knows better than the role.
+leader_notice role_supervisor::current_notice(bool graceful) const {
+  if (tracker_.is_active() && leader_.leader != node().id) return tracker_.notice(graceful);
+  return {leader_.leader, leader_.epoch, leader_.reason, graceful};
+}
+
+void role_supervisor::update_leader_gauge(bool is_leader) {
+  if (is_leader == is_leader_) return;
+  is_leader_ = is_leader;
+  leader_partitions_.add(is_leader ? 1 : -1);
+}
+
+// -- Opening and closing the store
+
+/// Opens the store off the event loop, and continues in on_store_opened().
 void role_supervisor::start_opening(lane target_lane) {
   node().registry->add(loading_key(group_->replica), handle());
   const auto peers = group_->assignment_or_all_nodes().involved_nodes().size() > 1
@@ -108,10 +201,51 @@ void role_supervisor::start_opening(lane target_lane) {
       [this](auto store) { on_store_opened(std::move(store)); });
 }
 
+/// Prepares the opened store for this incarnation of the replica, and starts the first role.
+void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
+  node().registry->remove(loading_key(group_->replica), handle());
+  if (is_stopping()) return close_store(store ? std::move(*store) : nullptr);
+  if (!store) {
+    node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
+                                                 group_->name + ": " + store.error().text);
+    return fail(store.error().text);
+  }
+
+  // Files that were set aside may hold the last copy of some writes, which an operator must see.
+  for (const auto& each : (*store)->quarantines)
+    if (each.files.state == quarantine_state::last_copy)
+      watch_last_copies(node(), each.files.directory);
+
+  const bool fresh = (*store)->recovery.kind == recovery_kind::fresh;
+  (*store)->opened_at = now();
+  (*store)->incarnation = node().ports.random->next() | 1;
+
+  // Skip a random number of epochs in the next election. If a majority of the disks were rolled
+  // back, no replica remembers the epochs used since. A second leader in a reused epoch would write
+  // different entries under the same index and epoch.
+  if (!(*store)->epoch().is_none())
+    (*store)->epochs_to_skip = ((*store)->incarnation >> 1) & epochs_skipped_max;
+  (*store)->last_leader_epoch = (*store)->epoch();
+
+  // Lease grants are not persisted. Assume that the replica granted a full lease just before the
+  // restart.
+  if (!fresh) (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
+
+  // An empty replica must first find out whether its group exists.
+  auto first_role = fresh ? role::bootstrap : role::follower;
+  if (must_freeze(*group_, **store)) first_role = role::frozen;
+  start_role({.next = first_role,
+              .reason = "the node started",
+              .pending = {},
+              .store = std::make_shared<std::unique_ptr<replica_store>>(std::move(*store))});
+}
+
 /// Frees the superseded store, and only then loads the new store. Both steps stay off the log lane,
 /// where they would delay the writes of the node's other partitions.
 void role_supervisor::reopen(role_ended ended) {
   for (auto& f : ended.pending) forward(local_message{std::move(f)});
+
+  // Take the records out of the store, because freeing them is slow.
   const auto records = std::make_shared<std::unique_ptr<understudy::state>>(
       std::exchange((*ended.store)->state, make_memory_state()));
   ended.store->reset();
@@ -128,82 +262,14 @@ void role_supervisor::reopen(role_ended ended) {
       });
 }
 
-void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> store) {
-  node().registry->remove(loading_key(group_->replica), handle());
-  if (is_stopping()) return store ? close_store(std::move(*store)) : quit();
-  if (!store) {
-    node().ports.log->write(severity::event, node().name + " cannot use its change log of " +
-                                                 group_->name + ": " + store.error().text);
-    return fail(store.error().text);
-  }
-  for (const auto& each : (*store)->quarantines)
-    if (each.files.state == quarantine_state::last_copy)
-      watch_last_copies(node(), each.files.directory);
-  const bool fresh = (*store)->recovery.kind == recovery_kind::fresh;
-  (*store)->opened_at = now();
-  (*store)->incarnation = node().ports.random->next() | 1;
-  // Skip a random number of epochs in the next election. If a majority of the disks were rolled
-  // back, no replica remembers the epochs used since. A second leader in a reused epoch would write
-  // different entries under the same index and epoch.
-  if (!(*store)->epoch().is_none())
-    (*store)->epochs_to_skip = (*store)->incarnation >> 1 & epochs_skipped_max;
-  (*store)->last_leader_epoch = (*store)->epoch();
-  // Lease grants are not persisted. Assume that the replica granted a full lease just before the
-  // restart.
-  if (!fresh) (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
-  start_role({.next = must_freeze(*group_, **store) ? role::frozen
-                      : fresh                       ? role::bootstrap
-                                                    : role::follower,
-              .reason = "the node started",
-              .pending = {},
-              .store = std::make_shared<std::unique_ptr<replica_store>>(std::move(*store))});
-}
-
-caf::actor role_supervisor::spawn_role(role_ended previous) {
-  role_args args{shared_node(),  group_,          handle(),
-                 previous.store, previous.reason, previous.transfer};
-  caf::actor next;
-  switch (previous.next) {
-    case role::bootstrap: next = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
-    case role::frozen: next = system().spawn<frozen_actor>(std::move(args), frozen); break;
-    case role::follower: next = system().spawn<follower_actor>(std::move(args), follower); break;
-    case role::candidate:
-      elections_started_.add();
-      next = system().spawn<candidate_actor>(std::move(args), candidate);
-      break;
-    case role::leader:
-      elections_won_.add();
-      node().ports.log->write(
-          group_->partition_event_severity(),
-          node().name + " is leader" +
-              (group_->partition.is_sole() && group_->is_only_service ? ""
-                                                                      : " of " + group_->name) +
-              ", epoch " + to_string((*args.store)->epoch()) + ": " + args.reason,
-          {{"event", "leader"}});
-      next = system().spawn<leader_actor>(std::move(args), leader);
-      break;
-  }
-  for (auto& f : previous.pending) post(next, std::move(f));
-  node().registry->redirect(group_->replica, next);
-  return next;
-}
-
-void role_supervisor::on_role_exited(role_ended ended) {
-  // Notify local clients that this node no longer leads, before the next role learns of a new
-  // leader.
-  if (current_role() == role::leader) on_leader_update({{}, leader_.epoch});
-  if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
-  if (!ended.store) return fail("reopening the replica: " + ended.reason);
-  if ((*ended.store)->is_superseded) return reopen(std::move(ended));
-  if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
-  start_role(std::move(ended));
-}
-
 /// Syncs the log and records a clean shutdown, so that the next start does not have to assume lost
 /// entries. If recording fails, the next start may go through recovery, which is slower but safe.
 void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
+  // Without a boot id, every acknowledged entry has been synced, and there is nothing to record.
   if (!store || store->recovery.boot_id == 0) return quit();
   closing_store_ = std::move(store);
+
+  // Storing the vote again syncs the log.
   auto& log = *closing_store_->log;
   log.attach(handle(), {[](log_index) {}, [this](const failure&) { quit(); }});
   log.store_vote(log.vote(), [this] {
@@ -216,28 +282,6 @@ void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
         },
         [this](const status&) { quit(); });
   });
-}
-
-void role_supervisor::on_leader_update(const leader_update& update) {
-  // The proxies learn why the leader cannot commit when they renew their subscriptions.
-  if (update.leader == node().id && update.leader == leader_.leader &&
-      update.epoch == leader_.epoch) {
-    leader_.reason = update.reason;
-    return;
-  }
-  leader_ = update;
-  update_leader_gauge(update.leader == node().id);
-  if (!update.leader.is_none()) tracker_.reset(update.leader, update.epoch);
-  watchers_.notify(current_notice());
-}
-
-leader_notice role_supervisor::current_notice(bool graceful) const {
-  if (tracker_.is_active() && leader_.leader != node().id) return tracker_.notice(graceful);
-  return {leader_.leader, leader_.epoch, leader_.reason, graceful};
-}
-
-void role_supervisor::update_leader_gauge(bool is_leader) {
-  if (is_leader != std::exchange(is_leader_, is_leader)) leader_partitions_.add(is_leader ? 1 : -1);
 }
 
 }  // namespace understudy::raft

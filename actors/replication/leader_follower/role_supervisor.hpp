@@ -42,6 +42,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::behavior make_behavior() override;
 
  private:
+  void on_proxied_request(const proxied_request& proxied);
+  void log_election(const role_args& args);
   void start_opening(lane target_lane);
   void reopen(role_ended ended);
   void on_store_opened(result<std::unique_ptr<replica_store>> store);

@@ -17,13 +17,16 @@ void resolve_losses(loss_journal& losses, const log_entry& entry,
                     message::LogEntry::Reader content) {
   losses.on_entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
-  std::vector<bool> changed(outcomes.size(), false);  // A retry uses the same acknowledgement mode.
+  // A retry uses the same acknowledgement mode, so the list of asynchronous requests tells which of
+  // the lost requests have changed records this time.
+  std::vector<bool> changed(outcomes.size(), false);
   for (auto request : content.getAsyncRequests())
     if (request.getOutcomeIndex() < changed.size()) changed[request.getOutcomeIndex()] = true;
   for (unsigned i = 0; i < outcomes.size(); ++i)
     losses.on_request_executed({outcomes[i].getSession()}, {outcomes[i].getSequence()}, changed[i]);
 }
 
+/// Lets the change feed read the records. Refers to the store, because a snapshot replaces `state`.
 class store_records final : public committed_records {
  public:
   explicit store_records(const replica_store& store) : store_(store) {}
@@ -53,16 +56,23 @@ void replica_store::resume_feed() {
   if (feed && applied >= consistent_index && !recovery.witness) feed->resume();
 }
 
+/// Lets a running export save the old values before `changes_` overwrites them.
 void replica_store::announce_changes() {
   if (!feed || !feed->is_exporting()) return;
-  for (const auto& each : changes_)
-    each.kind == change_kind::cleared ? feed->before_clear() : feed->before_change(each.key);
+  for (const auto& each : changes_) {
+    if (each.kind == change_kind::cleared)
+      feed->before_clear();
+    else
+      feed->before_change(each.key);
+  }
 }
 
+/// Passes `changes_` to the observers of committed changes.
 void replica_store::publish_changes() {
   if (!feed || !feed->is_observed()) return;
   std::vector<record_change> published;
   for (const auto& each : changes_) {
+    // A clear lists no keys, so the feed must start over.
     if (each.kind == change_kind::cleared) return feed->suspend();
     published.push_back(
         {each.key, each.kind == change_kind::put ? std::optional{each.value} : std::nullopt});
@@ -89,18 +99,21 @@ bool replica_store::truncate_after(log_index last) {
 }
 
 void replica_store::track_metadata(const log_entry& entry) {
-  entry_reader opened_at{entry};
-  const auto content = opened_at.get();
+  entry_reader reader{entry};
+  const auto content = reader.get();
   if (content.hasDurableMarks())
     for (const auto& mark : durable_marks_of(entry)) marks.update(mark);
+
+  // A configuration takes effect as soon as it is in the log, committed or not (Raft thesis, 4.1).
   if (!content.hasMembers()) return;
   if (auto found = configuration_of(entry)) configurations.append(std::move(*found));
 }
 
 void replica_store::apply(const log_entry& entry) {
   ensure(entry.index == applied.next(), entry.index.value, applied.value);
-  entry_reader opened_at{entry};
-  auto content = opened_at.get();
+  entry_reader reader{entry};
+  const auto content = reader.get();
+
   changes_.clear();
   // A disk-based engine may already contain entries beyond the snapshot from which the store was
   // opened.
@@ -109,19 +122,27 @@ void replica_store::apply(const log_entry& entry) {
     announce_changes();
     state->apply(changes_, {entry.index, entry.epoch});
   }
+
+  // Update the sessions and the idempotency keys, by which a retry gets the same reply. Their time
+  // is that of the entry, so that all replicas agree.
   sessions.keys().expire(content.getCreatedMillis());
-  // A backup has the changes of earlier requests, but not their keys.
-  for (auto mark : content.getSessions())
+  for (auto mark : content.getSessions()) {
+    // A backup has the changes of earlier requests, but not their keys.
     if (mark.getSession() == all_keys_session.value)
       sessions.keys().forget_all(content.getCreatedMillis());
     else
       sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
+  }
   for (auto outcome : content.getOutcomes())
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
                     std::string{text_of(outcome.getReply())}, entry.index,
                     content.getCreatedMillis(), content.getIdempotencySeconds());
+
+  // The entry may decide the fate of a write that this replica has discarded.
   history.record(entry.epoch, entry.index);
   if (losses && losses->has_open_losses()) resolve_losses(*losses, entry, content);
+
+  // Observers run last, so that they see the store with the entry applied.
   applied = entry.index;
   configurations.compact(applied);
   bytes_since_snapshot += entry.bytes->size();
@@ -145,17 +166,22 @@ void replica_store::check_invariants() const {
 }
 
 void replica_store::install(loaded_snapshot& snapshot) {
+  // The feed cannot express the jump to the snapshot as a series of changes.
   if (feed) feed->suspend();
   state = std::move(snapshot.state);
   sessions = std::move(snapshot.sessions);
   if (memory) sessions.keys().charge_to(memory);
   history = std::move(snapshot.epochs);
   configurations.restore(std::move(snapshot.members));
+
+  // The log restarts after the snapshot, all of whose entries are committed.
   unapplied.clear();
   const auto& info = snapshot.info;
-  commit = applied = info.id.index;
+  applied = info.id.index;
+  commit = info.id.index;
   consistent_index = info.consistent_index;
   log->reset_after(info.id.index, info.id.epoch);
+
   resolve_losses_from_snapshot();
   if (snapshots) snapshots->add(info);
   resume_feed();

@@ -46,6 +46,7 @@ checker::checker(caf::actor_config& config, node_ptr context, std::shared_ptr<pr
 }
 
 caf::behavior checker::make_behavior() {
+  // Probe all targets now. Backdating their schedules spreads the later probes over the interval.
   const auto count = static_cast<std::int64_t>(targets_.size());
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const duration interval = targets_[i].target.check.interval;
@@ -62,14 +63,17 @@ void checker::on_exit() {
 }
 
 void checker::probe(std::size_t index) {
+  // Schedule from the planned time, so that late timers do not add up. After a pause of the
+  // process, skip the missed probes instead of running them in a burst.
   auto& entry = targets_[index];
   const duration interval = entry.target.check.interval;
   entry.next_probe_at += interval;
-  if (entry.next_probe_at < now())
-    entry.next_probe_at = now() + interval;  // The local process was paused.
+  if (entry.next_probe_at < now()) entry.next_probe_at = now() + interval;
   after(entry.next_probe_at - now(), [this, index] { probe(index); });
+
   // The previous probe is still running, and its result will be used.
-  if (std::exchange(entry.probing, true)) return;
+  if (entry.probing) return;
+  entry.probing = true;
   prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),
                [this, index](const probe_result& result) { on_result(index, result); });
 }
@@ -77,7 +81,8 @@ void checker::probe(std::size_t index) {
 void checker::on_result(std::size_t index, const probe_result& result) {
   auto& entry = targets_[index];
   entry.probing = false;
-  if (!entry.history.record(result.healthy)) return;
+  const bool has_changed = entry.history.record(result.healthy);
+  if (!has_changed) return;
   post(watcher_, check_changed{entry.target.name, entry.history.state(), result.reason});
 }
 

@@ -13,6 +13,7 @@ constexpr std::chrono::seconds confirmation_delay{3};
 constexpr double second_ms = 1000;
 constexpr auto offset_metric = "understudy_clock_offset_seconds";
 
+/// Formats a positive time with one decimal, for example "2.5 s".
 std::string seconds_text(std::int64_t ms) {
   return std::to_string(ms / 1000) + "." + std::to_string(ms % 1000 / 100) + " s";
 }
@@ -30,17 +31,27 @@ void clock_skew_monitor::check(const peer& target) {
         "Offset of the node's wall clock from the other nodes' clocks; positive if ahead",
         {{"node", target.name}});
   state.offset_gauge.set(static_cast<double>(offset) / second_ms);
+
+  // Skew ends only at half of the limit, so that an offset near the limit does not flap.
   const auto distance = std::abs(offset);
-  const bool is_skewed = distance > (state.is_skewed ? clock_skew_max_ms / 2 : clock_skew_max_ms);
-  if (is_skewed == state.is_skewed) return state.changing_since.reset();
+  const auto limit_ms = state.is_skewed ? clock_skew_max_ms / 2 : clock_skew_max_ms;
+  const bool is_skewed = distance > limit_ms;
+  if (is_skewed == state.is_skewed) {
+    state.changing_since.reset();
+    return;
+  }
+
+  // Believe a change only once it has lasted.
   if (!state.changing_since) state.changing_since = now;
   if (now - *state.changing_since < confirmation_delay) return;
   state.is_skewed = is_skewed;
   state.changing_since.reset();
-  const auto description = is_skewed ? "is " + seconds_text(distance) +
-                                           (offset > 0 ? " ahead of" : " behind") +
-                                           " the other nodes' clocks"
-                                     : std::string{"is in sync again"};
+
+  std::string description = "is in sync again";
+  if (is_skewed) {
+    const auto* direction = offset > 0 ? " ahead of" : " behind";
+    description = "is " + seconds_text(distance) + direction + " the other nodes' clocks";
+  }
   node_.ports.log->write(severity::event, "the clock of " + target.name + " " + description +
                                               " (seen from " + node_.name + ")");
 }

@@ -28,6 +28,7 @@ class crash_reporter final : public node_actor {
 
   caf::behavior make_behavior() override {
     post(node().registry->find(monitor_key()), watch_nodes{.watcher = handle()});
+    // A ledger from the file may park work, and may be news to the peers.
     if (!ledger().all()->empty()) on_ledger_changed();
     return serve(dispatch_table{{on<message::CrashLedger>(
                                      std::bind_front(&crash_reporter::on_peer_ledger, this)),
@@ -41,6 +42,9 @@ class crash_reporter final : public node_actor {
  private:
   crash_ledger& ledger() const { return *node().crashes; }
 
+  // -- Handlers
+
+  /// Sends the ledger again when a node appears, because that node may have missed a change.
   void on_node_status(const node_status_changed& change) {
     if (change.state != node_state::alive) return;
     heard_.insert(change.node);
@@ -49,9 +53,12 @@ class crash_reporter final : public node_actor {
   }
 
   void on_peer_ledger(message::CrashLedger::Reader report, const understudy::sender& from) {
+    // No member sends more crashes than a ledger can hold.
     const auto crashes = report.getCrashes();
     if (!node().has_node(from.node) || crashes.size() > 2 * crash_ledger::crashes_per_kind_max)
       return;
+
+    // Merge the peer's ledger. Only a change starts a new round, so the exchange comes to an end.
     bool has_changed = false;
     for (const auto each : crashes) has_changed |= ledger().add(read_crash(each, now()), now());
     for (const auto each : report.getBlocking()) note_blocking_handler(each);
@@ -60,6 +67,7 @@ class crash_reporter final : public node_actor {
     if (has_changed) on_ledger_changed();
   }
 
+  /// Records a handler that blocks a node which this node has not heard itself, as told by a peer.
   void note_blocking_handler(message::CrashLedger::Blocking::Reader relayed) {
     const node_id blocked{relayed.getNode()};
     if (heard_.contains(blocked) || !node().has_node(blocked)) return;
@@ -75,6 +83,7 @@ class crash_reporter final : public node_actor {
     if (reply.getNonce() == nonce_) informed_.insert(from.node);
   }
 
+  /// Handles the operator's command to run parked requests and periodic tasks again.
   void resume_work() {
     // Other background work keeps its crashes, which lead to a dead letter.
     const auto tasks = node().entity_host->tasks();
@@ -98,6 +107,7 @@ class crash_reporter final : public node_actor {
 
   // -- Telling the peers
 
+  /// Begins to inform all peers anew. The new nonce makes earlier confirmations worthless.
   void start_round() {
     if (ledger().all()->empty() && node().ports.busy_heartbeat->blocking_handlers().empty()) return;
     nonce_ = node().ports.random->next();
@@ -113,6 +123,8 @@ class crash_reporter final : public node_actor {
     for (const auto& each : peers)
       (void)send_frame<message::CrashLedger>({each.id, key()}, {},
                                              [this](auto out) { write_ledger(out); });
+
+    // Repeat for the peers that stay silent, unless a newer round has taken over.
     after(node().timing.election_timeout_min, [this, round = nonce_] {
       if (round == nonce_) send_ledger();
     });
@@ -148,6 +160,7 @@ class crash_reporter final : public node_actor {
 
   // -- Telling the operator
 
+  /// Logs the tasks that have been parked or released since the last call.
   void report_parked_tasks() {
     auto parked = node().entity_host->parked_tasks();
     for (const auto& each : parked)
@@ -161,17 +174,20 @@ class crash_reporter final : public node_actor {
     tasks_gauge_.set(static_cast<double>(parked_tasks_.size()));
   }
 
+  /// Logs the handlers that have been parked or released, and replaces their findings.
   void report_parked_requests() {
     const auto crashes = ledger().all();
     std::map<std::string, std::uint64_t> parked;
     std::vector<finding> notices;
     for (const auto& each : *crashes) {
+      // Report each handler once, with its latest crash.
       const auto pause = find_pause(*crashes, each.handler, now());
       if (!pause || pause->latest != &each) continue;
       notices.push_back(finding_of(*pause));
       parked[each.handler] = each.incarnation;
       if (parked_handlers_[each.handler] != each.incarnation) log_sentence(notices.back().reason);
     }
+
     for (const auto& [handler, crash] : parked_handlers_)
       if (!parked.contains(handler))
         log_sentence("the handler " + handler + " is no longer parked");

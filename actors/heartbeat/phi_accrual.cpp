@@ -16,6 +16,7 @@ double milliseconds_of(duration d) {
 
 void phi_accrual::record_heartbeat(time_point now) {
   if (last_heartbeat_ && sampling_) {
+    // Running sums over a sliding window give the mean and the deviation in constant time.
     auto interval = milliseconds_of(now - *last_heartbeat_);
     intervals_.push_back(interval);
     sum_ += interval;
@@ -58,6 +59,7 @@ double phi_accrual::mean() const {
 double phi_accrual::deviation() const {
   auto minimum = milliseconds_of(options_.deviation_min);
   if (intervals_.empty()) return minimum;
+  // The variance is E[x^2] - E[x]^2, which rounding errors may push below zero.
   auto count = static_cast<double>(intervals_.size());
   auto average = sum_ / count;
   auto variance = std::max(0.0, sum_of_squares_ / count - average * average);
@@ -66,8 +68,11 @@ double phi_accrual::deviation() const {
 
 double phi_accrual::phi(time_point now) const {
   if (!last_heartbeat_) return 0;
-  auto distance = (milliseconds_of(silence(now)) - mean()) / deviation();
-  return -std::log10(std::erfc(distance / std::numbers::sqrt2) / 2);
+
+  // A normal variable exceeds its mean by z deviations with the probability erfc(z / sqrt(2)) / 2.
+  const auto z = (milliseconds_of(silence(now)) - mean()) / deviation();
+  const auto probability_of_later = std::erfc(z / std::numbers::sqrt2) / 2;
+  return -std::log10(probability_of_later);
 }
 
 }  // namespace understudy

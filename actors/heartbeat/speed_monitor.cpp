@@ -11,13 +11,16 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto round_trip_metric = "understudy_round_trip_seconds";
-constexpr int first_hold_timeouts = 10;  // In election timeouts.
+/// The first hold-down time of a slow node, in election timeouts.
+constexpr int first_hold_timeouts = 10;
 constexpr std::uint64_t ticks_per_evaluation = link_meter::block_samples / 4;
 
+/// Encodes a timestamp. It wraps around after 71 minutes, which differences of timestamps survive.
 std::uint32_t wrapped_micros(duration time) {
   return static_cast<std::uint32_t>(time / 1us);
 }
 
+/// Encodes a length of time, which must not wrap around.
 std::uint32_t saturated_micros(duration time) {
   return wrapped_micros(std::min<duration>(time, 1h));
 }
@@ -31,7 +34,9 @@ bool fits_round_trip(const timing& timeouts, duration round_trip) {
   return 2 * round_trip <= timeouts.election_timeout_min;
 }
 
+/// Returns the finding that the timeouts are too short for the round trip to `other`.
 finding profile_notice(const node_context& node, node_id other, duration round_trip) {
+  // Recommend the fastest profile that fits. If none does, recommend a timeout instead.
   std::string profile;
   for (const auto* name : {"wan", "lan"})
     if (fits_round_trip(*timing::profile(name), round_trip)) profile = name;
@@ -67,9 +72,15 @@ duration speed_monitor::own_delay() const {
 void speed_monitor::write(node_id to, message::Heartbeat::Times::Builder out) const {
   const auto now = node_.ports.clock->now();
   out.setSent(wrapped_micros(now.time_since_epoch()));
-  if (const auto found = peers_.find(to); found != peers_.end())
-    if (const auto held = now - found->second.received_at; held < node_.timing.heartbeat_timeout)
+
+  // Echo the peer's timestamp plus the time since it arrived. The peer subtracts the echo from its
+  // clock, and gets the round trip without any comparison of the two clocks.
+  if (const auto found = peers_.find(to); found != peers_.end()) {
+    const auto held = now - found->second.received_at;
+    if (held < node_.timing.heartbeat_timeout)
       out.setEcho(found->second.sent + wrapped_micros(held));
+  }
+
   out.setOwnDelay(saturated_micros(own_delay()));
   out.setSyncLow(saturated_micros(own_.sync.low));
   out.setSyncHigh(saturated_micros(own_.sync.high));
@@ -83,17 +94,23 @@ void speed_monitor::on_heartbeat(const peer& from, message::Heartbeat::Reader he
   if (!heartbeat.hasTimes()) return;
   const auto now = node_.ports.clock->now();
   auto& other = peers_[from.id];
+
+  // A restarted peer starts with fresh measurements.
   if (other.incarnation != heartbeat.getIncarnation()) {
     other = {};
     other.incarnation = heartbeat.getIncarnation();
     other.round_trip_gauge = node_.metrics->make_gauge(
         round_trip_metric, "Round trip of the heartbeats to the node", {{"node", from.name}});
   }
-  // The sequence also starts again if only the peer's heartbeat monitor has restarted.
+
+  // Drop a heartbeat that was overtaken, and count the gap in the sequence as lost heartbeats.
+  // After a long silence, any sequence is accepted, because the peer's monitor may have restarted.
   const bool continues =
       other.sequence != 0 && now - other.received_at < node_.timing.heartbeat_timeout;
   if (continues && heartbeat.getSequence() <= other.sequence) return;
   const auto lost = continues ? heartbeat.getSequence() - other.sequence - 1 : 0;
+
+  // Keep the peer's timestamp for the echo, and its times for the verdict.
   const auto times = heartbeat.getTimes();
   other.sequence = heartbeat.getSequence();
   other.sent = times.getSent();
@@ -101,7 +118,8 @@ void speed_monitor::on_heartbeat(const peer& from, message::Heartbeat::Reader he
   other.reported = {{times.getSyncLow() * 1us, times.getSyncHigh() * 1us},
                     {times.getJitterLow() * 1us, times.getJitterHigh() * 1us},
                     {times.getRoundTripLow() * 1us, times.getRoundTripHigh() * 1us}};
-  // The first echo may refer to the clock of this node's previous process.
+
+  // Measure the round trip. The first echo may refer to the clock of this node's previous process.
   if (!continues || times.getEcho() == 0) return;
   const auto round_trip =
       static_cast<std::int32_t>(wrapped_micros(now.time_since_epoch()) - times.getEcho()) * 1us;
@@ -117,16 +135,24 @@ void speed_monitor::forget(const peer& target) {
 
 bool speed_monitor::tick() {
   const auto now = node_.ports.clock->now();
-  if (++ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
+
+  // Measure the load of this node, which explains a part of each delay.
+  ++ticks_;
+  if (ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
   loop_delays_[1] = std::max(loop_delays_[1], now - tick_due_);
   traffic_.add(node_.observed->speeds.take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
   tick_due_ = now + node_.timing.heartbeat;
   if (node_.ports.disk) syncs_.add(node_.ports.disk->activity(), now);
-  return ticks_ % ticks_per_evaluation == 0 && evaluate();
+
+  if (ticks_ % ticks_per_evaluation != 0) return false;
+  return evaluate();
 }
 
+/// Judges all nodes, and publishes the result. Returns the same as tick().
 bool speed_monitor::evaluate() {
   const auto now = node_.ports.clock->now();
+
+  // Collect the times that the nodes have reported. A node without a report has empty times.
   std::map<node_id, node_times> nodes{{node_.id, {}}};
   for (const auto view = node_.view(); const auto& each : view->nodes) nodes[each.id] = {};
   std::vector<node_times> links;
@@ -136,11 +162,14 @@ bool speed_monitor::evaluate() {
     // A lossy node is often suspected for a moment, so its report must outlast a suspicion.
     if (now - other.received_at < 4 * node_.timing.heartbeat_timeout) nodes[id] = other.reported;
   }
+
+  // This node needs links to half of the nodes, with which it forms a majority.
   own_ = times_achieved_by(nodes.size() / 2, links);
   own_.sync = syncs_.time();
   nodes[node_.id] = own_;
   report_busy_disks();
 
+  // Judge the nodes, and add the times that requests to each of them should expect.
   auto speeds = judge_.judge(nodes, node_.id, now);
   if (ticks_ % link_meter::block_samples == 0) traffic_.end_block(own_, judge_.majority());
   for (auto& [id, speed] : speeds) speed.sync = nodes[id].sync.high;
@@ -171,6 +200,8 @@ std::vector<finding> speed_monitor::notices() const {
   if (has_slower_disk(own_, majority))
     found.push_back(
         findings::disk_slow({node_.name}, whole_millis(own_.sync.high), majority.sync.high));
+
+  // Find the link with the most jitter and the longest link. A node that is down has neither.
   std::pair<node_id, node_times> lossiest, longest;
   for (const auto& [id, other] : peers_) {
     if (!node_.observed->links.is_running(id)) continue;
@@ -179,6 +210,7 @@ std::vector<finding> speed_monitor::notices() const {
       lossiest = {id, link};
     if (link.round_trip.low > longest.second.round_trip.low) longest = {id, link};
   }
+
   if (const auto& [id, link] = lossiest; !id.is_none())
     found.push_back(findings::link_lossy({node_.name}, node_.name_of(id),
                                          whole_millis(link.round_trip.high + link.jitter.high),

@@ -12,9 +12,11 @@ namespace {
 constexpr int much_slower_factor = 4;
 /// Exceeds a seek of a hard disk and a time slice of the kernel's scheduler.
 constexpr std::chrono::milliseconds much_slower_margin{25};
+/// The shortest time after which Linux retransmits a TCP segment.
 constexpr std::chrono::milliseconds tcp_retransmission_min{200};
 /// A block proves jitter if an eighth of its samples is late.
 constexpr std::size_t late_samples_min = link_meter::block_samples / 8;
+/// The longest hold-down time, as a multiple of the first.
 constexpr int hold_growth_max = 64;
 /// Tells a measured time from a missing one.
 constexpr duration measured_time_min = std::chrono::microseconds{1};
@@ -65,11 +67,14 @@ bool has_longer_links(const node_times& node, const node_times& other) {
 node_times times_achieved_by(std::size_t count, const std::vector<node_times>& all) {
   node_times achieved;
   std::vector<time_range> measured;
+  // Treat each of the three times by itself, and leave out the nodes that have not measured it.
   for (const auto time : all_node_times) {
     measured.clear();
     for (const auto& each : all)
       if ((each.*time).is_measured()) measured.push_back(each.*time);
     if (count == 0 || measured.size() < count) continue;
+
+    // The value that `count` nodes achieve is the count-th smallest, for each end of the range.
     for (const auto end : {&time_range::low, &time_range::high}) {
       std::ranges::sort(measured, {}, end);
       (achieved.*time).*end = measured[count - 1].*end;
@@ -81,18 +86,24 @@ node_times times_achieved_by(std::size_t count, const std::vector<node_times>& a
 std::map<node_id, node_speed> speed_judge::judge(const std::map<node_id, node_times>& nodes,
                                                  node_id self, time_point now) {
   std::erase_if(holds_, [&](const auto& each) { return !nodes.contains(each.first); });
+
+  // The yardstick is what a majority achieves.
   std::vector<node_times> all;
   for (const auto& each : nodes) all.push_back(each.second);
   majority_ = times_achieved_by(all.size() / 2 + 1, all);
+
   const auto& own = nodes.at(self);
   std::map<node_id, node_speed> speeds;
   for (const auto& [node, times] : nodes) {
+    // The measured times start a hold-down, and the pessimistic times prolong it.
     const auto worst = pessimistic_times(times);
     auto& speed = speeds[node];
     speed.is_impaired = update(holds_[node].impaired, is_impaired_beside(times, majority_),
                                is_impaired_beside(worst, majority_), now);
     speed.is_distant = update(holds_[node].distant, has_longer_links(times, majority_),
                               has_longer_links(worst, majority_), now);
+
+    // A slow leader needs a successor that is faster in the very time in which the leader is slow.
     for (const auto is_slower : {has_slower_disk, has_lossier_links, has_longer_links})
       speed.is_much_faster |= is_slower(own, majority_) && is_slower(own, times);
   }
@@ -104,9 +115,14 @@ std::map<node_id, node_speed> speed_judge::judge(const std::map<node_id, node_ti
 bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_point now) const {
   const auto longest = hold_growth_max * first_hold_;
   const bool is_held = now < hold.until;
-  if (is_slow && !is_held)
-    hold.length =
-        now < hold.until + longest ? backoff{first_hold_, longest}.next(hold.length) : first_hold_;
+
+  // A relapse doubles the hold-down time, unless the node has been well for long.
+  if (is_slow && !is_held) {
+    const bool is_relapse = now < hold.until + longest;
+    hold.length = is_relapse ? backoff{first_hold_, longest}.next(hold.length) : first_hold_;
+  }
+
+  // The hold-down time counts from the last moment at which the node was not clearly fast.
   if (is_slow || (is_held && may_be_slow)) hold.until = now + hold.length;
   return now < hold.until;
 }
@@ -122,11 +138,17 @@ void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost
                 sample.high + tcp_retransmission_min});
   add_sample(sample);
 
-  if (rise_samples_left_ > 0 && --rise_samples_left_ == 0) rise_ = {};
+  // A block takes long to fill, so watch the latest samples for a steep rise, which expires again.
+  if (rise_samples_left_ > 0) {
+    --rise_samples_left_;
+    if (rise_samples_left_ == 0) rise_ = {};
+  }
   recent_.push_back(sample.high);
   if (recent_.size() < block_samples / 4) return;
   const auto fastest = std::ranges::min(recent_);
   recent_.pop_front();
+
+  // It is a rise only if even the fastest of these samples is much slower than usual.
   const auto usual = times().round_trip;
   if (usual.is_measured() && !is_much_slower(fastest, usual.high)) return;
   rise_ = fastest;
@@ -134,21 +156,29 @@ void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost
   rise_samples_left_ = usual.is_measured() ? 2 * block_samples : 1;
 }
 
+/// Adds `sample` to the current block, and summarizes the block once it is full.
 void link_meter::add_sample(time_range sample) {
   samples_.push_back(sample);
   if (samples_.size() < block_samples) return;
+
+  // The high ends. Only a block without a retransmission may raise the distance. The slowest sample
+  // is left out as an outlier.
   node_times block;
   std::ranges::sort(samples_, {}, &time_range::high);
-  const bool is_steady =
-      samples_[block_samples - 2].high - samples_.front().high < tcp_retransmission_min;
-  distance_ = is_steady ? samples_.front().high : std::min(distance_, samples_.front().high);
-  const auto fastest = block.round_trip.high = distance_;
-  // The two ends use different percentiles, so that equally lossy links rarely differ by chance.
-  block.jitter.high = std::max(samples_[block_samples - 2].high - fastest, measured_time_min);
+  const auto shortest = samples_.front().high;
+  const auto second_longest = samples_[block_samples - 2].high;
+  const bool is_steady = second_longest - shortest < tcp_retransmission_min;
+  distance_ = is_steady ? shortest : std::min(distance_, shortest);
+  block.round_trip.high = distance_;
+  block.jitter.high = std::max(second_longest - distance_, measured_time_min);
+
+  // The low ends use other percentiles, so that equally lossy links rarely differ by chance.
   std::ranges::sort(samples_, {}, &time_range::low);
   // The median, so that one short burst of traffic does not excuse the whole block.
-  block.round_trip.low = std::min(samples_[block_samples / 2].low, fastest);
-  block.jitter.low = std::max(samples_[block_samples - late_samples_min].low - fastest, duration{});
+  block.round_trip.low = std::min(samples_[block_samples / 2].low, distance_);
+  const auto late = samples_[block_samples - late_samples_min].low;
+  block.jitter.low = std::max(late - distance_, duration{});
+
   blocks_ = {blocks_[1], block};
   samples_.clear();
 }
@@ -163,6 +193,7 @@ duration link_meter::expected_round_trip() const {
 }
 
 void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
+  // The backlog grows by the time that the bytes need, and shrinks by the time that has passed.
   const auto bytes = static_cast<double>(sent_bytes);
   const auto needed =
       std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / proven_rate_});
@@ -173,11 +204,13 @@ void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
 
 /// The times lag by up to a block, so they vouch only for the rate of the previous block.
 void traffic_meter::end_block(const node_times& own, const node_times& majority) {
-  if (own.jitter.is_measured() && own.jitter.high <= much_slower_margin &&
-      !is_much_slower(own.round_trip.high, majority.round_trip.high)) {
+  // Traffic that has caused no delay proves that the links can carry its rate.
+  const bool has_no_jitter = own.jitter.is_measured() && own.jitter.high <= much_slower_margin;
+  if (has_no_jitter && !is_much_slower(own.round_trip.high, majority.round_trip.high)) {
     proven_rate_ = std::max(proven_rate_, previous_rate_);
     backlog_ = {};
   }
+
   previous_rate_ = block_bytes_ / block_length_.count();
   block_bytes_ = 0;
   block_length_ = {};
@@ -188,25 +221,33 @@ void sync_meter::add(const disk_activity& total, time_point now) {
   constexpr double rate_max = 10e6;
   constexpr double page_bytes = 4096;  // The least that a sync writes.
   constexpr std::chrono::seconds idle_after{10};
+
+  // A sample needs a second and a sync. An idle disk loses its low end, because old times must not
+  // keep it slow forever.
   const auto syncs = static_cast<std::int64_t>(total.syncs - counted_.syncs);
   if (syncs == 0 && now - counted_at_ > idle_after) seconds_.back().low = {};
   if (syncs == 0 || now - counted_at_ < std::chrono::seconds{1}) return;
+
+  // Fast syncs prove the disk's bandwidth, and that it can carry this load.
   const auto elapsed = total.sync_time - counted_.sync_time;
   const auto bytes = static_cast<double>(total.written_bytes - counted_.written_bytes);
   const auto load = bytes / std::chrono::duration<double>{now - counted_at_}.count();
-  if (const auto mean = std::max(elapsed / syncs, measured_time_min); mean <= much_slower_margin) {
-    proven_rate_ = std::max(proven_rate_, std::max(bytes / static_cast<double>(syncs), page_bytes) /
-                                              std::chrono::duration<double>{mean}.count());
+  const auto mean = std::max(elapsed / syncs, measured_time_min);
+  if (mean <= much_slower_margin) {
+    const auto bytes_per_sync = std::max(bytes / static_cast<double>(syncs), page_bytes);
+    proven_rate_ =
+        std::max(proven_rate_, bytes_per_sync / std::chrono::duration<double>{mean}.count());
     carried_load_ = std::max(carried_load_, load);
   }
-  // A disk that has been fast under a similar load has become slow, whatever its bandwidth is.
+
+  // The low end is the sync time that the written bytes do not explain. A disk that has been fast
+  // under a similar load has become slow, whatever its bandwidth is.
   const bool may_be_saturated = proven_rate_ > 0 && load > 2 * carried_load_;
   const auto rate = may_be_saturated ? std::min(proven_rate_, rate_max) : rate_max;
   const auto own_delay =
       std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / rate});
-  seconds_ = {seconds_[1], seconds_[2],
-              time_range{std::max(elapsed - own_delay, duration{}) / syncs,
-                         std::max(elapsed / syncs, measured_time_min)}};
+  const auto unexplained = std::max(elapsed - own_delay, duration{}) / syncs;
+  seconds_ = {seconds_[1], seconds_[2], time_range{unexplained, mean}};
   counted_ = total;
   counted_at_ = now;
 }
@@ -217,7 +258,12 @@ time_range sync_meter::time() const {
 
 /// The high end is the longest of three samples, each of which takes a second or a sync.
 duration disk_load_meter::update(time_range sync, time_point now) {
-  if (std::exchange(high_, sync.high) != sync.high) changed_at_ = now;
+  if (sync.high != high_) {
+    high_ = sync.high;
+    changed_at_ = now;
+  }
+
+  // A working disk replaces all three samples within this time.
   const bool is_current =
       now - changed_at_ < 4 * std::max<duration>(high_, std::chrono::seconds{1});
   // A low end above 0 may only mean that the sync times vary.

@@ -17,14 +17,21 @@ std::uint64_t child_registry::start_count(std::string_view name) const {
 std::vector<child_registry::child_summary> child_registry::summarize() const {
   std::lock_guard lock{mutex_};
   if (!only_child_.empty()) return {child_summary{only_child_, true}};
+
+  // The map is ordered by name, but the summary by the first attempt to start.
   std::vector<child_summary> all(children_.size());
-  for (const auto& [name, child] : children_)
-    all[child.position] = {child.kind.empty() ? name : name + ": " + child.kind,
-                           static_cast<bool>(child.actor), child.restarts, child.last_failure,
-                           child.actor ? child.children : nullptr};
+  for (const auto& [name, child] : children_) {
+    const bool is_running = static_cast<bool>(child.actor);
+    all[child.position] = {.name = child.kind.empty() ? name : name + ": " + child.kind,
+                           .is_running = is_running,
+                           .restarts = child.restarts,
+                           .last_failure = child.last_failure,
+                           .children = is_running ? child.children : nullptr};
+  }
   return all;
 }
 
+/// The caller must hold `mutex_`.
 child_registry::entry& child_registry::find_or_add(std::string_view name) {
   return children_.try_emplace(std::string{name}, entry{children_.size()}).first->second;
 }
@@ -35,7 +42,11 @@ void child_registry::set(std::string_view name, caf::actor actor,
   auto& child = find_or_add(name);
   child.actor = std::move(actor);
   child.children = std::move(children);
-  if (child.start_count++ > 0 && child.kind == kind) ++child.restarts;
+
+  // Replacing a replica by a proxy, for example, is a start but no restart.
+  const bool is_restart = child.start_count > 0 && child.kind == kind;
+  if (is_restart) ++child.restarts;
+  ++child.start_count;
   child.kind = kind;
 }
 
@@ -56,6 +67,7 @@ void child_registry::clear(std::string_view name) {
 }
 
 void child_registry::kill_all() {
+  // Kill without holding the lock, so that a terminating child may still read the registry.
   std::vector<caf::actor> running;
   {
     std::lock_guard lock{mutex_};

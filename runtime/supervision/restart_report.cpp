@@ -25,6 +25,7 @@ void log_restart(const node_context& node, const planned_restart& next) {
 void report_crash_loop(const node_context& node, const planned_restart& next,
                        const restart_policy& policy) {
   const auto error = cut_rejection_text(printable(next.reason));
+  // Nobody withdraws the notice. A further failure renews it, and otherwise it expires.
   node.notices->replace(next.supervisor + "/" + next.child,
                         {findings::actor_failing({node.name}, next.child, error)},
                         node.ports.clock->now() + next.delay + policy.window);

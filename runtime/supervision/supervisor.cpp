@@ -14,6 +14,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns true if an actor has ended by itself without an error, or because it was asked to.
 bool is_clean_exit(const caf::error& reason) {
   return !reason || reason == caf::exit_reason::user_shutdown;
 }
@@ -53,12 +54,14 @@ caf::behavior supervisor::make_behavior() {
   attach_functor([registry = registry_] { registry->kill_all(); });
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
   set_exit_handler([this](const caf::exit_msg& exit) { on_exit_request(exit); });
+
   // Export a 0, because increase() in Prometheus misses the first value of a new series. A
   // supervisor of many partitions exports only the children that have restarted.
   constexpr std::size_t idle_counters_max = 64;
   if (children_.size() <= idle_counters_max)
     for (const auto& each : children_)
       (void)supervision::restart_counter(node(), name_, each.spec.name);
+
   // Start the children from a separate message, because a failed first start may already terminate
   // this actor.
   defer([this] { start_waiting(0); });
@@ -67,6 +70,7 @@ caf::behavior supervisor::make_behavior() {
 
 // -- Starting children
 
+/// Starts the children from `first` on that are not running, in order.
 void supervisor::start_waiting(std::size_t first) {
   for (auto index = first; index < children_.size() && !shutting_down_; ++index) {
     if (children_[index].state != phase::waiting) continue;
@@ -75,9 +79,12 @@ void supervisor::start_waiting(std::size_t first) {
   }
 }
 
+/// Runs the child's factory. Returns false if that has failed, which counts as the child's exit.
 bool supervisor::start(std::size_t index) {
   auto& entry = children_[index];
   entry.started_at = now();
+
+  // A factory may run the application's code, whose exceptions must not end the supervisor.
   caf::error reason;
   try {
     entry.actor = entry.spec.start(system());
@@ -88,6 +95,8 @@ bool supervisor::start(std::size_t index) {
   } catch (...) {
     reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }
+
+  // The observer follows the application's actors, which are the isolated ones.
   if (entry.spec.restart == restart::isolated) {
     if (reason)
       node().ports.observer->on_exception("the actor " + entry.spec.name,
@@ -99,8 +108,16 @@ bool supervisor::start(std::size_t index) {
     on_child_ended(index, reason);
     return false;
   }
+
   ++entry.generation;
   entry.state = phase::running;
+  register_started(entry);
+  monitor(entry.actor);
+  return true;
+}
+
+/// Enters a child that has just started into the registry, with its own children and its kind.
+void supervisor::register_started(const child& entry) {
   const auto* started = caf::actor_cast<caf::abstract_actor*>(entry.actor);
   const auto* parent = dynamic_cast<const parent_actor*>(started);
   // The factory of a managed child chooses among several actors, such as a replica and a proxy.
@@ -108,8 +125,6 @@ bool supervisor::start(std::size_t index) {
       entry.spec.restart == restart::managed ? dynamic_cast<const node_actor*>(started) : nullptr;
   registry_->set(entry.spec.name, entry.actor, parent ? parent->registry_of_children() : nullptr,
                  chosen ? chosen->name() : "");
-  monitor(entry.actor);
-  return true;
 }
 
 void supervisor::restart_child(std::size_t index) {
@@ -120,6 +135,8 @@ void supervisor::replace_child(std::size_t index, const std::string& reason,
                                const restart_policy& policy) {
   auto& entry = children_[index];
   if (shutting_down_ || entry.state != phase::running) return;
+
+  // The delay begins when the down message arrives; see on_child_ended().
   const auto attempt = entry.streak.record_failure(policy, entry.started_at, now());
   entry.replacement_delay = entry.streak.delay(policy, node().ports.random->next());
   supervision::log_restart(node(),
@@ -131,31 +148,43 @@ void supervisor::replace_child(std::size_t index, const std::string& reason,
 // -- Handling terminated children
 
 void supervisor::on_down(const caf::down_msg& down) {
+  // A down message that matches no running child is stale or a duplicate.
   for (std::size_t index = 0; index < children_.size(); ++index) {
     auto& entry = children_[index];
     if (!entry.actor || entry.actor.address() != down.source) continue;
     if (answering_actor::has_served(entry.actor)) entry.streak.reset_backoff();
     entry.actor = nullptr;
     registry_->clear(entry.spec.name);
-    return on_child_ended(index, down.reason);
+    on_child_ended(index, down.reason);
+    return;
   }
 }
 
+/// Decides whether the end of a child was intended or a failure.
 void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
   const auto delay = std::exchange(entry.replacement_delay, std::nullopt);
   // A long run ends the streak of failures, even if the run does not end with a failure.
   if (!delay && now() - entry.started_at >= policy_.window) entry.streak = {};
-  if (index >= stop_from_) {  // The supervisor was stopping this child anyway.
+
+  // The supervisor was stopping this child together with others. Go on with the next one.
+  if (index >= stop_from_) {
     entry.state = phase::waiting;
     return stop_next();
   }
+
+  // The child was replaced, or it or the supervisor has asked for a restart.
   const bool restarts_on_request = entry.spec.restart == restart::managed && is_clean_exit(reason);
   if (entry.state == phase::stopping || restarts_on_request) {
     entry.state = phase::waiting;
-    return delay ? restart_one(index, *delay) : (void)start(index);
+    if (delay)
+      restart_one(index, *delay);
+    else
+      start(index);
+    return;
   }
+
   on_child_failed(index, reason);
 }
 
@@ -163,6 +192,8 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   entry.state = phase::waiting;
   registry_->record_failure(entry.spec.name, exit_reason_text(system(), reason));
+
+  // Give up if no restart can help, or if the restarts have become too frequent.
   const bool may_escalate = !is_isolated(entry);
   if (may_escalate && reason == permanent_failure_code) {
     const auto& text = reason.context().get_as<std::string>(0);
@@ -170,6 +201,8 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
     return stop_all(make_error(caf::sec::runtime_error, text));
   }
   if (may_escalate && !window_.record_restart(now())) return escalate(index, reason);
+
+  // Plan the restart, and tell the operator.
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = entry.streak.delay(policy_, node().ports.random->next());
   const supervision::planned_restart next{name_, entry.spec.name,
@@ -179,12 +212,14 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   const restart_policy until_started{.window = node().timing.heartbeat_timeout};
   if (supervision::is_crash_loop(attempt))
     supervision::report_crash_loop(node(), next, may_escalate ? until_started : policy_);
+
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else
     restart_group(index, delay);
 }
 
+/// Returns true if the failures of `entry` must not end the supervisor.
 bool supervisor::is_isolated(const child& entry) const {
   return entry.spec.restart == restart::isolated &&
          (!entry.spec.must_start || registry_->start_count(entry.spec.name) > 0);
@@ -192,13 +227,16 @@ bool supervisor::is_isolated(const child& entry) const {
 
 void supervisor::restart_one(std::size_t index, duration delay) {
   after(delay, [this, index, generation = children_[index].generation] {
+    // The timer is obsolete if the child has been started in another way meanwhile.
     const auto& entry = children_[index];
-    if (!shutting_down_ && entry.state == phase::waiting && entry.generation == generation)
-      start(index);
+    const bool is_still_waiting = entry.state == phase::waiting && entry.generation == generation;
+    if (is_still_waiting && !shutting_down_) start(index);
   });
 }
 
+/// Stops the children from `first` on, and starts them again after `delay` (rest_for_one).
 void supervisor::restart_group(std::size_t first, duration delay) {
+  // Another group may be stopping already. The two merge, and a pending restart is cancelled.
   stop_from_ = std::min(stop_from_, first);
   restart_delay_ = delay;
   ++group_generation_;
@@ -220,13 +258,19 @@ void supervisor::stop_all(caf::error reason) {
   stop_next();
 }
 
+/// Continues to stop the children from `stop_from_` on. Runs again whenever one of them has ended.
 void supervisor::stop_next() {
+  // Stop the last child first, because it may depend on the earlier ones.
   bool awaits_child = false;
-  for (auto index = children_.size(); index-- > stop_from_ && (stops_together_ || !awaits_child);) {
+  for (auto end = children_.size(); end > stop_from_; --end) {
+    const auto index = end - 1;
     if (children_[index].state == phase::running) drain(index);
-    awaits_child |= children_[index].state == phase::stopping;
+    if (children_[index].state == phase::stopping) awaits_child = true;
+    if (awaits_child && !stops_together_) break;
   }
   if (awaits_child) return;
+
+  // All have stopped, which completes either the shutdown or the first half of a group restart.
   const auto first = std::exchange(stop_from_, no_child);
   if (shutting_down_) return quit(exit_reason_);
   after(restart_delay_, [this, first, generation = group_generation_] {
@@ -234,6 +278,7 @@ void supervisor::stop_next() {
   });
 }
 
+/// Asks a child to stop, and kills it if it still runs after its drain timeout.
 void supervisor::drain(std::size_t index) {
   auto& entry = children_[index];
   entry.state = phase::stopping;

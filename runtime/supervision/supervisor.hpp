@@ -122,6 +122,7 @@ class supervisor : public node_actor, public parent_actor {
   void on_child_ended(std::size_t index, const caf::error& reason);
   void on_child_failed(std::size_t index, const caf::error& reason);
   bool is_isolated(const child& entry) const;
+  void register_started(const child& entry);
   void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
   // Stopping children.

@@ -13,6 +13,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// A timer that is late by more than this many heartbeat intervals shows a pause of this node.
+constexpr int pause_heartbeats = 3;
+
 void arm_timer(follower_actor* self);
 
 /// Returns how long after the last contact the leader still counts as alive.
@@ -36,23 +39,39 @@ duration priority_delay(follower_actor* self) {
   });
 }
 
+/// Returns why this follower campaigns, for the event that announces the next leader.
+std::string describe_timeout(follower_actor* self, time_point now) {
+  const auto& s = self->state;
+  if (s.leader_suspected && !s.suspicion_reason.empty()) return s.suspicion_reason;
+  if (self->leader().is_none()) return "no leader was known";
+  return self->name_of(self->leader()) + " was unreachable for " +
+         std::to_string((now - s.last_contact) / 1ms) + " ms";
+}
+
+/// Campaigns if the election deadline has passed. A message from the leader only moves the deadline
+/// and sets no new timer, so this function usually finds that it has to wait longer.
 void on_timer(follower_actor* self, time_point due) {
   auto& s = self->state;
   s.timer_armed = false;
   if (self->is_ending() || s.quiescent) return;
   const auto now = self->now();
+
   // The timer fired late, so this node was paused and may have unprocessed leader messages. Restart
   // the timeout.
-  if (now - due > 3 * duration{self->node().timing.heartbeat}) {
+  if (now - due > pause_heartbeats * duration{self->node().timing.heartbeat}) {
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
+
+  // A leader that is busy with one long task sends nothing, but is alive.
   if (const auto busy_at = last_sign_of_life(self);
       busy_at > s.last_contact && now - busy_at < leader_timeout(self)) {
     coverage_mark(coverage_point::leader_busy);
     s.election_deadline = busy_at + self->election_timeout();
   }
   if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
+
+  // The timeout has expired. A replica that must not lead waits for another candidate.
   if (!can_campaign(self)) {
     // The leader may be quiescent. Another follower would wake it by a pre-vote.
     if (!self->group().partition.is_sole())
@@ -62,11 +81,8 @@ void on_timer(follower_actor* self, time_point due) {
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }
-  auto reason = self->leader().is_none() ? std::string{"no leader was known"}
-                                         : self->name_of(self->leader()) + " was unreachable for " +
-                                               std::to_string((now - s.last_contact) / 1ms) + " ms";
-  if (s.leader_suspected && !s.suspicion_reason.empty()) reason = s.suspicion_reason;
-  self->transition_to(role::candidate, std::move(reason));
+
+  self->transition_to(role::candidate, describe_timeout(self, now));
 }
 
 void arm_timer(follower_actor* self) {
@@ -79,7 +95,8 @@ void arm_timer(follower_actor* self) {
 
 void start(follower_actor* self) {
   auto& s = self->state;
-  s.started_at = s.last_contact = self->now();
+  s.started_at = self->now();
+  s.last_contact = s.started_at;
   s.election_deadline =
       s.last_contact + self->election_timeout() + leader_balancer::initial_campaign_delay(*self);
   arm_timer(self);
@@ -110,8 +127,9 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
 /// could win if the other disks were rolled back.
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
-  return store.recovery.can_vote() && store.log->last_index() >= store.consistent_index &&
-         !store.recovery.witness &&
+  const bool has_usable_records =
+      !store.recovery.witness && store.log->last_index() >= store.consistent_index;
+  return store.recovery.can_vote() && has_usable_records &&
          store.configurations.can_campaign(self->node().id, store.commit) &&
          !awaits_kept_replica(self->group(), store, self->node().id);
 }
@@ -125,20 +143,23 @@ void on_node_status(follower_actor* self, const node_status_changed& change) {
     s.alive_nodes.insert(change.node);
   else
     s.alive_nodes.erase(change.node);
+
   if (change.node != self->leader() || self->leader().is_none()) return;
   unquiesce(self);  // The leader's node is suspected or has restarted.
   s.leader_suspected = change.state == node_state::suspected;
   if (!s.leader_suspected) return;
   s.suspicion_reason = self->name_of(self->leader()) + " " + change.reason;
+
+  // Campaign soon, unless the leader returns or another node wins first.
   const auto jitter_max =
       static_cast<std::uint64_t>(duration{self->node().timing.heartbeat}.count());
   const duration jitter{
       static_cast<duration::rep>(self->node().ports.random->between(0, jitter_max))};
   self->after(jitter + priority_delay(self), [self, leader = self->leader()] {
     auto& current = self->state;
-    if (self->is_ending() || self->leader() != leader || !current.leader_suspected ||
-        !can_campaign(self))
-      return;
+    if (self->is_ending()) return;
+    const bool is_still_suspected = self->leader() == leader && current.leader_suspected;
+    if (!is_still_suspected || !can_campaign(self)) return;
     self->transition_to(role::candidate, current.suspicion_reason);
   });
 }
@@ -150,7 +171,10 @@ bool can_quiesce(follower_actor* self) {
 
 void unquiesce(follower_actor* self) {
   auto& s = self->state;
-  if (!std::exchange(s.quiescent, false)) return;
+  if (!s.quiescent) return;
+  s.quiescent = false;
+
+  // The old deadline has expired while the leader was silent by agreement.
   s.election_deadline = self->now() + self->election_timeout();
   if (!s.timer_armed) arm_timer(self);
 }

@@ -16,6 +16,8 @@ namespace {
 /// Appends nodes of equal priority to `out`, in the permutation that the partition number selects.
 void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
                     std::vector<node_id>& out) {
+  // Read the partition number as a mixed-radix number, each digit of which picks the next node. For
+  // the nodes a, b and c, the partitions 0 to 3 get the orders abc, bac, cab and acb.
   std::ranges::sort(same_priority);
   std::size_t rotation = partition;
   while (!same_priority.empty()) {
@@ -36,11 +38,14 @@ departure assigned_order::departure_of(node_id node) const {
 
 std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<node_id>& voters,
                                   const priority_map& priorities, const assigned_order& assigned) {
+  // Start from the weakest criterion, the rotation among nodes of equal priority.
   std::map<unsigned, std::vector<node_id>, std::greater<>> ranks;
   for (const auto node : voters) ranks[priority_of(node, priorities)].push_back(node);
   std::vector<node_id> order;
   for (auto& [priority, same_priority] : ranks)
     append_rotated(partition, std::move(same_priority), order);
+
+  // A stable sort by the stronger criteria keeps the rotation as the tie-breaker.
   std::ranges::stable_sort(order, {}, [&](node_id node) {
     return std::tuple{assigned.departure_of(node), -std::int64_t{priority_of(node, priorities)},
                       assigned.distant.contains(node),
@@ -70,8 +75,10 @@ namespace understudy::raft {
 
 namespace {
 
-constexpr int backoff_timeouts_min = 10;  // In election timeouts.
+/// The bounds of the delay between two attempts to transfer, in election timeouts.
+constexpr int backoff_timeouts_min = 10;
 constexpr int backoff_timeouts_max = 640;
+/// The transfers of different partitions are spread over this many heartbeats.
 constexpr std::uint32_t stagger_steps = 64;
 
 duration election_timeout_min(const role_base& self) {
@@ -83,6 +90,8 @@ duration election_timeout_min(const role_base& self) {
 bool reaches_voter_majority(const role_base& self, node_id node) {
   const auto& links = self.node().observed->links;
   if (!links.has_cut_links()) return true;
+
+  // A vote needs the link in both directions.
   const auto deaf = links.deaf_to(node);
   const auto voters = self.configuration().voters();
   const auto reached = std::ranges::count_if(voters, [&](node_id voter) {
@@ -92,12 +101,13 @@ bool reaches_voter_majority(const role_base& self, node_id node) {
   return 2 * reached > std::ssize(voters);
 }
 
+/// Returns true if `node` could take over now: it is reachable and in sync, and has disk space.
 bool is_eligible_leader(leader_actor* self, node_id node) {
   if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
-  return f != nullptr && f->counts_for_quorum() && !f->disk.is_full() && f->sync.is_in_sync() &&
-         self->now() - f->contact.last_reply_at() < election_timeout_min(*self) &&
-         reaches_voter_majority(*self, node);
+  if (f == nullptr || !f->counts_for_quorum() || f->disk.is_full()) return false;
+  const bool has_replied = self->now() - f->contact.last_reply_at() < election_timeout_min(*self);
+  return has_replied && f->sync.is_in_sync() && reaches_voter_majority(*self, node);
 }
 
 /// Returns true if the group has a preferred leader: the service has several partitions, or
@@ -163,20 +173,27 @@ bool is_worth_transfer(const role_base& self, const rules::assigned_order& order
          self.group().priority(node) > self.group().priority(local_node);
 }
 
+/// Collects the criteria of the leader order, other than the priorities.
 rules::assigned_order assigned_order_of(const role_base& self) {
   const auto& spec = self.group();
   const auto view = spec.views->current();
   rules::assigned_order order;
+
+  // Mark the departures from the least to the most urgent, so that the most urgent one remains.
   mark_slow_voters(self, order);
   for (const auto& each : view->nodes)
     if (each.membership != node_membership::active)
       order.departures[each.id] = rules::departure::draining;
   mark_cut_off_voters(self, order);
   mark_voters_without_address(self, order);
+
+  // For a service on all nodes with priorities, the rotation replaces the assignment's order.
   const auto* assigned = view->find_assignment(spec.service.name(), spec.partition.index);
   if (assigned == nullptr) return order;
   if (view->priorities.empty() || view->placements.at(spec.service.name()).replication_factor != 0)
     order.replicas = assigned->replicas;
+
+  // An assignment that is older than the group's members may name the wrong replicas.
   if (assigned->version >= self.configuration().assignment_version())
     for (const auto node : assigned->retiring) order.departures[node] = rules::departure::retiring;
   return order;
@@ -201,10 +218,14 @@ node_id leader_balancer::choose_leader(const rules::assigned_order& assigned) co
   const auto& spec = self_->group();
   const auto local_node = self_->node().id;
   const auto local_departure = assigned.departure_of(local_node);
+
+  // A leader that an operator has chosen stays, unless it has a reason to depart.
   const bool is_distant = assigned.distant.contains(local_node);
   const bool is_balanced =
       (has_preferred_leader(spec) || is_distant) && self_->store().pinned_epoch != self_->epoch();
   if (!is_balanced && local_departure == rules::departure::none) return {};
+
+  // A leader that should depart hands over to the best node with less of a reason to depart.
   const auto preferred = rules::preferred_leader(
       spec.partition.index, self_->configuration().voters(),
       [&](node_id node) {
@@ -212,18 +233,23 @@ node_id leader_balancer::choose_leader(const rules::assigned_order& assigned) co
       },
       spec.priorities(), assigned);
   if (assigned.departure_of(preferred) < local_departure) return preferred;
+
   // A single partition needs no balancing, so the current leader stays unless another node has a
   // higher priority or is much nearer to the majority.
   const bool is_as_good = spec.partition.is_sole() && !is_distant &&
                           spec.priority(preferred) == spec.priority(local_node) &&
                           is_eligible_leader(self_, local_node);
-  return !is_balanced || is_as_good || is_copying_for_move(self_) ? local_node : preferred;
+  if (!is_balanced || is_as_good || is_copying_for_move(self_)) return local_node;
+  return preferred;
 }
 
 void leader_balancer::tick() {
   const auto& spec = self_->group();
   auto& transfer = self_->state.transfer;
   if (transfer.is_active()) return;
+
+  // A new choice starts the wait again, so a flapping node causes no transfer. A departing leader
+  // does not wait.
   const auto assigned = assigned_order_of(*self_);
   const auto preferred = choose_leader(assigned);
   const bool is_departing =
@@ -235,11 +261,14 @@ void leader_balancer::tick() {
     eligible_since_ = self_->now();
     backoff_ = is_departing ? duration{0} : backoff_min;
   }
+
   // Add a per-partition offset, so that partitions with the same preferred node do not all move at
   // once.
   const auto step = is_departing ? 0 : spec.partition.index % stagger_steps;
   const auto delay = backoff_ + step * duration{self_->node().timing.leader_heartbeat};
   if (!is_rebalancing() || self_->now() - eligible_since_ < delay) return;
+
+  // Try the transfer. If this node remains the leader, the next attempt waits twice as long.
   eligible_since_ = self_->now();
   const backoff series{backoff_min, backoff_timeouts_max * election_timeout_min(*self_)};
   backoff_ = series.next(backoff_);
@@ -254,12 +283,14 @@ bool leader_balancer::pin_leader() {
 }
 
 bool leader_balancer::is_rebalancing() const {
-  return !preferred_.is_none() && preferred_ != self_->node().id &&
-         (is_departing_ || self_->store().pinned_epoch != self_->epoch());
+  if (preferred_.is_none() || preferred_ == self_->node().id) return false;
+  const bool is_pinned = self_->store().pinned_epoch == self_->epoch();
+  return is_departing_ || !is_pinned;
 }
 
 duration leader_balancer::initial_campaign_delay(const role_base& self) {
   const auto& partition = self.group().partition;
+  // Only a new group with several partitions has anything to balance.
   if (partition.is_sole() || !self.epoch().is_none()) return duration{0};
   const auto first =
       first_eligible(self, [&](node_id node) { return !self.configuration().is_witness(node); });

@@ -18,6 +18,7 @@ using namespace std::chrono_literals;
 /// docs/reference/replication.md.
 constexpr int disk_stall_timeouts = 10;
 
+/// Returns true if `f` has the whole log and could serve as the leader.
 bool can_take_over(leader_actor* self, const tracked_follower& f) {
   const bool caught_up = f.progress.match() == self->log().last_index();
   return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full();
@@ -64,16 +65,22 @@ void leadership_transfer::send_timeout_now() {
 /// Sends TimeoutNow to the most preferred follower that has the whole log, if there is such a
 /// follower. Only one follower is chosen, because two candidates would split the vote.
 void leadership_transfer::resume() {
-  if (!attempt_ || !self_->state.batch->empty() || !attempt_->successor.is_none()) return;
+  // The successor needs the whole log, which an open batch would still extend.
+  if (!attempt_ || !attempt_->successor.is_none()) return;
+  if (!self_->state.batch->empty()) return;
+
   // The next leader finds the reply to a write in the log, but not a rejection. A client that
   // misses one would report its request as unknown.
   if (!self_->state.pipeline.is_idle() && self_->now() < attempt_->drain_deadline) return;
+
   const auto next = leader_balancer::first_eligible(*self_, [&](node_id node) {
     const auto* f = self_->state.find(node);
-    return f != nullptr && can_take_over(self_, *f) &&
-           (attempt_->target.is_none() || node == attempt_->target);
+    const bool is_wanted = attempt_->target.is_none() || node == attempt_->target;
+    return f != nullptr && is_wanted && can_take_over(self_, *f);
   });
   if (next.is_none()) return;
+
+  // The voters will elect the successor despite their grants, so the lease ends here.
   attempt_->successor = next;
   lease_revoked_ = true;
   coverage_mark(coverage_point::timeout_now_sent);
@@ -92,11 +99,13 @@ void leadership_transfer::retry() {
 }
 
 void leadership_transfer::start(node_id target, duration timeout, bool pinned) {
-  attempt_ = attempt{target,
-                     self_->now() + timeout,
-                     self_->now() + self_->node().timing.election_timeout_min / 2,
-                     {},
-                     pinned};
+  attempt_ = attempt{.target = target,
+                     .deadline = self_->now() + timeout,
+                     .drain_deadline = self_->now() + self_->node().timing.election_timeout_min / 2,
+                     .successor = {},
+                     .pinned = pinned};
+
+  // Hold nothing back, so that a follower gets the whole log as soon as possible.
   self_->state.pipeline.release_entries();
   self_->state.pipeline.schedule_flush();  // Append a batch that was kept open for a busy disk.
   resume();
@@ -109,20 +118,25 @@ void leadership_transfer::start(node_id target, duration timeout, bool pinned) {
 bool leadership_transfer::detect_disk_stall() {
   const auto& log = self_->log();
   const auto durable = log.durable_index();
-  if (durable == log.last_index() || durable != disk_index_ || log.is_full()) {
+  const bool has_pending_writes = durable != log.last_index();
+  const bool has_advanced = durable != disk_index_;
+  if (!has_pending_writes || has_advanced || log.is_full()) {
     disk_index_ = durable;
     disk_advanced_at_ = self_->now();
   }
+
   const auto& timeouts = self_->node().timing;
   const auto stalled_for = self_->now() - disk_advanced_at_;
-  return stalled_for > disk_stall_timeouts * timeouts.election_timeout_min ||
-         (stalled_for > std::max(timeouts.request_timeout / 2, timeouts.election_timeout_min) &&
-          has_successor(self_));
+  if (stalled_for > disk_stall_timeouts * timeouts.election_timeout_min) return true;
+  return stalled_for > std::max(timeouts.request_timeout / 2, timeouts.election_timeout_min) &&
+         has_successor(self_);
 }
 
 void leadership_transfer::start_to_any() {
+  // The only voter has nobody to hand over to.
   if (self_->configuration().voter_count() < 2)
     return self_->transition_to(role::follower, "the node is shutting down");
+  // A transfer to a named node is replaced, because its timeout would keep this leader.
   if (attempt_ && attempt_->target.is_none()) return;
   start({}, 2 * duration{self_->node().timing.election_timeout_min}, false);
 }
@@ -133,6 +147,8 @@ status leadership_transfer::start_to(node_id target, bool pinned) {
   if (attempt_ && attempt_->target == target) return done{};
   if (attempt_)
     return failure{errc::conflict, "a leadership transfer to another node is in progress"};
+
+  // A transfer blocks requests, so refuse one that is bound to fail.
   const auto* f = self_->state.find(target);
   if (f == nullptr) return failure{errc::conflict, name + " is not a member of this group"};
   if (!f->is_voter())
@@ -150,6 +166,7 @@ status leadership_transfer::start_to(node_id target, bool pinned) {
                    name + " lacks entries (" +
                        std::to_string(self_->log().last_index().value - f->progress.match().value) +
                        "): try again when it has caught up"};
+
   self_->node().ports.log->write(
       self_->group().partition_event_severity(),
       self_->node().name + " transfers leadership of " + self_->group().name + " to " + name);
@@ -158,6 +175,7 @@ status leadership_transfer::start_to(node_id target, bool pinned) {
 }
 
 bool leadership_transfer::tick() {
+  // A leader that has to leave steps down even without a successor. Any other leader stays.
   if (attempt_ && self_->now() > attempt_->deadline) {
     const auto target = attempt_->target;
     if (target.is_none()) {
@@ -174,6 +192,9 @@ bool leadership_transfer::tick() {
                                        " remains the leader");
   }
   if (attempt_) retry();
+
+  // A leader that cannot write must leave. With a full disk it still serves reads, and so leaves
+  // only if a follower can take over.
   const bool is_stalled = detect_disk_stall() && self_->configuration().voter_count() > 1;
   if (is_stalled && !attempt_) report_disk_stall(self_, self_->now() - disk_advanced_at_);
   if ((self_->log().is_full() && has_successor(self_)) || is_stalled) start_to_any();

@@ -24,6 +24,7 @@ constexpr duration entry_linger_interval = 2ms;
 /// The delay of the timers that send the last entries of a burst and that hedge a round for reads.
 /// Timers are expensive, so the leader does not set a new timer for each batch or round.
 constexpr duration lazy_timer_delay = 4ms;
+/// Lingering entries of this size are worth a message of their own.
 constexpr std::size_t entry_linger_bytes_max = 64u << 10;
 /// The leader holds a write in the log entry and in the uncommitted state.
 constexpr std::size_t uncommitted_copies = 2;
@@ -44,7 +45,8 @@ bool is_leader_disk_busy(leader_actor* self) {
 /// group commit needs.
 std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
   const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, 8));
+  constexpr std::int64_t entries_min = 8;
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, entries_min));
 }
 
 /// Returns the interval at which entries may follow each other without waiting for a commit, now
@@ -68,8 +70,12 @@ void assign_snapshot_turn(leader_actor* self) {
   const auto wants_turn = [self](const tracked_follower& each) {
     return each.wants_snapshot_turn && !replicator::is_silent(self, each);
   };
+
+  // The turn belongs to a follower, or else to the leader itself.
   const auto* holder = s.find(s.snapshot_turn);
-  if (holder != nullptr ? wants_turn(*holder) : snapshots->is_in_progress()) return;
+  const bool is_in_use = holder != nullptr ? wants_turn(*holder) : snapshots->is_in_progress();
+  if (is_in_use) return;
+
   const auto next = std::ranges::find_if(s.followers, wants_turn);
   s.snapshot_turn = next != s.followers.end() ? next->node : self->node().id;
   snapshots->set_turn(next == s.followers.end());
@@ -77,7 +83,8 @@ void assign_snapshot_turn(leader_actor* self) {
 
 /// Runs `f` after `delay`, unless the timer that `is_armed` stands for is pending already.
 void after_once(leader_actor* self, bool& is_armed, duration delay, std::function<void()> f) {
-  if (std::exchange(is_armed, true)) return;
+  if (is_armed) return;
+  is_armed = true;
   self->after(delay, [self, &is_armed, f = std::move(f)] {
     is_armed = false;
     if (!self->is_ending()) f();
@@ -102,6 +109,8 @@ void commit_pipeline::append(const entry_content& content) {
   const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content,
                                   self_->group().limits.idempotency_seconds);
   self_->store().append(entry);
+
+  // The entry stays in the backlog until it is committed, and lingers until it is released.
   flush_.last_append_at = self_->now();
   backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at, backlog_.size()});
   backlog_bytes_ += entry.bytes->size();
@@ -138,10 +147,13 @@ void commit_pipeline::release_entries() {
 /// short linger period that combines several entries.
 void commit_pipeline::release_entries_if_due() {
   if (linger_.released_index == self_->log().last_index()) return;
-  if (replies_.has_quorum_waiters() || self_->state.transfer.is_active() ||
-      linger_.bytes > entry_linger_bytes_max ||
-      self_->now() - linger_.released_at >= entry_linger_interval)
+
+  const bool is_awaited = replies_.has_quorum_waiters() || self_->state.transfer.is_active();
+  const bool has_many_bytes = linger_.bytes > entry_linger_bytes_max;
+  if (is_awaited || has_many_bytes || self_->now() - linger_.released_at >= entry_linger_interval)
     return release_entries();
+
+  // If no further batch follows, the timer sends the entries.
   after_once(self_, linger_.timer_armed, lazy_timer_delay, [this] { release_entries_if_due(); });
 }
 
@@ -151,6 +163,8 @@ void commit_pipeline::release_entries_if_due() {
 bool commit_pipeline::defer_for_group_commit() {
   if (backlog_.empty() || !replies_.has_quorum_waiters()) return false;
   if (replies_.has_async_waiters() || released_index() < self_->log().last_index()) return false;
+
+  // On a short link, the commit of the backlog flushes the batch (shrink_backlog()).
   if (pipelining_interval_ == duration{0}) return true;
   const auto remaining = pipelining_interval_ - (self_->now() - flush_.last_append_at);
   if (remaining <= duration{0}) return false;
@@ -158,7 +172,9 @@ bool commit_pipeline::defer_for_group_commit() {
   return true;
 }
 
+/// Returns false if the batch should stay open for more requests (group commit).
 bool commit_pipeline::can_append_batch() {
+  // A large batch gains nothing by growing, and a transfer waits for the batch.
   const bool large = self_->state.batch->bytes() >= self_->group().limits.append_bytes / 4;
   if (large || self_->state.transfer.is_active()) return true;
   if (!is_leader_disk_busy(self_) && !defer_for_group_commit()) return true;
@@ -170,9 +186,12 @@ bool commit_pipeline::can_append_batch() {
 /// commit index goes to all followers, because their own reads may be waiting for it.
 void commit_pipeline::start_read_round() {
   const auto commit = self_->store().commit;
-  const bool is_news = std::exchange(announced_commit_, commit) != commit;
+  const bool is_news = commit != announced_commit_;
+  announced_commit_ = commit;
   const auto round_min = is_news ? 0 : self_->state.rounds.confirmed();
   replicator::broadcast_heartbeat(self_, false, round_min);
+
+  // If one of the chosen followers stalls, the skipped ones must step in.
   const auto is_skipped = [&](const auto& each) { return each.contact.round() < round_min; };
   if (std::ranges::any_of(self_->state.followers, is_skipped)) hedge_read_round();
 }
@@ -180,23 +199,34 @@ void commit_pipeline::start_read_round() {
 /// Asks all followers if the newest round is not confirmed soon. A follower that stalls thus delays
 /// the reads only once, because the next rounds skip that follower.
 void commit_pipeline::hedge_read_round() {
-  after_once(
-      self_, hedge_timer_armed_, lazy_timer_delay, [this, round = self_->state.rounds.last_sent()] {
-        const auto& rounds = self_->state.rounds;
-        if (replies_.empty() || rounds.confirmed() == rounds.last_sent()) return;
-        rounds.confirmed() < round ? replicator::broadcast_heartbeat(self_) : hedge_read_round();
-      });
+  const auto round = self_->state.rounds.last_sent();
+  after_once(self_, hedge_timer_armed_, lazy_timer_delay, [this, round] {
+    const auto& rounds = self_->state.rounds;
+    if (replies_.empty() || rounds.confirmed() == rounds.last_sent()) return;
+
+    // If only a later round is open, that round gets a full delay of its own.
+    if (rounds.confirmed() < round)
+      replicator::broadcast_heartbeat(self_);
+    else
+      hedge_read_round();
+  });
 }
 
 void commit_pipeline::flush() {
-  if (std::exchange(heartbeat_requested_, false)) start_read_round();
+  // One round confirms all reads that have arrived since the last flush.
+  if (heartbeat_requested_) {
+    heartbeat_requested_ = false;
+    start_read_round();
+  }
+
   if (!self_->state.batch->empty() && can_append_batch()) append_batch();
   release_entries_if_due();
   advance_commit();
 }
 
 void commit_pipeline::schedule_flush() {
-  if (std::exchange(flush_.scheduled, true)) return;
+  if (flush_.scheduled) return;
+  flush_.scheduled = true;
   self_->defer([this] {
     flush_.scheduled = false;
     if (!self_->is_ending()) flush();
@@ -205,21 +235,28 @@ void commit_pipeline::schedule_flush() {
 
 void commit_pipeline::advance_commit() {
   auto& s = self_->state;
+
+  // Apply even without a new commit index, because the storage engine may have refused earlier
+  // entries. An applied entry leaves the uncommitted state.
   const auto index = replicator::committable_index(self_);
   self_->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
     s.uncommitted->on_applied(entry.index);
   });
   if (index && !backlog_.empty()) shrink_backlog(*index);
+
+  // Let the work proceed that waits for a commit.
   s.conf_changes.on_commit();
   assign_snapshot_turn(self_);
   self_->maintain_state();
+
+  // A reply needs both its entries committed and its heartbeat round confirmed.
   s.rounds.confirm(replicator::confirmed_round(self_));
   release_replies();
 }
 
 /// Removes the entries up to `commit` from the backlog, and measures how long their commit took.
 void commit_pipeline::shrink_backlog(log_index commit) {
-  for (; !backlog_.empty() && backlog_.front().index <= commit; backlog_.pop_front()) {
+  while (!backlog_.empty() && backlog_.front().index <= commit) {
     const auto& entry = backlog_.front();
     const auto time = self_->now() - entry.appended_at;
     self_->group().commit_times.observe(time);
@@ -227,14 +264,18 @@ void commit_pipeline::shrink_backlog(log_index commit) {
     backlog_bytes_ -= entry.bytes;
     backlog_entries_max_ =
         committable_entries(entry.ahead + 1, time, self_->node().timing.request_timeout);
+    backlog_.pop_front();
   }
   count_memory();
+
+  // Group commit has kept the batch open for these entries.
   if (backlog_.empty() && !self_->state.batch->empty()) schedule_flush();
 }
 
 /// Makes `reply` wait for the next heartbeat round, unless a lease confirms the leadership.
 void commit_pipeline::confirm_leadership(pending_reply& reply) {
   if (replicator::holds_lease(self_)) return coverage_mark(coverage_point::read_by_lease);
+  // A round that is already under way may have been answered before the request arrived.
   reply.round = self_->state.rounds.last_sent() + 1;
   heartbeat_requested_ = true;
 }
@@ -242,16 +283,21 @@ void commit_pipeline::confirm_leadership(pending_reply& reply) {
 void commit_pipeline::enqueue_reply(pending_reply reply) {
   const auto& s = self_->state;
   if (reply.frames.empty()) return;
+  // A reply that depends on no data, such as a redirect, need not wait.
   if (reply.index.is_none()) return send_pending_reply(self_, reply);
+
   // The local disk alone does not suffice if another leader may have been elected. Nor does it
   // while the followers respond but store nothing, because the writes that a failover loses would
   // have no bound.
-  if (reply.mode == acknowledgement::async &&
-      (s.rounds.is_unconfirmed_after_pause(self_->now()) || s.quorum_loss.cannot_commit()))
-    reply.mode = acknowledgement::quorum;
+  if (reply.mode == acknowledgement::async) {
+    const bool may_be_deposed = s.rounds.is_unconfirmed_after_pause(self_->now());
+    if (may_be_deposed || s.quorum_loss.cannot_commit()) reply.mode = acknowledgement::quorum;
+  }
+
   // Entries of earlier epochs are known to be committed only once this epoch's first entry is
   // committed (Raft thesis, 6.4).
   reply.index = std::max(reply.index, s.epoch_start_index);
+
   // If the reply waits for an entry that is appended after the request arrived, the commit of that
   // entry confirms the leadership.
   if (reply.index <= self_->log().last_index() && reply.mode != acknowledgement::async)
@@ -280,14 +326,18 @@ batch_limits commit_pipeline::current_limits() const {
   const auto& limits = self_->group().limits;
   const auto& log = self_->log();
   const auto batch_bytes = self_->state.batch->bytes();
+
+  // The uncommitted entries must fit both the group's limit and the node's memory.
   const auto capacity = std::min(limits.uncommitted_bytes, memory_.limit() / uncommitted_copies);
   // However scarce memory is, the node takes one large write at a time, which may be a delete.
   const auto& account = memory_.account();
   const bool is_within_share = account.held(memory_use::replication) <= account.guaranteed();
+
   // The followers can commit without the leader's disk, so the limit on uncommitted entries does
   // not bound the unwritten ones. Only large batches overtake a busy disk (can_append_batch()).
   const bool has_room = self_->store().backlog->has_room(limits.append_bytes / 4);
   const log_index timely{log.last_index().value - backlog_.size() + backlog_entries_max_};
+
   return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
           .withheld_bytes = limits.uncommitted_bytes - capacity,
           .may_overshoot = capacity == limits.uncommitted_bytes || is_within_share,
@@ -304,6 +354,8 @@ batch_limits commit_pipeline::current_limits() const {
 
 progress_mark commit_pipeline::progress() const {
   const auto reached = watermarks();
+  // If the leader could append or commit, the commit index must move. Otherwise only ready replies
+  // must leave.
   const bool can_append =
       !self_->state.batch->empty() && backlog_.empty() && reached.durable == reached.written;
   if (can_append || replicator::committable_index(self_)) return reached.commit.value;

@@ -14,6 +14,7 @@ namespace understudy::raft {
 namespace {
 
 constexpr std::size_t word_bytes = 8;
+/// A shorter shared range saves too little to be worth its offsets.
 constexpr std::size_t shared_bytes_min = 64;
 
 std::uint64_t word_at(std::string_view bytes, std::size_t offset) {
@@ -32,6 +33,7 @@ std::size_t common_suffix_size(std::string_view x, std::string_view y) {
   return size;
 }
 
+/// Returns the length in bytes of the common prefix of `x` and `y`, in whole words.
 std::size_t common_prefix_size(std::string_view x, std::string_view y) {
   std::size_t size = 0;
   const auto limit = std::min(x.size(), y.size());
@@ -46,6 +48,9 @@ shared_range find_shared_range(std::string_view request, std::string_view record
   if (std::min(request.size(), record.size()) < shared_bytes_min) return {};
   if (const auto size = common_suffix_size(request, record); size >= shared_bytes_min)
     return {request.size() - size, record.size() - size, size};
+
+  // A value that dominates the record covers its middle. Search the request for that word, and
+  // extend each hit in both directions.
   const auto middle = record.size() / 2 / word_bytes * word_bytes;
   for (std::size_t offset = 0; offset + word_bytes <= request.size(); offset += word_bytes) {
     if (word_at(request, offset) != word_at(record, middle)) continue;
@@ -58,6 +63,7 @@ shared_range find_shared_range(std::string_view request, std::string_view record
 
 namespace {
 
+/// Returns an upper bound on the words that `bytes` take with their padding.
 constexpr std::size_t words_for(std::size_t bytes) {
   return bytes / sizeof(capnp::word) + 1;
 }
@@ -68,16 +74,28 @@ bool is_zero_copy(std::string_view value) {
   return value.size() >= zero_copy_bytes_min && value.size() % sizeof(capnp::word) == 0;
 }
 
-// Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
-// from large values.
+/// Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
+/// from large values.
 std::size_t encoded_words(const entry_content& content) {
-  std::size_t words = 18;
-  for (const auto& c : content.changes)
-    words += 6 + words_for(c.key.size()) + (is_zero_copy(c.value) ? 0 : words_for(c.value.size()));
-  for (const auto& o : content.outcomes) words += 4 + words_for(o.reply.size());
-  words += content.async_requests.size() * 8 + words_for(content.async_bodies.size());
-  for (const auto& m : content.members) words += 6 + words_for(m.name.size() + 1);
-  return words + content.sessions.size() * 3 + content.marks.size() * 5;
+  // The fixed sizes of the structs in message::LogEntry, with their pointers and some slack.
+  constexpr std::size_t root_words = 18;
+  constexpr std::size_t change_words = 6;
+  constexpr std::size_t outcome_words = 4;
+  constexpr std::size_t async_request_words = 8;
+  constexpr std::size_t member_words = 6;
+  constexpr std::size_t session_words = 3;
+  constexpr std::size_t mark_words = 5;
+
+  std::size_t words = root_words;
+  for (const auto& each : content.changes) {
+    words += change_words + words_for(each.key.size());
+    if (!is_zero_copy(each.value)) words += words_for(each.value.size());
+  }
+  for (const auto& each : content.outcomes) words += outcome_words + words_for(each.reply.size());
+  words += content.async_requests.size() * async_request_words;
+  words += words_for(content.async_bodies.size());
+  for (const auto& each : content.members) words += member_words + words_for(each.name.size() + 1);
+  return words + content.sessions.size() * session_words + content.marks.size() * mark_words;
 }
 
 void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
@@ -89,11 +107,15 @@ void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
     to.setChangesBegin(static_cast<std::uint32_t>(from.changes_begin));
     to.setChangesEnd(static_cast<std::uint32_t>(from.changes_end));
     to.setType(from.type);
+
+    // Find the part of the body that the request's first change repeats.
     const bool changed = from.changes_begin < content.changes.size();
     const auto full_body = content.body_of(from);
     const auto shared =
         changed ? find_shared_range(full_body, content.changes[from.changes_begin].value)
                 : shared_range{};
+
+    // Store the body without that part, and the offsets with which body_of() puts it back.
     auto body = to.initBody(static_cast<unsigned>(full_body.size() - shared.size));
     full_body.copy(reinterpret_cast<char*>(body.begin()), shared.request_offset);
     full_body.substr(shared.request_offset + shared.size)
@@ -154,11 +176,14 @@ class entry_builder final : public capnp::MessageBuilder {
     const auto segments = getSegmentsForOutput();
     const auto words = capnp::computeSerializedSizeInWords(segments);
     if (segments.size() > 1) {
+      // Several segments must be copied into one buffer.
       auto flat = allocate_words(words);
       kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(flat.get(), words).asBytes()};
       capnp::writeMessage(out, segments);
       first_segment_ = std::move(flat);
     } else {
+      // The usual case needs no copy: the segment table goes into the reserved word. It holds the
+      // number of further segments, and the size of the first.
       const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
       std::memcpy(first_segment_.get(), table, sizeof table);
     }
@@ -176,7 +201,10 @@ class entry_builder final : public capnp::MessageBuilder {
     auto words = allocate_words(count + 1);  // Reserve one word for the segment table.
     std::memset(words.get(), 0, (count + 1) * sizeof(capnp::word));
     auto* begin = words.get() + 1;
-    (first_segment_ ? extra_segments_.emplace_back() : first_segment_) = std::move(words);
+    if (first_segment_)
+      extra_segments_.push_back(std::move(words));
+    else
+      first_segment_ = std::move(words);
     return {begin, count};
   }
 
@@ -198,6 +226,8 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
   root.setLeader(content.leader.value);
   root.setIdempotencySeconds(idempotency_seconds);
   root.setAssignmentVersion(content.assignment_version);
+
+  // An empty list is left out, because even that would take space in every entry.
   if (!content.async_requests.empty())
     encode_async_requests(
         root.initAsyncRequests(static_cast<unsigned>(content.async_requests.size())), content);
@@ -240,15 +270,15 @@ entry_content effects_of(const log_entry& entry) {
   entry_reader opened{entry};
   auto from = opened.get();
   entry_content content;
-  for (auto c : from.getChanges()) {
-    const auto [kind, key, value] = view_of(c);
+  for (auto each : from.getChanges()) {
+    const auto [kind, key, value] = view_of(each);
     content.changes.push_back({kind, std::string{key}, std::string{value}});
   }
-  for (auto o : from.getOutcomes())
+  for (auto each : from.getOutcomes())
     content.outcomes.push_back(
-        {{o.getSession()}, {o.getSequence()}, std::string{text_of(o.getReply())}});
-  for (auto m : from.getSessions())
-    content.sessions.push_back({{m.getSession()}, {m.getFirstOpen()}});
+        {{each.getSession()}, {each.getSequence()}, std::string{text_of(each.getReply())}});
+  for (auto each : from.getSessions())
+    content.sessions.push_back({{each.getSession()}, {each.getFirstOpen()}});
   return content;
 }
 
@@ -257,6 +287,8 @@ std::optional<std::string> body_of(message::AsyncRequest::Reader request,
   std::string body{text_of(request.getBody())};
   const std::size_t size = request.getSharedSize();
   if (size == 0) return body;
+
+  // The offsets come from a disk or a peer, so check each before it is used.
   if (request.getSharedChangeIndex() >= changes.size() ||
       request.getSharedBodyOffset() > body.size())
     return std::nullopt;
@@ -304,11 +336,14 @@ log_entry strip_for_witness(const log_entry& entry) {
 
 std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& from) {
   if (bytes.size() == 0 || bytes.size() % sizeof(capnp::word) != 0) return std::nullopt;
+
+  // A reference saves a copy, but keeps the whole frame in memory for as long as the entry.
   log_entry entry;
   if (bytes.size() >= zero_copy_bytes_min && bytes.size() > from.size() / 2)
     entry.bytes = {text_of(bytes), std::make_shared<const frame>(from)};
   else
     entry.bytes = std::make_shared<const std::string>(text_of(bytes));
+
   // A malformed entry in the log would end the replica again after each restart.
   if (!is_well_formed(capnp::Schema::from<message::LogEntry>(), as_words(*entry.bytes)))
     return std::nullopt;

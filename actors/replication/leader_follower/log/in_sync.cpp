@@ -11,6 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// Counts and logs that `follower` has left or rejoined the in-sync set.
 void report_change(leader_actor* self, const tracked_follower& follower, sync_change change,
                    duration lag) {
   const auto& node = self->node();
@@ -23,6 +24,7 @@ void report_change(leader_actor* self, const tracked_follower& follower, sync_ch
                        "Times that a follower was removed from the in-sync set",
                        group.labels({{"follower", self->name_of(follower.node)}}))
         .add();
+
   // The set affects clients only with acknowledgement `all`, so other modes log at a lower
   // severity.
   if (group.acknowledge.mode != acknowledgement::all)
@@ -30,11 +32,12 @@ void report_change(leader_actor* self, const tracked_follower& follower, sync_ch
                                  {{"service", group.name},
                                   {"follower", self->name_of(follower.node)},
                                   {"lag_ms", lag / 1ms}});
+
   const auto name = self->name_of(follower.node);
-  node.ports.log->write(group.partition_event_severity(),
-                        left ? name + " is no longer in sync with " + node.name + ": it lags " +
-                                   std::to_string(lag / 1ms) + " ms, and writes do not wait for it"
-                             : name + " is in sync with " + node.name + " again");
+  const auto text = left ? name + " is no longer in sync with " + node.name + ": it lags " +
+                               std::to_string(lag / 1ms) + " ms, and writes do not wait for it"
+                         : name + " is in sync with " + node.name + " again";
+  node.ports.log->write(group.partition_event_severity(), text);
 }
 
 }  // namespace
@@ -61,10 +64,13 @@ bool update_set(leader_actor* self) {
   bool changed = false;
   for (auto& f : s.followers) {
     update(self, f);
+
+    // A follower that has not replied to this leader yet is silent only since the election.
     const auto last_contact = std::max(f.contact.last_reply_at(), s.started_at);
-    const auto change =
-        f.sync.evaluate(last_contact, self->now(), self->group().acknowledge.in_sync_lag,
-                        f.counts_for_quorum() && !f.witness);
+    // Waiting for a follower is useful only if it stores the records and counts toward quorums.
+    const bool is_eligible = f.counts_for_quorum() && !f.witness;
+    const auto change = f.sync.evaluate(last_contact, self->now(),
+                                        self->group().acknowledge.in_sync_lag, is_eligible);
     if (change == sync_change::none) continue;
     report_change(self, f, change, f.sync.lag(last_contact, self->now()));
     changed = true;

@@ -17,15 +17,18 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
   reply.setBacklogged(self->store().backlog->is_refusing());
   reply.setWantsSnapshotTurn(self->store().snapshots && self->store().snapshots->wants_turn());
+
+  // The leader needs these to notice a lost disk, and to decide on a readmission.
   reply.setDiskId(recovery.disk_id);
   reply.setIncarnation(self->store().incarnation);
   reply.setRecovering(!recovery.counts_for_quorum());
   reply.setVotesIntact(recovery.votes_intact);
   reply.setLastVoteIntact(self->store().last_vote_intact);
   if (!self->configuration().is_voter(self->node().id)) reply.setAddedAt(self->group().added_at);
-  reply.setRequestsAdmission(
-      recovery.votes_intact ||
-      (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));
+  const bool have_votes_expired = self->now() - self->state.started_at > vote_expiry;
+  reply.setRequestsAdmission(recovery.votes_intact ||
+                             (!recovery.counts_for_quorum() && have_votes_expired));
+
   if (self->group().acknowledge.read_lease)
     reply.setLeaseGrantMicros(
         static_cast<std::uint32_t>(self->lease_grant_duration() / std::chrono::microseconds{1}));
@@ -42,6 +45,7 @@ bool prepare_truncation(follower_actor* self, log_index first_new) {
       self, first_new.previous(), reason, [self, first_new](bool journaled) {
         auto& s = self->state;
         if (self->leader().is_none()) return;
+        // If the journal had no room, the leader is told that the disk is full.
         const auto from = std::min(first_new, self->log().last_index().next());
         send_rejection(self, self->leader(), from, s.round, !journaled);
       });
@@ -62,6 +66,8 @@ std::optional<append_request> read_request(message::AppendRequest::Reader reques
   append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()},
                         {request.getCommit()},        request.getRound(),
                         request.getQuiesce(),         {}};
+
+  // The entries must continue the previous entry without a gap, and their epochs must not fall.
   auto expected = parsed.previous.next();
   auto last_epoch = parsed.previous_epoch;
   for (auto bytes : request.getEntries()) {
@@ -75,22 +81,30 @@ std::optional<append_request> read_request(message::AppendRequest::Reader reques
 }
 
 std::size_t log_bytes_of(const std::vector<log_entry>& entries) {
+  constexpr std::size_t record_header_bytes_max = 64;
   std::size_t sum = 0;
-  // Allow 64 bytes for the log record header.
-  for (const auto& entry : entries) sum += entry.bytes->size() + 64;
+  for (const auto& entry : entries) sum += entry.bytes->size() + record_header_bytes_max;
   return sum;
 }
 
 std::optional<log_index> append_entries(follower_actor* self, const append_request& request) {
   auto& store = self->store();
   const auto last = log_index{request.previous.value + request.entries.size()};
+
+  // A duplicate or delayed request has nothing new, and must not cut off the entries that follow
+  // it.
   auto skip = rules::count_already_present(*store.log, request.entries);
   if (skip < request.entries.size()) {
     const auto first_new = request.entries[skip].index;
+
+    // A committed entry must never be replaced.
     if (first_new <= store.commit) {
       truncation_journal::handle_divergence(self, first_new);
       return std::nullopt;
     }
+
+    // The log continues with uncommitted entries of another leader. Record them as lost, and then
+    // remove them.
     if (first_new <= store.log->last_index()) {
       if (!prepare_truncation(self, first_new)) return std::nullopt;
       if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);

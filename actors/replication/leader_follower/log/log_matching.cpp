@@ -9,26 +9,33 @@ namespace understudy::raft::rules {
 
 append_verdict match_previous(const change_log& log, log_index previous,
                               understudy::epoch previous_epoch, log_index commit) {
+  // A gap: the leader must go back to the end of this log.
   if (previous > log.last_index()) return {false, log.last_index().next()};
   auto local_epoch = log.epoch_at(previous);
   if (local_epoch && *local_epoch == previous_epoch) return {true, {}};
+
   // A compacted entry was committed, and is not of a newer epoch than the last compacted entry.
   if (!local_epoch && previous_epoch > *log.epoch_at(log.first_index().previous()))
     return {false, log.first_index(), true};
+
   // Skip back over the whole conflicting epoch in one step. Stop at the commit index, unless the
   // conflict is in the committed entries.
   const bool diverged = local_epoch && previous <= commit;
   const auto floor = diverged ? log_index{} : commit;
+  const auto lowest = std::max(floor, log.first_index());
   auto conflict_start = previous;
-  while (local_epoch && conflict_start > floor && conflict_start > log.first_index() &&
+  while (local_epoch && conflict_start > lowest &&
          log.epoch_at(conflict_start.previous()) == local_epoch)
     conflict_start = conflict_start.previous();
-  return {false, std::max(std::max(conflict_start, floor.next()), log.first_index()),
-          diverged && previous < log.first_index()};
+
+  return {.accepted = false,
+          .hint = std::max({conflict_start, floor.next(), log.first_index()}),
+          .diverged = diverged && previous < log.first_index()};
 }
 
 log_index majority_match(std::vector<log_index> matches) {
   if (matches.empty()) return {};
+  // With the matches 9, 7 and 4, the second of three voters makes the majority, so the result is 7.
   std::ranges::sort(matches, std::greater<>{});
   return matches[majority(matches.size()) - 1];
 }

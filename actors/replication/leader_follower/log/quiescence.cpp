@@ -20,25 +20,35 @@ bool can_group_quiesce(leader_actor* self) {
   return !self->group().partition.is_sole() && self->group().monitor;
 }
 
+/// Returns true if `f` is healthy, has the whole log, and has replied to a recent heartbeat.
 bool is_follower_idle(leader_actor* self, const tracked_follower& f) {
+  if (f.is_removed() || f.disk.is_recovering() || f.disk.is_full()) return false;
+
+  const auto& progress = f.progress;
+  if (progress.state() != progress_state::replicating || progress.is_reading_log()) return false;
+  if (progress.match() != self->log().last_index() || progress.inflight_bytes() != 0) return false;
+
   const duration recent = 3 * duration{self->node().timing.leader_heartbeat};
-  return !f.is_removed() && !f.disk.is_recovering() && !f.disk.is_full() &&
-         f.progress.state() == progress_state::replicating && !f.progress.is_reading_log() &&
-         f.progress.match() == self->log().last_index() && f.progress.inflight_bytes() == 0 &&
-         self->now() - f.contact.last_reply_at() <= recent;
+  return self->now() - f.contact.last_reply_at() <= recent;
 }
 
+/// Returns true if no work of the leader or of a follower depends on further heartbeats.
 bool is_group_idle(leader_actor* self) {
   const auto& s = self->state;
   const auto& store = self->store();
-  const bool nothing_pending = s.pipeline.is_idle() && s.snapshot_transfers.empty() &&
-                               !s.transfer.is_active() && s.conf_changes.is_idle() &&
-                               !s.balancer.is_rebalancing() && !replica_mover::is_moving(*self);
-  const bool committed = store.commit == self->log().last_index();
-  return nothing_pending && !self->log().is_full() && self->log().is_idle() && committed &&
-         store.applied == store.commit && store.commit >= s.epoch_start_index &&
-         std::ranges::all_of(
-             s.followers, [self](const tracked_follower& f) { return is_follower_idle(self, f); });
+
+  // The heartbeat timer drives the retries and timeouts of all this work.
+  if (!s.pipeline.is_idle() || !s.snapshot_transfers.empty()) return false;
+  if (s.transfer.is_active() || s.balancer.is_rebalancing()) return false;
+  if (!s.conf_changes.is_idle() || replica_mover::is_moving(*self)) return false;
+
+  // The whole log, with the first entry of this epoch, is durable, committed and applied.
+  if (self->log().is_full() || !self->log().is_idle()) return false;
+  const auto last = self->log().last_index();
+  if (store.commit != last || store.applied != last || last < s.epoch_start_index) return false;
+
+  return std::ranges::all_of(
+      s.followers, [self](const tracked_follower& f) { return is_follower_idle(self, f); });
 }
 
 }  // namespace
@@ -53,9 +63,13 @@ bool quiescence::try_quiesce() {
   };
   if (!can_group_quiesce(self_) || !is_group_idle(self_)) {
     reset();
-  } else if (phase_ == phase::active && ++idle_heartbeats_ >= idle_heartbeats_min) {
-    phase_ = phase::requested;
-    request_round_ = self_->state.rounds.last_sent() + 1;
+  } else if (phase_ == phase::active) {
+    ++idle_heartbeats_;
+    if (idle_heartbeats_ >= idle_heartbeats_min) {
+      // Only an answer to the next round, or to a later one, is an answer to this request.
+      phase_ = phase::requested;
+      request_round_ = self_->state.rounds.last_sent() + 1;
+    }
   } else if (phase_ == phase::requested &&
              std::ranges::all_of(self_->state.followers, has_agreed)) {
     phase_ = phase::quiescent;
@@ -69,9 +83,11 @@ void quiescence::unquiesce() {
   const bool was_quiescent = is_quiescent();
   reset();
   if (!was_quiescent) return;
+
+  // The followers were silent by agreement, which must not count as lost contact or as lag.
   for (auto& f : self_->state.followers) {
-    if (!f.contact.restart_timeouts(self_->now())) continue;
-    in_sync::update(self_, f);
+    const bool has_restarted = f.contact.restart_timeouts(self_->now());
+    if (has_restarted) in_sync::update(self_, f);
   }
   start_heartbeats(self_);
 }
@@ -89,6 +105,7 @@ void quiescence::on_node_status(const node_status_changed& change) {
 
 dispatch_table quiescence::unquiescing_handlers(std::vector<typed_handler> handlers) {
   for (auto& each : handlers) {
+    // The replies to the last heartbeats would otherwise end every quiescence at once.
     if (each.type == capnp::typeId<message::AppendReply>()) continue;
     each.run = [this, run = std::move(each.run)](const frame& f, const sender& from) {
       unquiesce();

@@ -26,9 +26,11 @@ struct encoded_append {
   frame request;
 };
 
+/// Returns the bytes that `entries` take in an append request.
 std::size_t encoded_size(const std::vector<log_entry>& entries) {
+  constexpr std::size_t overhead_bytes = 16;  // An entry's pointer and padding.
   std::size_t sum = 0;
-  for (const auto& entry : entries) sum += entry.bytes->size() + 16;
+  for (const auto& entry : entries) sum += entry.bytes->size() + overhead_bytes;
   return sum;
 }
 
@@ -61,6 +63,8 @@ log_index witness_send_limit(leader_actor* self) {
   return limit;
 }
 
+/// Adds what only a request without entries carries: the durable positions of the replicas, and
+/// during a move the voters.
 void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
   rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
   if (!self->state.is_moving) return;
@@ -73,17 +77,22 @@ void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
   for (unsigned i = 0; i < voters.size(); ++i) voters.set(i, members.nodes()[i].value);
 }
 
+/// Encodes a request with the `entries` that follow `previous`. Without entries, it is a heartbeat.
 encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
                              const tracked_follower& follower, bool overtakes = false) {
+  // A witness gets only entries that a full replica has stored, and those without their records.
   if (!entries.empty() && follower.witness) {
     const auto limit = witness_send_limit(self);
     std::erase_if(entries, [limit](const log_entry& entry) { return entry.index > limit; });
   }
   if (follower.witness)
     for (auto& entry : entries) entry = strip_for_witness(entry);
+
+  // The callers send a snapshot instead if the previous entry has been compacted.
   auto previous_epoch = self->log().epoch_at(previous);
   ensure(previous_epoch.has_value(), previous.value);
   const auto bytes = encoded_size(entries);
+
   // Size the first segment to fit the whole message. A message with several segments needs an extra
   // copy and is slower to read.
   constexpr std::size_t head_words = 12;
@@ -96,6 +105,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
     owners.push_back(entry.bytes.owner());
     copied -= entry.bytes->size();
   }
+
   auto request = make_frame<message::AppendRequest>(
       self->replica_envelope(overtakes),
       [&](message::AppendRequest::Builder body) {
@@ -108,7 +118,10 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
         body.setTimeMillis(self->group_time_ms());
         body.setCannotCommit(self->state.quorum_loss.cannot_commit());
         body.setSnapshotTurn(self->state.snapshot_turn.value);
-        entries.empty() ? fill_heartbeat(self, body) : set_entries(body, entries);
+        if (entries.empty())
+          fill_heartbeat(self, body);
+        else
+          set_entries(body, entries);
       },
       copied / sizeof(capnp::word) + words, std::move(owners));
   return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
@@ -125,6 +138,8 @@ bool waits_for_budget(leader_actor* self, tracked_follower& peer) {
   const auto* budget = budget_for(self, peer);
   if (budget == nullptr) return false;
   if (self->node().view()->are_moves_paused) return true;
+
+  // The follower keeps its turn, so that other partitions cannot put it off forever.
   if (!peer.copy->next_send_at) peer.copy->next_send_at = budget->available_at();
   return *peer.copy->next_send_at > self->now() + self->node().timing.leader_heartbeat;
 }
@@ -146,10 +161,15 @@ void on_entries_read(leader_actor* self, node_id node, log_index first,
   auto* follower = self->state.find(node);
   if (follower == nullptr) return;  // The follower was removed during the read.
   follower->progress.end_log_read();
+
+  // If the entries were compacted meanwhile, send_missing_entries() sends a snapshot. Any other
+  // error is a failure of the disk, which ends the role.
   const bool compacted = !entries && entries.error().code == errc::not_found;
   if (!entries && !compacted) throw std::runtime_error{entries.error().text};
-  const bool useful = entries && !entries->empty() && follower->progress.next() == first &&
-                      self->log().epoch_at(first.previous());
+
+  const bool has_entries = entries && !entries->empty();
+  const bool useful =
+      has_entries && follower->progress.next() == first && self->log().epoch_at(first.previous());
   if (useful)
     send_entries(self, *follower,
                  encode_append(self, first.previous(), std::move(*entries), *follower));
@@ -178,10 +198,11 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
     if (waits_for_budget(self, follower)) return;
     const auto previous = progress.next().previous();
     if (shared.request.empty() || shared.previous != previous) {
-      auto entries = self->log().read_cached(
-          progress.next(), follower.copy
-                               ? std::min(limits.append_bytes, limits.snapshot_chunk_bytes)
-                               : limits.append_bytes);
+      // A copy for a move takes its budget in the same portions as a snapshot.
+      const auto bytes_max = follower.copy
+                                 ? std::min(limits.append_bytes, limits.snapshot_chunk_bytes)
+                                 : limits.append_bytes;
+      auto entries = self->log().read_cached(progress.next(), bytes_max);
       if (entries.empty()) return read_entries_from_disk(self, follower);
       shared = encode_append(self, previous, std::move(entries), follower);
     }
@@ -193,14 +214,16 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
 
 void send_missing_entries(leader_actor* self) {
   const auto released = self->state.pipeline.released_index();
-  const auto limit = std::min(released, witness_send_limit(self));
+  const auto witness_limit = std::min(released, witness_send_limit(self));
+
+  // Followers that keep up are at the same position, so one encoding serves them all.
   encoded_append for_replicas;
   encoded_append for_witnesses;
   for (auto& follower : self->state.followers) {
     if (follower.progress.next() < self->log().first_index())
       snapshot_sender::maybe_start(self, follower);
     else if (follower.witness)
-      send_up_to(self, follower, limit, for_witnesses);
+      send_up_to(self, follower, witness_limit, for_witnesses);
     else
       send_up_to(self, follower, released, for_replicas);
   }
@@ -211,9 +234,13 @@ progress_mark send_progress(leader_actor* self) {
   for (const auto& each : self->state.followers) {
     const auto& progress = each.progress;
     const auto last = each.witness ? witness_send_limit(self) : self->log().last_index();
-    if (progress.next() >= self->log().first_index() && progress.next() <= last &&
-        (progress.is_reading_log() || progress.can_send(self->group().limits.window_bytes)) &&
-        !each.disk.is_full() && budget_for(self, each) == nullptr)
+    const bool lacks_entries =
+        progress.next() >= self->log().first_index() && progress.next() <= last;
+    const bool has_window =
+        progress.is_reading_log() || progress.can_send(self->group().limits.window_bytes);
+    const bool is_held_back = each.disk.is_full() || budget_for(self, each) != nullptr;
+    // The mark changes with each send, and when another follower becomes the first that waits.
+    if (lacks_entries && has_window && !is_held_back)
       return each.node.value + progress.sent_count();
   }
   return std::nullopt;
@@ -222,6 +249,7 @@ progress_mark send_progress(leader_actor* self) {
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t round_min) {
   auto& s = self->state;
   s.rounds.start_round(self->now());
+
   // Encode separate heartbeats for witnesses and full replicas. A full replica that received the
   // witness flag would permanently turn into a witness.
   std::array<encoded_append, 2> in_order;
@@ -232,10 +260,12 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t 
       shared = encode_append(self, previous, {}, to, overtakes);
     (void)self->node().send(to.node, shared.request);
   };
+
   const auto first = self->log().first_index();
   for (const auto& follower : s.followers) {
     if (follower.contact.round() < round_min) continue;
     const auto& progress = follower.progress;
+
     // Let the heartbeat overtake large in-flight entries, because reads are waiting for this round.
     // Use the match index as the previous index: a rejection would make the leader resend the large
     // entries.
@@ -243,6 +273,7 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t 
                          progress.match() >= std::max(log_index{1}, first.previous());
     if (blocked) send(follower, progress.match(), true, overtaking[follower.witness]);
     if (blocked && !probe_inflight) continue;
+
     // A follower that needs compacted entries rejects this heartbeat. The rejection still counts as
     // contact.
     const auto previous =
@@ -263,14 +294,18 @@ bool record_disk(leader_actor* self, tracked_follower& follower,
   follower_disk::report disk{reply.getDiskId(),     reply.getIncarnation(), reply.getDiskFull(),
                              reply.getRecovering(), reply.getAddedAt(),     reply.getVotesIntact()};
   const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
-  if (is_other_disk && (reply.getRecovering() || self->state.rounds.sent_at(reply.getRound()) >
-                                                     follower.contact.last_reply_at())) {
+  if (is_other_disk) {
+    const bool is_late = !reply.getRecovering() && self->state.rounds.sent_at(reply.getRound()) <=
+                                                       follower.contact.last_reply_at();
+    if (is_late) {
+      coverage_mark(coverage_point::reply_from_lost_disk);
+      return false;
+    }
+
+    // Nothing that the former disk has acknowledged counts any longer.
     follower.disk.on_replaced(!reply.getLastVoteIntact());
     follower.progress.on_log_lost();
     follower.contact.forget_round();
-  } else if (is_other_disk) {
-    coverage_mark(coverage_point::reply_from_lost_disk);
-    return false;
   } else if (disk.recovering && follower.disk.id() != 0 &&
              disk.incarnation != follower.disk.incarnation()) {
     follower.progress.on_log_lost();  // A recovering replica does not notice a rollback itself.
@@ -283,8 +318,9 @@ bool record_disk(leader_actor* self, tracked_follower& follower,
 /// times are measured from when the leader sent the round.
 void record_round(leader_actor* self, tracked_follower& follower,
                   message::AppendReply::Reader reply) {
-  if (reply.getRound() > self->state.rounds.last_sent())
-    return;  // Ignore a round that the leader has not sent yet.
+  // Ignore a round that the leader has not sent yet.
+  if (reply.getRound() > self->state.rounds.last_sent()) return;
+
   const auto sent_at = self->state.rounds.sent_at(reply.getRound());
   follower.contact.on_round_acknowledged(reply.getRound(), sent_at);
   if (!sent_at || reply.getLeaseGrantMicros() == 0) return;
@@ -319,15 +355,19 @@ void maybe_admit(leader_actor* self, tracked_follower& follower,
   const bool elected_unanimously =
       self->store().lossy_election_epoch == self->epoch() && !follower.disk.has_lost_votes();
   const bool skips_confirmation = reply.getVotesIntact() || elected_unanimously;
+
   // Wait until an entry of this epoch is committed. Only then does the leader know which
   // configurations a newer leader could have used: the committed configuration or the latest
   // configuration. Followers with intact votes skip the wait, because a majority of such followers
   // would otherwise block every commit.
   if (commit < self->state.epoch_start_index && !skips_confirmation) return;
+
+  // The first request fixes the round and the index that the two conditions refer to.
   const auto& barrier = follower.disk.admission();
   if (!barrier)
     return follower.disk.on_admission_requested(
         {self->state.rounds.last_sent() + 1, self->log().last_index()});
+
   const bool confirmed =
       skips_confirmation ||
       (is_round_confirmed_by(self, self->configuration(), barrier->round) &&
@@ -355,23 +395,30 @@ log_index quorum_value(leader_actor* self, log_index local_value, Value&& value)
 
 reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
                                  const sender& from) {
+  // Ignore non-members, even with a newer epoch. A removed replica must not depose the leader.
   auto* follower = self->state.find(from.node);
-  // Ignore non-members, even with a newer epoch.
   if (follower == nullptr) return reply_effect::none;
   if (from.epoch > self->epoch())
     return follower->is_removed() ? reply_effect::none : reply_effect::newer_epoch;
+
+  // A reply to a former leader, or from a former disk, says nothing about the follower's log.
   if (from.epoch < self->epoch()) return reply_effect::none;
   if (!record_disk(self, *follower, reply)) return reply_effect::none;
+
+  // Even a rejection proves that the follower is alive and accepts this leader.
   follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
   record_round(self, *follower, reply);
+
+  // Move the follower's position. No valid follower reports a match beyond the leader's log.
   const log_index match{reply.getMatch()};
   follower->progress.set_backlogged(reply.getBacklogged());
   follower->wants_snapshot_turn = reply.getWantsSnapshotTurn();
   if (reply.getRejected()) {
     follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());
-    // No valid follower reports a match beyond the leader's log.
-  } else if (match <= self->log().last_index())
+  } else if (match <= self->log().last_index()) {
     follower->progress.on_acknowledged(match);
+  }
+
   in_sync::update(self, *follower);
   maybe_admit(self, *follower, reply);
   return reply_effect::advanced;
@@ -379,6 +426,8 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
 
 std::optional<log_index> committable_index(leader_actor* self) {
   if (self->store().commit == self->log().last_index()) return std::nullopt;
+
+  // The leader writes in parallel with the followers, so it counts only with what is on its disk.
   const auto local_match = self->log().durable_index();
   const auto index =
       quorum_value(self, local_match, [](const tracked_follower& f) { return f.progress.match(); });
@@ -388,6 +437,7 @@ std::optional<log_index> committable_index(leader_actor* self) {
 }
 
 std::uint64_t confirmed_round(leader_actor* self) {
+  // quorum_value() works on indexes, which can stand for any ordered number.
   const auto round = [](const tracked_follower& f) { return log_index{f.contact.round()}; };
   return quorum_value(self, {self->state.rounds.last_sent()}, round).value;
 }
@@ -396,6 +446,9 @@ bool holds_lease(leader_actor* self) {
   const auto& s = self->state;
   if (!self->group().acknowledge.read_lease) return false;
   if (s.transfer.has_revoked_lease()) return false;
+
+  // The lease lasts until the latest time that a majority has granted. The leader's grant to itself
+  // never ends.
   const auto as_index = [](time_point time) {
     return log_index{static_cast<std::uint64_t>(time.time_since_epoch().count())};
   };
@@ -410,7 +463,9 @@ bool has_quorum_contact(leader_actor* self, duration timeout) {
   std::size_t reachable = self->configuration().is_voter(self->node().id) ? 1 : 0;
   for (const auto& f : self->state.followers) {
     const auto busy_at = self->node().ports.busy_heartbeat->last_busy_at(f.node);
-    if (f.is_voter() && now - std::max(f.contact.round_sent_at(), busy_at) <= timeout) ++reachable;
+    // A delayed reply proves contact only at the time at which its round was sent.
+    const auto contact_at = std::max(f.contact.round_sent_at(), busy_at);
+    if (f.is_voter() && now - contact_at <= timeout) ++reachable;
   }
   return reachable >= rules::majority(self->configuration().voter_count());
 }
@@ -438,6 +493,7 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
     list[i].setSnapshotPercent(snapshot_sender::percent_sent(*self, f.node));
     list[i].setInSync(f.sync.is_in_sync());
     list[i].setRecovering(f.disk.is_recovering());
+    // The followers of a quiescent group are silent by agreement, and do not lag.
     const auto lag =
         f.sync.lag(std::max(f.contact.last_reply_at(), self->state.started_at), self->now());
     list[i].setLagMillis(

@@ -12,16 +12,19 @@ using bootstrap_action = bootstrap_step::action;
 
 /// Returns false if a move has added `node`, or if a forced recovery has replaced the members.
 bool may_be_initial_member(const assignment& assigned, node_id node) {
-  return (assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0);
+  return assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0;
 }
 
 }  // namespace
 
 void bootstrap_poll::on_reply(node_id peer, std::uint64_t poll_id, recovery_state reported) {
   if (poll_id != id() && poll_id != local_.disk_id) return;
+
+  // Only a reply to the second poll that repeats the peer's earlier state confirms that state.
   const auto known = peer_states_.find(peer);
-  if (known == peer_states_.end() || known->second.kind != reported.kind ||
-      known->second.disk_id != reported.disk_id)
+  const bool is_unchanged = known != peer_states_.end() && known->second.kind == reported.kind &&
+                            known->second.disk_id == reported.disk_id;
+  if (!is_unchanged)
     confirmation_.reset();
   else if (confirmation_ && poll_id == confirmation_->id)
     confirmation_->repliers.insert(peer);
@@ -31,8 +34,8 @@ void bootstrap_poll::on_reply(node_id peer, std::uint64_t poll_id, recovery_stat
 std::vector<node_id> bootstrap_poll::missing_peers(const assignment& assigned) const {
   auto nodes = assigned.involved_nodes();
   std::erase_if(nodes, [&](node_id node) {
-    return node == local_.node ||
-           (confirmation_ ? confirmation_->repliers.contains(node) : peer_states_.contains(node));
+    if (node == local_.node) return true;
+    return confirmation_ ? confirmation_->repliers.contains(node) : peer_states_.contains(node);
   });
   return nodes;
 }
@@ -40,6 +43,8 @@ std::vector<node_id> bootstrap_poll::missing_peers(const assignment& assigned) c
 bootstrap_step bootstrap_poll::next_step(const assignment& assigned) const {
   if (!may_be_initial_member(assigned, local_.node)) return {bootstrap_action::recover};
   if (auto step = decide_by_one_reply(assigned); step.what != bootstrap_action::wait) return step;
+
+  // Only the replies of all nodes, given twice, can show that the group does not exist.
   if (!missing_peers(assigned).empty()) return {bootstrap_action::wait};
   const bool has_peers = assigned.involved_nodes().size() > 1;
   if (has_peers && !confirmation_) return {bootstrap_action::confirm};
@@ -53,8 +58,10 @@ bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) c
     // The list also counts if the peer is recovering, as after a power failure.
     if (std::ranges::count(state.initial_members, local_) > 0)
       return {bootstrap_action::join, state.initial_members};
-    has_voter |= state.can_vote();
+    if (state.can_vote()) has_voter = true;
   }
+
+  // A voter proves that the group exists, and no peer lists this directory as a member.
   if (!has_voter) return {bootstrap_action::wait};
   return {bootstrap_action::recover};
 }
@@ -62,6 +69,8 @@ bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) c
 bootstrap_step bootstrap_poll::decide_by_all_replies(const assignment& assigned) const {
   const auto creators = rules::initial_replicas(assigned);
   if (creators.empty()) return {bootstrap_action::recover};
+
+  // The group is new only if all of its initial replicas are empty.
   std::vector members{local_};
   for (const auto& [peer, state] : peer_states_) {
     // A node that a move has added starts as recovering even if the group was never created.

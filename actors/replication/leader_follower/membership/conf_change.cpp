@@ -13,6 +13,7 @@ namespace understudy::raft {
 
 namespace {
 
+/// Collects what the rules need to know of the leader and its followers.
 conf_change_context make_conf_change_context(leader_actor* self,
                                              const conf_change_request& request) {
   const auto& s = self->state;
@@ -22,11 +23,14 @@ conf_change_context make_conf_change_context(leader_actor* self,
   context.own_epoch_committed = context.commit >= s.epoch_start_index;
   context.lag_max = self->group().acknowledge.in_sync_lag;
   const duration timeout = 2 * self->node().timing.election_timeout_min;
-  for (const auto& f : s.followers)
+  for (const auto& f : s.followers) {
+    const auto replied_at = f.contact.last_reply_at();
     context.followers.push_back(
-        {f.node,
-         self->now() - f.contact.last_reply_at() <= timeout && f.contact.round() >= request.round,
-         f.disk.is_recovering(), f.sync.lag(f.contact.last_reply_at(), self->now())});
+        {.node = f.node,
+         .reachable = self->now() - replied_at <= timeout && f.contact.round() >= request.round,
+         .recovering = f.disk.is_recovering(),
+         .lag = f.sync.lag(replied_at, self->now())});
+  }
   return context;
 }
 
@@ -49,6 +53,7 @@ std::uint64_t assignment_version_of(leader_actor* self) {
 
 conf_changer::conf_changer(leader_actor* self) : self_(self) {
   const auto index = self->configuration().index();
+  // A configuration that was committed before this epoch is no news.
   if (index <= self->store().commit) reported_index_ = index;
 }
 
@@ -66,17 +71,22 @@ conf_change_decision conf_changer::evaluate(const conf_change_request& request) 
     return {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
   if (pending_ && request.round == 0)
     return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
+
   // Only a move can relieve a full disk, so a change may use the space that is left for deletes.
-  if (constexpr std::uint64_t entry_bytes_max = 4096; !self_->log().has_room(entry_bytes_max))
+  constexpr std::uint64_t entry_bytes_max = 4096;
+  if (!self_->log().has_room(entry_bytes_max))
     return {
         conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
   return rules::check_conf_change(self_->configuration(), request.change,
                                   make_conf_change_context(self_, request));
 }
 
+/// Appends the change if it is possible, or first asks the voters for a proof of liveness.
 conf_change_decision conf_changer::process(conf_change_request request) {
   auto& s = self_->state;
   auto decision = evaluate(request);
+
+  // resume() calls this function again once the voters have answered the next round.
   if (needs_confirmation(self_, request, decision)) {
     request.round = s.rounds.last_sent() + 1;
     request.deadline = self_->now() + 2 * self_->node().timing.election_timeout_min;
@@ -84,6 +94,8 @@ conf_change_decision conf_changer::process(conf_change_request request) {
     replicator::broadcast_heartbeat(self_);
     return decision;
   }
+
+  // The open batch has reserved the next index, so it goes first.
   if (decision.verdict == conf_change_verdict::propose) {
     s.pipeline.propose_batch();
     entry_content content;
@@ -103,18 +115,26 @@ void conf_changer::resume() {
         f.node == target ? pending_->change.action == conf_change_action::promote : f.is_voter();
     return !remains_voter || f.contact.round() >= pending_->round;
   };
+
   // A move continues as soon as a majority of the new voters has confirmed, and does not wait for a
   // voter that is down. While one of three voters is being replaced, the group has four voters and
   // needs three of them, so that phase should be short.
   const bool is_possible = evaluate(*pending_).verdict == conf_change_verdict::propose;
-  if (is_possible || std::ranges::all_of(self_->state.followers, has_confirmed) ||
-      self_->now() >= pending_->deadline)
-    (void)process(*std::exchange(pending_, std::nullopt));
+  const bool is_settled = is_possible ||
+                          std::ranges::all_of(self_->state.followers, has_confirmed) ||
+                          self_->now() >= pending_->deadline;
+  if (!is_settled) return;
+
+  // If the change is refused, the move proposes it again at a later heartbeat.
+  auto request = std::move(*pending_);
+  pending_.reset();
+  (void)process(std::move(request));
 }
 
 void conf_changer::apply_configuration() {
   auto& s = self_->state;
   const auto& current = self_->configuration();
+
   // A new leader optimistically assumes that the existing followers are caught up and pipelines
   // immediately. A member added later starts in probing mode.
   const follower_progress initial{
@@ -124,17 +144,26 @@ void conf_changer::apply_configuration() {
     if (member.node != self_->node().id && s.find(member.node) == nullptr)
       s.followers.push_back(
           {member.node, initial, follower_contact{self_->now()}, lag_tracker{s.started_at}});
+
+  // Give each follower its place. A removed one stays until erase_removed_followers() drops it.
   const auto target = self_->group().current_assignment();
   for (auto& f : s.followers) {
-    f.membership = current.find(f.node) == nullptr ? follower_membership::removed
-                   : current.is_voter(f.node)      ? follower_membership::voter
-                                                   : follower_membership::learner;
-    // The survivors of a forced recovery catch up like voters, even while the moves are paused.
-    if (f.membership != follower_membership::learner || !target || target->surviving_disk != 0 ||
-        !rules::is_joining(*target, f.node))
+    if (current.find(f.node) == nullptr)
+      f.membership = follower_membership::removed;
+    else if (current.is_voter(f.node))
+      f.membership = follower_membership::voter;
+    else
+      f.membership = follower_membership::learner;
+
+    // A learner that a move adds gets the existing data within the budget for moves. The survivors
+    // of a forced recovery catch up like voters, even while the moves are paused.
+    const bool is_joining = f.membership == follower_membership::learner && target &&
+                            rules::is_joining(*target, f.node);
+    if (!is_joining || target->surviving_disk != 0)
       f.copy.reset();
     else if (!f.copy)
       f.copy = budgeted_copy{self_->log().last_index()};
+
     if (!f.is_removed()) f.witness = current.is_witness(f.node);
     if (!f.is_voter() || f.witness) f.sync.exclude();
   }
@@ -152,7 +181,10 @@ void conf_changer::on_commit() {
     // The next step follows at once, to keep the time with an even number of voters short.
     if (replica_mover::is_moving(*self_)) self_->defer([this] { replica_mover::advance(self_); });
   }
-  if (current.is_voter(self_->node().id) || std::exchange(self_removed_, true)) return;
+
+  if (current.is_voter(self_->node().id) || self_removed_) return;
+  self_removed_ = true;
+
   // Step down after the leader's own removal (Raft thesis, 4.2.2). A final heartbeat carries the
   // commit index to the remaining members, which then elect a new leader.
   replicator::broadcast_heartbeat(self_);
@@ -164,6 +196,9 @@ void conf_changer::erase_removed_followers(duration timeout) {
   auto& s = self_->state;
   const auto removal_index = self_->configuration().index();
   if (removal_index > self_->store().commit) return;
+
+  // This takes two heartbeats. The first finds that the follower has the removal, and carries the
+  // commit index to it. The second drops the follower.
   std::erase_if(s.followers, [&](tracked_follower& f) {
     if (!f.is_removed()) return false;
     const bool is_done = f.membership == follower_membership::removal_sent ||

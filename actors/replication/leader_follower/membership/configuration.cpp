@@ -13,15 +13,20 @@ namespace {
 
 using std::chrono::milliseconds;
 
+/// The saved configuration and each of its members begin with a 64-bit and a 32-bit number.
+constexpr std::size_t saved_numbers_bytes = sizeof(std::uint64_t) + sizeof(std::uint32_t);
+
+/// Appends `text`, preceded by its length.
 void put_text(std::string& to, const std::string& text) {
   put_u32(to, static_cast<std::uint32_t>(text.size()));
   to.append(text);
 }
 
+/// Reads the output of put_text(), and removes it from `from`. Returns false if it is malformed.
 bool consume_text(std::string_view& from, std::string& out) {
-  if (from.size() < 4) return false;
+  if (from.size() < sizeof(std::uint32_t)) return false;
   const auto size = get_u32(from.data());
-  from.remove_prefix(4);
+  from.remove_prefix(sizeof(size));
   if (size > member_text_max || size > from.size()) return false;
   out = from.substr(0, size);
   from.remove_prefix(size);
@@ -49,7 +54,9 @@ std::string_view name_of(member_kind kind) {
 }
 
 std::optional<member_kind> member_kind_of(std::uint32_t number) {
-  if (number < 1 || number > 4) return std::nullopt;
+  constexpr auto first = static_cast<std::uint32_t>(member_kind::voter);
+  constexpr auto last = static_cast<std::uint32_t>(member_kind::witness_learner);
+  if (number < first || number > last) return std::nullopt;
   return static_cast<member_kind>(number);
 }
 
@@ -58,11 +65,13 @@ group_configuration::group_configuration(log_index index, std::vector<group_memb
     : index_(index), assignment_version_(assignment_version), members_(std::move(members)) {
   std::sort(members_.begin(), members_.end(),
             [](const group_member& x, const group_member& y) { return x.name < y.name; });
-  for (const bool voting : {true, false}) {
-    for (const auto& member : members_)
-      if (is_voting_kind(member.kind) == voting) nodes_.push_back(member.node);
-    if (voting) voter_count_ = nodes_.size();
-  }
+
+  // The voters come first, so that they are a prefix of `nodes_`.
+  for (const auto& member : members_)
+    if (is_voting_kind(member.kind)) nodes_.push_back(member.node);
+  voter_count_ = nodes_.size();
+  for (const auto& member : members_)
+    if (!is_voting_kind(member.kind)) nodes_.push_back(member.node);
 }
 
 const group_member* group_configuration::find(node_id node) const {
@@ -98,25 +107,32 @@ void group_configuration::save(std::string& to) const {
 }
 
 bool group_configuration::load(std::string_view from) {
-  if (from.size() < 12) return false;
+  // The log index and the number of members.
+  if (from.size() < saved_numbers_bytes) return false;
   const log_index index{get_u64(from.data())};
-  const auto count = get_u32(from.data() + 8);
-  from.remove_prefix(12);
+  const auto count = get_u32(from.data() + sizeof(std::uint64_t));
+  from.remove_prefix(saved_numbers_bytes);
   if (count > members_max) return false;
+
+  // Each member has an id, a kind, a name and a reserved text.
   std::vector<group_member> members;
   for (std::uint32_t i = 0; i < count; ++i) {
-    if (from.size() < 12) return false;
+    if (from.size() < saved_numbers_bytes) return false;
     group_member member;
     member.node = {get_u64(from.data())};
-    const auto kind = member_kind_of(get_u32(from.data() + 8));
+    const auto kind = member_kind_of(get_u32(from.data() + sizeof(std::uint64_t)));
     if (!kind) return false;
     member.kind = *kind;
-    from.remove_prefix(12);
-    if (std::string reserved; !consume_text(from, member.name) || !consume_text(from, reserved))
-      return false;
+    from.remove_prefix(saved_numbers_bytes);
+
+    std::string reserved;
+    if (!consume_text(from, member.name)) return false;
+    if (!consume_text(from, reserved)) return false;
     members.push_back(std::move(member));
   }
-  const bool has_version = from.size() == 8;
+
+  // The assignment version is left out if it is 0.
+  const bool has_version = from.size() == sizeof(std::uint64_t);
   *this = group_configuration{index, std::move(members), has_version ? get_u64(from.data()) : 0};
   return has_version || from.empty();
 }
@@ -185,8 +201,10 @@ bool configuration_history::can_campaign(node_id node, log_index commit) const {
     return c.is_voter(node) && !c.is_witness(node);
   };
   if (can_campaign_in(latest())) return true;
-  if (latest().find(node) != nullptr || latest().index() <= commit || history_.size() < 2)
-    return false;
+
+  // Otherwise only a node whose removal is still uncommitted may campaign, if it could before.
+  const bool is_being_removed = latest().find(node) == nullptr && latest().index() > commit;
+  if (!is_being_removed || history_.size() < 2) return false;
   return can_campaign_in(history_[history_.size() - 2]);
 }
 
@@ -259,6 +277,8 @@ conf_change_decision check_add(const group_configuration& current, const conf_ch
   if (current.members().size() >= members_max)
     return reject("the group has " + std::to_string(members_max) +
                   " members: no more can be added");
+
+  // A new member starts as a learner, so that no quorum waits for it while it catches up.
   auto members = current.members();
   const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
   members.push_back({node_id_of(change.name), change.name, kind});
@@ -275,6 +295,8 @@ conf_change_decision check_promote(const group_configuration& current,
   const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
   if (const auto ready = check_promotion(change, context, node); !ready)
     return reject(ready.error().text);
+
+  // The group must still be safe, and able to commit, with the additional voter.
   auto members = current.members();
   for (auto& each : members)
     if (each.node == node) each.kind = kind;
@@ -295,6 +317,8 @@ conf_change_decision check_remove(const group_configuration& current,
   const auto node = named != current.members().end() ? named->node : node_id_of(change.name);
   const auto* member = current.find(node);
   if (member == nullptr) return reject(change.name + " is not a member");
+
+  // The group must still be safe, and able to commit, without the member.
   auto members = current.members();
   std::erase_if(members, [&](const group_member& each) { return each.node == node; });
   const group_configuration proposed{{}, members};
@@ -332,10 +356,15 @@ conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_context& context) {
   auto decision = check_action(current, change, context);
   if (decision.verdict != conf_change_verdict::propose) return decision;
+
+  // An earlier leader may have begun a change that this leader has never seen. A commit in this
+  // epoch rules out that such a change is committed later.
   if (!context.own_epoch_committed)
     return {conf_change_verdict::retry_later,
             "the leader is new and has not committed anything yet",
             {}};
+
+  // Two changes at once could yield two majorities that do not overlap.
   if (current.index() > context.commit)
     return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
   return decision;

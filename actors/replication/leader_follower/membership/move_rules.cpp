@@ -9,6 +9,7 @@ namespace {
 
 using move_action = raft_move_step::action;
 
+/// Returns the next step that makes a voter of each joining node, and of each other replica.
 std::optional<raft_move_step> next_addition(const assignment& target,
                                             const group_configuration& latest) {
   auto wanted = target.joining;
@@ -47,11 +48,16 @@ std::optional<raft_move_step> next_correction(const assignment& target,
 
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context) {
+  // Without a move, only a group whose members differ from the assignment needs a step.
   if (const auto step = next_correction(target, latest)) return *step;
   if (target.step != move_step::switching) return {};
   if (target.version < latest.assignment_version()) return {};
+
+  // Add before removing, so that the group never has fewer copies than it should.
   if (const auto step = next_addition(target, latest)) return *step;
   if (const auto step = next_removal(target, latest, context.leader)) return *step;
+
+  // The members are final. The move ends once they are committed with the assignment's version.
   if (latest.assignment_version() < target.version) return {move_action::record_version};
   if (latest.index() > context.commit) return {move_action::await_commit};
   return {move_action::report_done};
@@ -63,10 +69,12 @@ assignment without_removed_nodes(assignment target, const group_configuration& l
   const auto is_witness = [&](node_id node) {
     return latest.find(node) != nullptr && latest.find(node)->kind == member_kind::witness;
   };
+
+  // Iterate over a copy, because the loop erases from the list.
   for (const auto node : std::vector{target.replicas}) {
-    const bool is_needed =
-        latest.is_voter(node) && !is_witness(node) &&
-        2 * std::ranges::count_if(target.replicas, is_witness) >= std::ssize(target.replicas);
+    const bool stores_and_votes = latest.is_voter(node) && !is_witness(node);
+    const auto witnesses = std::ranges::count_if(target.replicas, is_witness);
+    const bool is_needed = stores_and_votes && 2 * witnesses >= std::ssize(target.replicas);
     if (is_removed(node) && !is_needed) std::erase(target.replicas, node);
   }
   return target;

@@ -19,17 +19,23 @@ constexpr std::uint64_t snapshot_share_percent = 90;
 /// The progress of a move whose data is copied, but whose members are not final yet.
 constexpr std::uint8_t copied_percent = 99;
 
+/// Estimates how much of the group's data `learner` has, for the operator.
 std::uint8_t percent_copied(leader_actor* self, const tracked_follower& learner) {
   const auto compacted = self->log().first_index().previous().value;
   const auto match = learner.progress.match().value;
+
+  // The learner is still receiving the snapshot.
   if (match < compacted)
     return static_cast<std::uint8_t>(snapshot_sender::percent_sent(*self, learner.node) *
                                      snapshot_share_percent / 100);
+
+  // The entries in the log account for the rest, or for everything if there is no snapshot.
   const auto base = compacted == 0 ? 0 : snapshot_share_percent;
   const auto entries = std::max<std::uint64_t>(self->log().last_index().value - compacted, 1);
   return static_cast<std::uint8_t>(base + (copied_percent - base) * (match - compacted) / entries);
 }
 
+/// Returns true if `node` has reported that its disk has no room for further data.
 bool lacks_room(leader_actor* self, node_id node) {
   return !self->node().disk_space->find_shortage({&node, 1}, 0, false).empty();
 }
@@ -42,11 +48,16 @@ std::string describe_unready(leader_actor* self, const assignment& target,
   if (replicator::is_silent(self, learner))
     return "waiting for " + name + ", which does not reply to the leader " + self->node().name;
   if (learner.disk.is_full()) return "the disk of " + name + " is full";
-  if (learner.disk.is_recovering() || learner.progress.match() < self->configuration().index() ||
-      learner.sync.lag(contact.last_reply_at(), self->now()) >
-          self->group().acknowledge.in_sync_lag)
-    return lacks_room(self, learner.node) ? "the disk of " + name + " is full"
-                                          : "copying the records to " + name;
+
+  // A voter that lags would hold up the commits.
+  const bool lacks_configuration = learner.progress.match() < self->configuration().index();
+  const bool lags = learner.sync.lag(contact.last_reply_at(), self->now()) >
+                    self->group().acknowledge.in_sync_lag;
+  if (learner.disk.is_recovering() || lacks_configuration || lags) {
+    if (lacks_room(self, learner.node)) return "the disk of " + name + " is full";
+    return "copying the records to " + name;
+  }
+
   // Suppose that one move removed d, and this move adds d again. If d has missed both views, d
   // still runs its old replica, which may look caught up. But d deletes that replica when the new
   // view arrives. If d were a voter by then, it would forget its votes and acknowledged entries.
@@ -79,13 +90,18 @@ void advance(leader_actor* self) {
   const auto& spec = self->group();
   const auto target = spec.current_assignment();
   if (!target || self->is_ending() || !is_moving(*self)) return;
+
   // A leader whose own removal is in the log steps down after the commit, and leaves the move to
   // its successor.
   if (!self->configuration().is_voter(self->node().id)) return;
+
   const auto is_removed = [self](node_id node) { return !self->node().has_node(node); };
   const auto& latest = self->configuration();
   const auto step = rules::next_move_step(rules::without_removed_nodes(*target, latest, is_removed),
                                           latest, {self->node().id, self->store().commit});
+
+  // Take the step, and describe it. Most steps come after the copy, so that is the default
+  // progress.
   move_report report{.group = spec.service.name(),
                      .partition = spec.partition.index,
                      .assignment_version = target->version,
@@ -93,8 +109,8 @@ void advance(leader_actor* self) {
   switch (step.what) {
     case step_action::none: return;
     case step_action::add_learner:
-      if (!self->node().has_node(step.node))
-        return;  // The node is lost, and the move will be cancelled.
+      // If the node has left the cluster, the move will be cancelled.
+      if (!self->node().has_node(step.node)) return;
       report.percent = 0;
       report.detail = request_change(self, step, conf_change_action::add);
       break;
@@ -115,14 +131,19 @@ void advance(leader_actor* self) {
       report.percent = 100;
       break;
   }
+
+  // The controller knows nothing of a correction that is no move.
   if (target->is_moving()) report_move(self->node(), std::move(report));
 }
 
 bool is_moving(const role_base& self) {
   const auto target = self.group().current_assignment();
-  return target &&
-         (target->is_moving() || (rules::differs_from_assignment(*target, self.configuration()) &&
-                                  self.node().view()->generation() > 0));
+  if (!target) return false;
+  if (target->is_moving()) return true;
+
+  // The members may also need a correction, but only toward a view that the cluster has committed.
+  return rules::differs_from_assignment(*target, self.configuration()) &&
+         self.node().view()->generation() > 0;
 }
 
 }  // namespace understudy::raft::replica_mover

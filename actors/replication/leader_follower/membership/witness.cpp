@@ -18,7 +18,10 @@ void resubmit_pending_reads(follower_actor* self) {
 }
 
 void persist_witness_flag(follower_actor* self, bool for_witness) {
-  if (std::exchange(self->state.witness_flag_pending, true)) return;
+  // The leader repeats its messages during the write, and one write is enough.
+  if (self->state.witness_flag_pending) return;
+  self->state.witness_flag_pending = true;
+
   auto next = self->store().recovery;
   next.witness = for_witness;
   persist_recovery_state(self, std::move(next), [self] {
@@ -28,7 +31,9 @@ void persist_witness_flag(follower_actor* self, bool for_witness) {
 }
 
 void report_mismatch(follower_actor* self) {
-  if (std::exchange(self->state.witness_mismatch_reported, true)) return;
+  if (self->state.witness_mismatch_reported) return;
+  self->state.witness_mismatch_reported = true;
+
   coverage_mark(coverage_point::witness_directory_mismatch);
   const auto& node = self->node();
   node.ports.log->write(severity::event,
@@ -42,6 +47,9 @@ void report_mismatch(follower_actor* self) {
 bool check_directory_kind(follower_actor* self, bool for_witness) {
   const auto& store = self->store();
   if (store.recovery.witness == for_witness) return true;
+
+  // Any replica can do without records from now on. But only an empty witness can become a full
+  // replica, because the entries of a witness lack their records.
   const bool empty = store.log->last_index().is_none() && store.commit.is_none();
   if (for_witness || empty)
     persist_witness_flag(self, for_witness);

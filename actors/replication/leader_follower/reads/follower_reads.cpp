@@ -12,6 +12,7 @@ namespace understudy::raft {
 
 namespace {
 
+/// The most batches that may wait for one replica to catch up.
 constexpr std::size_t batches_max = 4096;
 
 /// A view of the records for a read-only request. execute() stops the request before a write
@@ -42,7 +43,7 @@ class read_view final : public request_view_base {
 
 /// Returns the read policy of a batch whose read mode is not `leader`.
 read_policy policy_of(message::SubmitBatch::Reader batch) {
-  constexpr std::uint64_t micros_max = 3'600'000'000;
+  constexpr std::uint64_t micros_max = 3'600'000'000;  // One hour.
   if (batch.getReads() == message::ReadMode::LOCAL)
     return {.mode = read_policy::kind::local, .min_index = {batch.getMinIndex()}};
   // Treat an unknown mode from a newer version as the strictest mode, zero staleness.
@@ -58,6 +59,7 @@ request_reply rejected_read(request_sequence sequence, message::Reason reason, s
   return {sequence, message::Outcome::REJECTED, reason, std::move(text), std::move(code)};
 }
 
+/// Runs the handler of one request on the records `base`, and rejects the request if it writes.
 template <class Base>
 request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
                            std::int64_t now_ms, std::size_t batch_reply_bytes) {
@@ -81,6 +83,7 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
           .tail = std::move(outcome.tail)};
 }
 
+/// Answers the requests of `slice` from the records `base`, and returns the encoded replies.
 template <class Base>
 std::vector<frame> execute_all(role_base* self, const Base& base, request_slice& slice,
                                const reply_batch_header& header, std::int64_t now_ms) {
@@ -93,9 +96,12 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
   while (const auto next = slice.next()) {
     prefetch_records(base, requests, next->position);
     const auto request = requests[next->position];
+
+    // Of several reasons to refuse the request, the last one wins.
     auto refusal = reject_for_marker(marked, request);
     if (next->refusal != nullptr) refusal = *next->refusal;
     if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
+
     replies.push_back(
         refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
                 : execute_read(self, base, request, now_ms, bytes));
@@ -120,9 +126,9 @@ bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   const auto& store = self->store();
   const auto applied = consistent_applied_index(self);
   const auto as_of = store.staleness.as_of();
-  const bool consistent =
-      applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
-  return consistent && raft::can_serve_read(read.policy, read.arrived_at, applied, as_of);
+  if (applied < store.consistent_index) return false;
+  if (!store.recovery.counts_for_quorum() && !as_of) return false;
+  return raft::can_serve_read(read.policy, read.arrived_at, applied, as_of);
 }
 
 void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
@@ -158,6 +164,7 @@ std::string timeout_reason(role_base* self, const pending_reads::pending_read& r
          "reads=local to accept records of any age";
 }
 
+/// Rejects the batches whose clients have stopped waiting.
 void expire(role_base* self, pending_reads& reads) {
   const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
     if (self->now() < read.deadline) return false;
@@ -173,27 +180,33 @@ void expire(role_base* self, pending_reads& reads) {
 void forward_overdue(role_base* self, pending_reads& reads) {
   const auto& node = self->node();
   if (self->leader().is_none() || self->leader() == node.id) return;
-  for (auto& read : reads.batches)
-    if (read.policy.mode == read_policy::kind::bounded &&
-        self->now() - read.arrived_at >= node.timing.election_timeout_min &&
-        !std::exchange(read.is_forwarded, true))
-      (void)node.send(self->leader(), read.batch);
+  for (auto& read : reads.batches) {
+    if (read.is_forwarded || read.policy.mode != read_policy::kind::bounded) continue;
+    if (self->now() - read.arrived_at < node.timing.election_timeout_min) continue;
+    read.is_forwarded = true;
+    (void)node.send(self->leader(), read.batch);
+  }
 }
 
 /// Sends one ReadIndex request for all waiting reads, unless a request is outstanding or an earlier
 /// reply is recent enough.
 void maybe_request_read_index(role_base* self, pending_reads& reads) {
+  // The request or its reply may have been lost.
   const duration timeout = 2 * self->node().timing.leader_heartbeat;
   if (reads.read_index_nonce != 0 && self->now() - reads.read_index_sent_at > timeout)
     reads.read_index_nonce = 0;
   const auto leader = self->leader();
   if (leader.is_none() || leader == self->node().id || reads.read_index_nonce != 0) return;
+
+  // A read for which the last reply is recent enough only waits for entries to be applied.
   const auto newest = self->store().staleness.latest_sample_time();
   const bool needed = std::ranges::any_of(reads.batches, [&](const auto& read) {
     const auto required = required_as_of(read.policy, read.arrived_at);
     return required && (!newest || *newest < *required);
   });
   if (!needed) return;
+
+  // The nonce ties the reply to this send time, from which the staleness is measured.
   reads.read_index_nonce = self->node().ports.random->next() | 1;
   reads.read_index_sent_at = self->now();
   self->send_to<message::ReadIndex>(leader, [&](message::ReadIndex::Builder request) {
@@ -201,8 +214,10 @@ void maybe_request_read_index(role_base* self, pending_reads& reads) {
   });
 }
 
+/// Retries and expires the waiting batches once per heartbeat interval, until none is left.
 void arm_timer(role_base* self, pending_reads& reads) {
-  if (reads.batches.empty() || std::exchange(reads.timer_armed, true)) return;
+  if (reads.batches.empty() || reads.timer_armed) return;
+  reads.timer_armed = true;
   self->after(self->node().timing.leader_heartbeat, [self, &reads] {
     reads.timer_armed = false;
     if (self->is_ending()) return;
@@ -230,9 +245,11 @@ bool try_proxy(role_base& self, const frame& msg, const sender& from) {
   const auto* assigned =
       view->find_assignment(self.group().service.name(), self.group().partition.index);
   if (assigned == nullptr) return false;
+
+  // A replica that a move has added serves by itself only once it is complete.
   const auto& store = self.store();
-  const bool is_joining = assigned->since(node.id) > 1 &&
-                          !(store.catch_up.is_caught_up() && store.recovery.counts_for_quorum());
+  const bool is_complete = store.catch_up.is_caught_up() && store.recovery.counts_for_quorum();
+  const bool is_joining = assigned->since(node.id) > 1 && !is_complete;
   // The group may remove the replica before the node has the view that starts the move.
   const bool is_leaving = !assigned->has_replica(node.id) || self.is_retired();
   if (!is_joining && !is_leaving) return false;
@@ -269,6 +286,7 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
                              ? batch.getReads() != message::ReadMode::LEADER
                              : batch.getReads() == message::ReadMode::LOCAL;
   if (!may_serve) return false;
+
   const auto now = self->now();
   pending_reads::pending_read read{f, from, policy_of(batch), now,
                                    now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
@@ -277,6 +295,8 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
            "too many reads are waiting for this replica to catch up, try again");
     return true;
   }
+
+  // A batch that is ready passes straight through the queue.
   reads.batches.push_back(std::move(read));
   serve_ready(self, reads);
   arm_timer(self, reads);
@@ -285,6 +305,8 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
 
 void serve_ready(role_base* self, pending_reads& reads) {
   if (reads.batches.empty()) return;
+
+  // Entries that were applied since the last call may have made the state more recent.
   self->store().staleness.on_applied(consistent_applied_index(self));
   std::erase_if(reads.batches, [&](const pending_reads::pending_read& read) {
     if (!is_ready(self, read)) return false;
@@ -297,6 +319,7 @@ void serve_ready(role_base* self, pending_reads& reads) {
 
 void handle_read_index_reply(role_base* self, pending_reads& reads,
                              message::ReadIndexReply::Reader reply) {
+  // The reply to an abandoned request would be dated too late.
   if (reply.getNonce() != reads.read_index_nonce || reads.read_index_nonce == 0) return;
   reads.read_index_nonce = 0;
   self->store().staleness.add({reads.read_index_sent_at, {reply.getIndex()}, reply.getTimeMillis()},

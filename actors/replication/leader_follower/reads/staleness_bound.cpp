@@ -7,9 +7,12 @@ namespace understudy::raft {
 void staleness_bound::add(const read_index_sample& sample, log_index applied) {
   const auto latest = latest_sample_time();
   if (latest && sample.as_of <= *latest) return;
+
   // A later leader may return a lower read index than an earlier leader. The newer sample still
   // covers all earlier commits and supersedes the older samples.
   while (!unapplied_.empty() && unapplied_.back().index >= sample.index) unapplied_.pop_back();
+
+  // Keep the oldest samples, which will be applied first. Dropping one only delays as_of().
   if (unapplied_.size() == unapplied_max) unapplied_.pop_back();
   unapplied_.push_back(sample);
   on_applied(applied);
@@ -17,8 +20,9 @@ void staleness_bound::add(const read_index_sample& sample, log_index applied) {
 
 void staleness_bound::on_applied(log_index applied) {
   while (!unapplied_.empty() && unapplied_.front().index <= applied) {
-    as_of_ = std::max(as_of_.value_or(unapplied_.front().as_of), unapplied_.front().as_of);
-    time_ms_ = std::max(time_ms_, unapplied_.front().time_ms);
+    const auto& sample = unapplied_.front();
+    as_of_ = std::max(as_of_.value_or(sample.as_of), sample.as_of);
+    time_ms_ = std::max(time_ms_, sample.time_ms);
     unapplied_.pop_front();
   }
 }
@@ -34,7 +38,9 @@ std::optional<time_point> required_as_of(const read_policy& policy, time_point a
 
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                     std::optional<time_point> as_of) {
+  // The client has seen a newer state, for example its own write.
   if (applied < policy.min_index) return false;
+
   const auto required = required_as_of(policy, arrived_at);
   if (!required) return true;
   return as_of && *as_of >= *required;

@@ -25,8 +25,11 @@ struct deletion_journal_work {
   status operator()() const {
     const auto writes = retry_if_corrupted([this] { return read_uncommitted_writes(); });
     const auto journaled = writes ? update_journal(*writes) : status{writes.error()};
-    if (journaled || (journaled.error().code != errc::corrupted && !is_last_attempt))
-      return journaled;
+    if (journaled) return journaled;
+
+    // The caller retries after an error. But if no retry can help, the deletion must go ahead.
+    const bool may_retry = journaled.error().code != errc::corrupted && !is_last_attempt;
+    if (may_retry) return journaled;
     node_ports.log->write(
         severity::event,
         describe_deletion() +
@@ -42,6 +45,8 @@ struct deletion_journal_work {
     auto opened = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
                                      log_directory, options);
     if (!opened) return opened.error();
+
+    // Only the entries after the stored commit index can be lost.
     const auto& log = **opened;
     std::vector<loss> writes;
     const auto first = std::max(log.stored_commit_index().next(), log.first_index());
@@ -65,15 +70,21 @@ struct deletion_journal_work {
     loss_writer writer{node_ports.disk, directory, loss_file_kind::losses,
                        limits.loss_journal_bytes};
     if (auto opened = writer.open(); !opened) return opened;
+
+    // Read what the journal has, so that a repeated job adds nothing twice.
     std::map<loss_key, bool> is_undecided;  // For each loss in the journal.
     const auto read =
         read_loss_files(*node_ports.disk, directory,
                         {[&](const loss& lost) { is_undecided.emplace(lost.key, true); },
                          [&](const loss_update& update) { is_undecided[update.key] = false; }});
     if (!read) return read.error();
+
+    // Add the new losses, and then an update for each loss without a verdict.
     std::vector<std::string> entries;
-    for (const auto& lost : writes)
-      if (is_undecided.emplace(lost.key, true).second) entries.push_back(encode(lost));
+    for (const auto& lost : writes) {
+      const bool is_new = is_undecided.emplace(lost.key, true).second;
+      if (is_new) entries.push_back(encode(lost));
+    }
     const auto added = entries.size();
     const auto now_ms = node_ports.clock->wall_ms();
     for (const auto& [key, undecided] : is_undecided)
@@ -115,7 +126,8 @@ std::function<status()> make_deletion_journal_work(const node_context& node,
                              is_last_attempt};
   item.common.service = service;
   item.common.partition = partition;
-  item.common.origin_node = item.common.node = node.name;
+  item.common.node = node.name;
+  item.common.origin_node = node.name;
   item.common.reason = "the replica moved away before it saw the commit";
   return item;
 }

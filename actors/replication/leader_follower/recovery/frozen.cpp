@@ -17,10 +17,70 @@ namespace {
 /// reuse the epoch. Its entries would then seem to replace those files (quarantine_release.hpp).
 constexpr std::uint64_t recovered_epoch_step = 1'000'000;
 
+void redirect_while_frozen(frozen_actor* self, const frame& f, const sender& from);
+void poll_assignment(frozen_actor* self);
+
+}  // namespace
+
+caf::behavior frozen(frozen_actor* self) {
+  const auto reason = self->group().name + " is being recovered";
+  self->attach_log();
+  self->announce_leader({}, reason);
+
+  dispatch_table table{{
+      on_frame<message::SubmitBatch>(std::bind_front(redirect_while_frozen, self)),
+      on_frame<message::OpenSession>(std::bind_front(redirect_while_frozen, self)),
+  }};
+  const auto add_reason = [reason](message::ServiceStatus::Builder status) {
+    status.setReason(reason);
+  };
+  auto behavior = self->serve_role(std::move(table), {.on_status = add_reason});
+
+  // The first poll may end the role at once, so it comes last.
+  poll_assignment(self);
+  return behavior;
+}
+
+namespace {
+
+void follow_assignment(frozen_actor* self);
+void report_log_end(frozen_actor* self, const assignment& row);
+void become_only_member(frozen_actor* self, const assignment& row);
+
+void redirect_while_frozen(frozen_actor* self, const frame& f, const sender& from) {
+  redirect(*self, f, from, {});
+}
+
+void poll_assignment(frozen_actor* self) {
+  follow_assignment(self);
+  self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_assignment(self); });
+}
+
+/// Does what the current assignment asks of this replica.
+void follow_assignment(frozen_actor* self) {
+  if (self->is_ending() || self->state.is_forcing) return;
+
+  // Another replica's log was chosen.
+  if (!must_freeze(self->group(), self->store())) {
+    const bool is_fresh = self->store().recovery.kind == recovery_kind::fresh;
+    return self->transition_to(is_fresh ? role::bootstrap : role::follower,
+                               "the group was recovered on another node");
+  }
+
+  // Either the choice is still open, or this replica was chosen.
+  const auto row = self->group().current_assignment();
+  if (row->step == move_step::frozen)
+    report_log_end(self, *row);
+  else
+    become_only_member(self, *row);
+}
+
+/// Tells the controller where this replica's log ends, so that it can choose the best log.
 void report_log_end(frozen_actor* self, const assignment& row) {
+  // The disk id 0 excludes a replica whose records are missing or incomplete.
   const auto& store = self->store();
-  const bool is_usable = !store.recovery.witness && !self->group().is_witness(self->node().id) &&
-                         store.log->last_index() >= store.consistent_index;
+  const bool is_witness = store.recovery.witness || self->group().is_witness(self->node().id);
+  const bool is_usable = !is_witness && store.log->last_index() >= store.consistent_index;
   report_move(self->node(), {.group = self->group().service.name(),
                              .partition = self->group().partition.index,
                              .assignment_version = row.version,
@@ -30,6 +90,15 @@ void report_log_end(frozen_actor* self, const assignment& row) {
                              .last_epoch = store.log->last_epoch()});
 }
 
+/// Returns the first epoch of the recovered group.
+epoch recovered_epoch(const replica_store& store, std::uint64_t random) {
+  const auto highest = std::max(store.epoch(), store.log->last_epoch()).value;
+  const auto next_multiple = (highest / recovered_epoch_step + 1) * recovered_epoch_step;
+  return {next_multiple + random % (recovered_epoch_step / 2)};
+}
+
+/// Makes this replica the only member of the group, and then a follower that can elect itself.
+///
 /// The last step gives the directory a new id, so the replica does this only once, and repeats it
 /// after a crash. Suppose instead that any directory on the node could. If the node lost its disk
 /// now, an empty log would become the group's log, and would replace the logs of the others.
@@ -39,10 +108,9 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   const auto& node = self->node();
   const auto last = store.log->last_index();
   const auto random = node.ports.random->next();
-  const epoch next{
-      (std::max(store.epoch(), store.log->last_epoch()).value / recovered_epoch_step + 1) *
-          recovered_epoch_step +
-      random % (recovered_epoch_step / 2)};
+  const auto next = recovered_epoch(store, random);
+
+  // Append the new configuration, as if this node were the leader of the new epoch.
   entry_content content;
   content.members = {{node.id, node.name, member_kind::voter}};
   content.assignment_version = row.version;
@@ -52,6 +120,8 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   store.salvaged.reset();
   self->store_vote({next, node.id}, [] {});
   store.append(encode_entry(last.next(), next, content));
+
+  // From now on, the replica counts for the quorum, whatever it has lost before.
   const recovery_state member{
       .disk_id = random | 1, .initial_members = {}, .boot_id = store.recovery.boot_id};
   persist_recovery_state(self, member, [self, last] {
@@ -63,51 +133,24 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   });
 }
 
-void follow_assignment(frozen_actor* self) {
-  if (self->is_ending() || self->state.is_forcing) return;
-  if (!must_freeze(self->group(), self->store()))
-    return self->transition_to(
-        self->store().recovery.kind == recovery_kind::fresh ? role::bootstrap : role::follower,
-        "the group was recovered on another node");
-  const auto row = self->group().current_assignment();
-  row->step == move_step::frozen ? report_log_end(self, *row) : become_only_member(self, *row);
-}
-
-void poll_assignment(frozen_actor* self) {
-  follow_assignment(self);
-  self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_assignment(self); });
-}
-
 }  // namespace
 
 bool must_freeze(const group& spec, const replica_store& store) {
   const auto row = spec.current_assignment();
-  if (!row || row->step == move_step::frozen) return row != nullptr;
+  if (!row) return false;
+  if (row->step == move_step::frozen) return true;
+
+  // The chosen replica stays frozen until become_only_member() has given its directory a new id.
   return row->surviving_disk != 0 && row->surviving_disk == store.recovery.disk_id;
 }
 
 bool awaits_kept_replica(const group& spec, const replica_store& store, node_id node) {
   const auto row = spec.current_assignment();
-  return row && row->surviving_disk != 0 &&
-         (rules::is_joining(*row, node) || rules::is_retiring(*row, node)) &&
-         store.configurations.latest().assignment_version() < row->version;
-}
+  if (!row || row->surviving_disk == 0) return false;
+  if (!rules::is_joining(*row, node) && !rules::is_retiring(*row, node)) return false;
 
-caf::behavior frozen(frozen_actor* self) {
-  const auto reason = self->group().name + " is being recovered";
-  self->attach_log();
-  self->announce_leader({}, reason);
-  const auto redirect_request = [self](const frame& f, const sender& from) {
-    redirect(*self, f, from, {});
-  };
-  auto behavior =
-      self->serve_role(dispatch_table{{on_frame<message::SubmitBatch>(redirect_request),
-                                       on_frame<message::OpenSession>(redirect_request)}},
-                       {.on_status = [reason](message::ServiceStatus::Builder status) {
-                         status.setReason(reason);
-                       }});
-  poll_assignment(self);
-  return behavior;
+  // The log of the kept replica carries the assignment's version.
+  return store.configurations.latest().assignment_version() < row->version;
 }
 
 }  // namespace understudy::raft

@@ -14,14 +14,18 @@ namespace {
 
 /// Returns the entry that Raft considers more up to date.
 entry_id later_entry(const entry_id& first, const entry_id& second) {
-  return std::pair{first.epoch, first.index} < std::pair{second.epoch, second.index} ? second
-                                                                                     : first;
+  const bool is_second_later =
+      std::pair{first.epoch, first.index} < std::pair{second.epoch, second.index};
+  return is_second_later ? second : first;
 }
 
 /// Returns the last entry that an intact record of the log names.
 result<entry_id> last_logged_entry(disk& storage, const std::string& directory) {
+  constexpr std::uint64_t record_alignment = 8;
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
+
+  // The newest segment that names any entry has the last one.
   std::ranges::reverse(*names);
   entry_id last;
   for (const auto& name : *names) {
@@ -29,19 +33,26 @@ result<entry_id> last_logged_entry(disk& storage, const std::string& directory) 
     if (!bytes) return bytes.error();
     const auto seed = name.seed();
     for (std::uint64_t offset = 0; offset < bytes->view().size();) {
+      // Intact records may follow the damage, so try every position at which one could begin.
       const auto next = decode_record(bytes->view().subspan(offset), seed, offset);
-      offset += next ? next->total_bytes() : 8;  // Records are 8-byte aligned.
-      if (!next) continue;
+      if (!next) {
+        offset += record_alignment;
+        continue;
+      }
+      offset += next->total_bytes();
+
       const auto& record = next->record;
-      if (record.kind == record_kind::entry || record.kind == record_kind::segment ||
-          record.kind == record_kind::reset)
-        last = later_entry(last, {{record.index}, record.epoch});
+      const bool names_entry = record.kind == record_kind::entry ||
+                               record.kind == record_kind::segment ||
+                               record.kind == record_kind::reset;
+      if (names_entry) last = later_entry(last, {{record.index}, record.epoch});
     }
     if (!last.index.is_none()) break;
   }
   return last;
 }
 
+/// Returns the last entry that a snapshot with an intact header covers.
 result<entry_id> last_snapshot_entry(disk& storage, const std::string& directory) {
   const auto names = list_snapshots(storage, directory);
   if (!names) return names.error();
@@ -56,6 +67,7 @@ result<entry_id> last_snapshot_entry(disk& storage, const std::string& directory
   return last;
 }
 
+/// Returns the last entry in any of the files: the log, the snapshots or the databases.
 result<entry_id> last_quarantined_entry(const std::shared_ptr<disk>& storage,
                                         const quarantine& files, const state_engine& engine) {
   const auto logged = last_logged_entry(*storage, files.path("log"));
@@ -63,6 +75,8 @@ result<entry_id> last_quarantined_entry(const std::shared_ptr<disk>& storage,
   const auto in_snapshot = last_snapshot_entry(*storage, files.path("snapshots"));
   if (!in_snapshot) return in_snapshot;
   auto last = later_entry(*logged, *in_snapshot);
+
+  // A database that cannot be read proves nothing, and is skipped.
   const state_location records{storage, files.path("records")};
   const auto numbers = list_states(records);
   if (!numbers) return numbers.error();
@@ -72,6 +86,7 @@ result<entry_id> last_quarantined_entry(const std::shared_ptr<disk>& storage,
   return last;
 }
 
+/// Writes the new state of `held` to disk in the background, and then tells the operator.
 void store_conclusion(role_base& self, const held_quarantine& held) {
   const auto& name = self.node().name;
   const auto text = held.files.state == quarantine_state::replaced
@@ -81,6 +96,7 @@ void store_conclusion(role_base& self, const held_quarantine& held) {
                               self.group().name + " continues without their entry " +
                               to_string(held.last_entry.index) +
                               ". Delete these directories once you no longer need them";
+
   // After an error, the next start examines the files again.
   self.run_on_lane(
       lane::bulk,
@@ -88,8 +104,11 @@ void store_conclusion(role_base& self, const held_quarantine& held) {
         return conclude_quarantine(*storage, files, files.state);
       },
       [log = self.node().ports.log, text](const status& stored) {
-        if (stored) return log->write(severity::event, text);
-        log->write(severity::warning, "quarantine_not_concluded", {{"error", stored.error().text}});
+        if (stored)
+          log->write(severity::event, text);
+        else
+          log->write(severity::warning, "quarantine_not_concluded",
+                     {{"error", stored.error().text}});
       });
 }
 
@@ -114,17 +133,26 @@ result<std::vector<held_quarantine>> load_quarantines(const std::shared_ptr<disk
 
 void release_quarantines(role_base& self) {
   auto& store = self.store();
+
+  // Only a complete replica, with what is safely on its disk, can stand in for the old files.
   const auto stored = std::min(store.applied, store.log->synced_index());
   if (!store.recovery.counts_for_quorum() || stored < store.consistent_index) return;
+
   for (auto& each : store.quarantines) {
     const auto& last = each.last_entry;
     if (each.files.state != quarantine_state::unexamined || last.index.is_none()) continue;
-    // After an entry of a later epoch, the group can no longer commit the entry.
-    if (stored < last.index && store.history.epoch_at(stored) <= last.epoch) continue;
-    each.files.state = store.history.epoch_at(last.index) == last.epoch ? quarantine_state::replaced
-                                                                        : quarantine_state::kept;
+
+    // Wait for the index of the last entry. But after an entry of a later epoch, the group can no
+    // longer commit that entry.
+    const bool may_still_commit =
+        stored < last.index && store.history.epoch_at(stored) <= last.epoch;
+    if (may_still_commit) continue;
+
+    const bool has_same_entry = store.history.epoch_at(last.index) == last.epoch;
+    each.files.state = has_same_entry ? quarantine_state::replaced : quarantine_state::kept;
     store_conclusion(self, each);
   }
+
   std::erase_if(store.quarantines, [](const held_quarantine& each) {
     return each.files.state == quarantine_state::replaced;
   });

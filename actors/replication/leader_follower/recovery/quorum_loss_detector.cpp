@@ -10,6 +10,7 @@ namespace understudy::raft {
 
 namespace {
 
+/// An election may fail once or twice without any deeper cause.
 constexpr std::uint64_t attempts_before_poll = 3;
 /// How long a quorum loss must last before being reported. Replicas that lost only unsynced entries
 /// are readmitted within this time.
@@ -27,6 +28,15 @@ std::string quorum_loss_text(const role_base& self, const std::set<node_id>& rec
          " lost their disks or unsynced writes";
 }
 
+/// Returns why the follower `f` acknowledges no entries.
+std::string describe_obstacle(leader_actor* self, const tracked_follower& f, bool is_silent) {
+  const auto name = self->name_of(f.node);
+  if (f.disk.is_recovering()) return name + " is recovering";
+  if (is_silent) return name + " does not reply";
+  if (f.disk.is_full()) return "the disk of " + name + " is full";
+  return name + " stores no entries";
+}
+
 /// Names the voters that keep `self` from committing, each with the cause.
 std::string describe_followers(leader_actor* self) {
   std::string text;
@@ -34,24 +44,27 @@ std::string describe_followers(leader_actor* self) {
     const bool lags = f.progress.match() <= self->store().commit &&
                       self->store().commit < self->log().last_index();
     const bool is_silent = replicator::is_silent(self, f);
-    if (!f.is_voter() || !(lags || is_silent || f.disk.is_recovering())) continue;
-    const auto name = self->name_of(f.node);
-    text += (text.empty() ? "" : ", ") + (f.disk.is_recovering() ? name + " is recovering"
-                                          : is_silent            ? name + " does not reply"
-                                          : f.disk.is_full() ? "the disk of " + name + " is full"
-                                                             : name + " stores no entries");
+    const bool is_obstacle = lags || is_silent || f.disk.is_recovering();
+    if (!f.is_voter() || !is_obstacle) continue;
+    if (!text.empty()) text += ", ";
+    text += describe_obstacle(self, f, is_silent);
   }
+
+  // If no follower is to blame, the leader's own disk is.
   return text.empty() ? "the disk of " + self->node().name + " stores no entries" : text;
 }
 
 }  // namespace
 
 void quorum_loss_detector::evaluate(const role_base& self, std::size_t needed) {
+  // With enough intact voters, the others recover without help.
   if (recovering_.empty() || recovering_.size() + needed <= self.configuration().voter_count()) {
     lost_since_.reset();
     reason_.clear();
     return;
   }
+
+  // Report the loss once, when it has lasted.
   if (!lost_since_) lost_since_ = self.now();
   if (!reason_.empty() || self.now() - *lost_since_ < report_delay) return;
   reason_ = quorum_loss_text(self, recovering_);
@@ -62,8 +75,9 @@ void quorum_loss_detector::evaluate(const role_base& self, std::size_t needed) {
 }
 
 void quorum_loss_detector::check_followers(leader_actor* self) {
+  // Count the voters that have not lost data. One that has kept its votes needs no operator,
+  // because any leader can readmit it.
   const auto voters = self->configuration().voter_count();
-  const auto commit = self->store().commit;
   auto counting = voters;
   std::size_t silent = 0;
   recovering_.clear();
@@ -76,28 +90,44 @@ void quorum_loss_detector::check_followers(leader_actor* self) {
       ++silent;
     }
   }
+
   // A leader steps down if a majority is silent. But if b is recovering and c is silent, then b's
   // replies keep a in office, although a can neither commit nor admit b.
   if (counting < voters) counting -= silent;
-  evaluate(*self, commit >= self->state.epoch_start_index ? rules::admission_quorum(voters)
-                                                          : rules::majority(voters));
-  if (std::exchange(commit_, commit) != commit || commit == self->log().last_index())
-    committed_at_.reset();
-  if (!committed_at_ && commit < self->log().last_index()) committed_at_ = self->now();
+
+  // A leader can readmit followers only after a commit in its epoch, which takes a majority.
+  const bool has_committed = self->store().commit >= self->state.epoch_start_index;
+  evaluate(*self, has_committed ? rules::admission_quorum(voters) : rules::majority(voters));
+
+  // Tell the clients whenever the obstacle appears, changes or disappears.
+  const bool is_stuck = track_commits(*self);
   const auto announced = std::exchange(commit_obstacle_, {});
-  if (counting < rules::majority(voters) ||
-      (committed_at_ && self->now() - *committed_at_ >= report_delay))
+  if (counting < rules::majority(voters) || is_stuck)
     commit_obstacle_ = self->group().name + " cannot commit: " + describe_followers(self);
   if (commit_obstacle_ != announced) self->announce_leader(self->node().id, commit_obstacle_);
 }
 
+bool quorum_loss_detector::track_commits(const role_base& self) {
+  const auto commit = self.store().commit;
+  const bool has_waiting_entries = commit < self.store().log->last_index();
+  if (commit != commit_ || !has_waiting_entries) committed_at_.reset();
+  commit_ = commit;
+
+  if (!committed_at_ && has_waiting_entries) committed_at_ = self.now();
+  return committed_at_ && self.now() - *committed_at_ >= report_delay;
+}
+
 void quorum_loss_detector::poll_voters(role_base& self, std::uint64_t attempt) {
   if (attempt < attempts_before_poll) return;
+
+  // The voters that have not answered the previous poll are unreachable.
   unreachable_.clear();
-  const bool polled_before = std::exchange(polled_, true);
-  for (const auto voter : self.configuration().voters())
-    if (polled_before && voter != self.node().id && !responded_.contains(voter))
-      unreachable_.insert(voter);
+  if (polled_) {
+    for (const auto voter : self.configuration().voters())
+      if (voter != self.node().id && !responded_.contains(voter)) unreachable_.insert(voter);
+  }
+
+  polled_ = true;
   responded_.clear();
   self.broadcast<message::RecoveryStateRequest>(
       self.configuration().voters(), [&self](message::RecoveryStateRequest::Builder request) {
@@ -109,9 +139,10 @@ void quorum_loss_detector::handle_reply(const role_base& self,
                                         message::RecoveryStateReply::Reader reply,
                                         const sender& from) {
   const auto peer_state = read_recovery_state(reply);
-  if (!peer_state || reply.getRequesterDiskId() != self.store().recovery.disk_id ||
-      !self.configuration().is_voter(from.node))
-    return;
+  if (!peer_state || !self.configuration().is_voter(from.node)) return;
+  // The request may date from before this node lost its disk.
+  if (reply.getRequesterDiskId() != self.store().recovery.disk_id) return;
+
   responded_.insert(from.node);
   unreachable_.erase(from.node);
   if (peer_state->counts_for_quorum())

@@ -39,6 +39,8 @@ class quorum_loss_detector {
  private:
   /// `needed` is the number of voters with intact data from which the group can heal by itself.
   void evaluate(const role_base& self, std::size_t needed);
+  /// Returns true if entries have been waiting for several seconds without any commit.
+  bool track_commits(const role_base& self);
 
   log_index commit_;                        ///< The leader's commit index at `committed_at_`.
   std::optional<time_point> committed_at_;  ///< Unset while no entry waits for its commit.

@@ -14,7 +14,9 @@ namespace {
 template <class Reader>
 std::optional<recovery_state> read_bootstrap_fields(Reader from) {
   const auto kind = from.getKind();
-  if (kind < 1 || kind > 3) return std::nullopt;
+  const bool is_known = kind >= static_cast<std::uint8_t>(recovery_kind::fresh) &&
+                        kind <= static_cast<std::uint8_t>(recovery_kind::member);
+  if (!is_known) return std::nullopt;
   return recovery_state{static_cast<recovery_kind>(kind), from.getDiskId(),
                         read_initial_members(from)};
 }
@@ -82,6 +84,8 @@ void persist_recovery_state(role_base* self, recovery_state next, std::function<
   // start can detect the loss.
   self->log().store_vote(self->log().vote(), [self, next, on_done = std::move(on_done)] {
     if (self->is_ending()) return;
+
+    // The role must not end between the write and the update of the copy in memory.
     self->hold_store();
     self->run_on_lane(
         lane::bulk,
@@ -89,6 +93,7 @@ void persist_recovery_state(role_base* self, recovery_state next, std::function<
           return store_recovery_state(*storage, path, next);
         },
         [self, next, on_done](const status& stored) {
+          // The replica cannot act on a state that is not on disk, so the role ends.
           if (!stored) throw std::runtime_error{stored.error().text};
           self->store().recovery = next;
           on_done();

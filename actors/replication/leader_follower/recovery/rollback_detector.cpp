@@ -25,7 +25,9 @@ const durable_mark* durable_marks::find(node_id node) const {
 namespace rules {
 
 bool is_rolled_back(const change_log& log, const log_position& durable) {
+  // Nothing is known of the disk, or the entry has been compacted.
   if (durable.index.is_none() || durable.index < log.first_index()) return false;
+  // The leader of a later epoch may have replaced the entry.
   if (log.last_epoch() > durable.epoch) return false;
   return log.epoch_at(durable.index) != durable.epoch;
 }
@@ -33,9 +35,14 @@ bool is_rolled_back(const change_log& log, const log_position& durable) {
 std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
                                      std::uint64_t incarnation, const log_position& match,
                                      log_index next) {
+  // The replica has not replied yet, so its incarnation is unknown.
   if (incarnation == 0) return std::nullopt;
+
+  // The first mark after a start announces the incarnation.
   if (previous == nullptr || previous->incarnation != incarnation)
     return durable_mark{node, incarnation, next, match};
+
+  // The second mark follows once the replica has stored the entry with the first.
   const bool recorded = previous->durable.index >= previous->announced_index;
   if (recorded || match.index < previous->announced_index) return std::nullopt;
   return durable_mark{node, incarnation, previous->announced_index, match};
@@ -55,13 +62,14 @@ rules::log_position position_at(const leader_actor& self, log_index index) {
   return epoch ? rules::log_position{*epoch, index} : rules::log_position{};
 }
 
+/// Returns the marks that are due for the leader and its followers, if the next entry holds them.
 std::vector<durable_mark> new_marks(const leader_actor& self) {
   const auto& store = self.store();
   const auto next = store.log->last_index().next();
   std::vector<durable_mark> found;
   const auto add_mark = [&](node_id node, std::uint64_t incarnation, log_index match) {
     const auto durable = position_at(self, match);
-    if (durable.index != match) return;
+    if (durable.index != match) return;  // The entry has been compacted.
     if (auto mark = rules::new_mark(store.marks.find(node), node, incarnation, durable, next))
       found.push_back(*mark);
   };
@@ -99,18 +107,22 @@ std::vector<durable_position> positions_from_progress(const leader_actor& self) 
   for (const auto& f : self.state.followers) {
     // A recovering follower ignores its position, unless an image has replaced its disk again.
     auto durable = position_at(self, f.disk.is_recovering() ? log_index{} : f.progress.match());
-    if (const auto* mark = self.store().marks.find(f.node))
-      if (mark->durable.index > durable.index) durable = mark->durable;
+    const auto* mark = self.store().marks.find(f.node);
+    if (mark != nullptr && mark->durable.index > durable.index) durable = mark->durable;
     if (!durable.index.is_none()) positions.push_back({f.node, durable});
   }
   return positions;
 }
 
 void tick(leader_actor* self) {
-  if (self->state.transfer.is_active() || self->log().is_full() || self->state.followers.empty())
-    return;
+  // A new entry would delay a transfer, or not fit on the disk.
+  if (self->state.transfer.is_active() || self->log().is_full()) return;
+  // Without a follower, no other replica could remember the marks.
+  if (self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
-  self->state.pipeline.propose_batch();  // The marks must know the index of their own entry.
+
+  // The marks must know the index of their own entry, so they are made again after the open batch.
+  self->state.pipeline.propose_batch();
   entry_content content;
   content.marks = new_marks(*self);
   self->state.pipeline.propose(std::move(content));
@@ -120,9 +132,12 @@ bool check_local_disk(follower_actor* self,
                       capnp::List<message::DurablePosition>::Reader positions) {
   auto& s = self->state;
   if (s.rollback_pending) return false;
+  // A recovering replica is known to lack entries.
   if (!self->store().recovery.counts_for_quorum()) return true;
   const auto missing = find_missing_entry(*self, positions);
   if (missing.is_none()) return true;
+
+  // The replica has forgotten what it acknowledged, and must recover like one that lost its disk.
   coverage_mark(coverage_point::disk_rolled_back);
   s.rollback_pending = true;
   self->node().ports.log->write(
@@ -130,10 +145,14 @@ bool check_local_disk(follower_actor* self,
                            self->group().name +
                            ", but the entry is missing: the disk was restored from an older copy. "
                            "The replica rejoins the quorum after catching up");
+
+  // The new disk id makes the leader forget the acknowledgements of the old disk.
   auto next = self->store().recovery;
   next.mark_rolled_back(self->node().ports.random->next() | 1);
   persist_recovery_state(self, std::move(next), [self] {
-    self->state.rollback_pending = self->state.admission_pending = false;
+    self->state.rollback_pending = false;
+    self->state.admission_pending = false;
+    // The votes that the replica may have forgotten expire counting from now.
     self->state.started_at = self->now();
   });
   return false;

@@ -51,14 +51,19 @@ std::vector<loss> losses_of(const log_entry& entry, loss base) {
   base.key = {entry.epoch, entry.index, rest_of_entry};
   base.kind = loss_kind::UNACKNOWLEDGED;
   base.executed_at_ms = content.getCreatedMillis();
+
+  // Each asynchronous request is a loss of its own, and claims its changes. The changes of a
+  // malformed request stay unclaimed.
   std::vector<loss> losses;
   std::vector<bool> unclaimed(changes.size(), true);
   for (auto request : content.getAsyncRequests()) {
-    if (request.getOutcomeIndex() >= outcomes.size() || request.getChangesEnd() > changes.size() ||
-        request.getChangesBegin() > request.getChangesEnd())
-      continue;  // Malformed request: the changes count toward the entry's unacknowledged loss.
+    const bool is_in_range = request.getOutcomeIndex() < outcomes.size() &&
+                             request.getChangesBegin() <= request.getChangesEnd() &&
+                             request.getChangesEnd() <= changes.size();
+    if (!is_in_range) continue;
     auto body = body_of(request, changes);
     if (!body) continue;
+
     auto lost = base;
     lost.key.position = request.getOutcomeIndex();
     lost.kind = loss_kind::ACKNOWLEDGED;
@@ -74,11 +79,15 @@ std::vector<loss> losses_of(const log_entry& entry, loss base) {
     lost.body = std::move(*body);
     losses.push_back(std::move(lost));
   }
+
   // If the entry has no other requests, the remaining changes come from periodic tasks, which the
   // next leader repeats.
   std::size_t requests = 0;
-  for (auto outcome : outcomes) requests += is_idempotency_session({outcome.getSession()}) ? 0 : 1;
+  for (auto outcome : outcomes)
+    if (!is_idempotency_session({outcome.getSession()})) ++requests;
   if (requests == losses.size()) return losses;
+
+  // The unclaimed changes share one loss, because no client was told of their success.
   base.keys = keys_of(changes, unclaimed);
   if (!base.keys.empty()) losses.push_back(std::move(base));
   return losses;
@@ -98,11 +107,16 @@ namespace rules {
 loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
                                     request_sequence sequence, log_index snapshot_index,
                                     const epoch_history& history, const client_sessions& sessions) {
+  // The write has survived if the group has committed the same epoch at its index.
   const bool covered = key.index <= snapshot_index;
   const auto committed = covered ? history.epoch_at(key.index) : std::nullopt;
   if (committed == key.epoch) return loss_state::SURVIVED;
+
+  // Without a session, the write has no retry that could have been executed.
   const bool epoch_unknown = covered && !committed;
   if (session.is_none()) return epoch_unknown ? loss_state::UNCERTAIN : loss_state::LOST;
+
+  // The session table shows whether a retry was executed, unless it has forgotten the request.
   const bool executed = sessions.find(session, sequence) != nullptr;
   const bool evicted = !sessions.contains(session) || sessions.first_open(session) > sequence;
   return epoch_unknown || executed || evicted ? loss_state::UNCERTAIN : loss_state::LOST;
@@ -123,7 +137,7 @@ class surviving_records {
     for (const auto& entry : store.unapplied) {
       if (entry.index > last) break;
       auto effects = effects_of(entry);
-      for (auto& c : effects.changes) apply(std::move(c));
+      for (auto& each : effects.changes) apply(std::move(each));
     }
   }
   /// Returns the digest of the given records for loss::etag, or 0 if the digest cannot be
@@ -139,14 +153,15 @@ class surviving_records {
   }
 
  private:
-  void apply(change&& c) {
-    if (c.kind == change_kind::cleared) {
+  void apply(change&& next) {
+    if (next.kind == change_kind::cleared) {
       cleared_ = true;
-      return overlay_.clear();
+      overlay_.clear();
+      return;
     }
-    const bool is_put = c.kind == change_kind::put;
-    overlay_.insert_or_assign(std::move(c.key),
-                              is_put ? std::optional{std::move(c.value)} : std::nullopt);
+    const bool is_put = next.kind == change_kind::put;
+    overlay_.insert_or_assign(std::move(next.key),
+                              is_put ? std::optional{std::move(next.value)} : std::nullopt);
   }
   record_bytes get(const std::string& key) const {
     const auto it = overlay_.find(key);
@@ -159,6 +174,7 @@ class surviving_records {
   bool cleared_ = false;
 };
 
+/// Returns the losses of the entries after `last` that the journal does not have yet.
 std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last,
                                            const std::string& reason) {
   const auto& store = self->store();
@@ -170,6 +186,8 @@ std::vector<loss> unjournaled_losses_after(follower_actor* self, log_index last,
       if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
   }
   if (found.empty()) return found;
+
+  // The digest shows later whether the records have changed since the write was lost.
   const surviving_records surviving{store, last};
   for (auto& lost : found)
     if (!lost.body.empty()) lost.etag = surviving.digest_of(lost.keys);
@@ -188,6 +206,8 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
                                       std::pair{loss_kind::UNACKNOWLEDGED, unacknowledged}})
       count_journaled_losses(*node.metrics, group.service.name(), group.partition, kind,
                              static_cast<std::size_t>(count));
+
+  // Only a write whose client was told of success concerns the operator.
   if (acknowledged > 0)
     node.ports.log->write(severity::event,
                           node.name + " discards " + std::to_string(acknowledged) +
@@ -207,18 +227,22 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
   if (!self->store().losses) return true;
   auto found = unjournaled_losses_after(self, last, reason);
   if (found.empty()) return true;
+
+  // One copy runs at a time, and all callers wait for it.
   s.journal_waiters.push_back(std::move(on_done));
-  if (std::exchange(s.journaling, true)) return false;
+  if (s.journaling) return false;
+  s.journaling = true;
+
   self->store().losses->add(std::move(found), [self](result<std::vector<loss>> journaled) {
     if (self->is_ending()) return;
     auto& current = self->state;
     current.journaling = false;
     auto waiters = std::exchange(current.journal_waiters, {});
+
+    // A full disk only postpones the truncation. Any other error ends the role.
     const bool full = !journaled && journaled.error().code == errc::disk_full;
     if (!journaled && !full) throw std::runtime_error{journaled.error().text};
-    if (journaled) {
-      report_losses(self, *journaled);
-    }
+    if (journaled) report_losses(self, *journaled);
     for (auto& each : waiters) each(!full);
   });
   return false;
@@ -236,6 +260,31 @@ void mark_diverged_and_restart(follower_actor* self) {
   persist_recovery_state(self, std::move(next), [] { throw std::runtime_error{diverged_text}; });
 }
 
+void journal_from(follower_actor* self, log_index first, const std::string& reason);
+
+/// Journals one chunk of the log, and then continues with the next.
+void journal_entries(follower_actor* self, const std::vector<log_entry>& entries,
+                     const std::string& reason) {
+  const auto& store = self->store();
+  const auto& spec = self->group();
+  std::vector<loss> found;
+  for (const auto& entry : entries) {
+    for (auto& lost : losses_of(entry, spec.service.name(), spec.partition, self->node(), reason)) {
+      // The clients of a committed entry were told of success, whatever their mode was.
+      if (entry.index <= store.commit) lost.kind = loss_kind::ACKNOWLEDGED;
+      if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
+    }
+  }
+
+  const auto next = entries.back().index.next();
+  if (found.empty()) return journal_from(self, next, reason);
+  store.losses->add(std::move(found), [self, next, reason](result<std::vector<loss>> journaled) {
+    if (self->is_ending()) return;
+    if (journaled) report_losses(self, *journaled);
+    journal_from(self, next, reason);
+  });
+}
+
 /// Journals the log from index `first` in chunks, then restarts the replica. Entries that cannot be
 /// read or journaled remain available in the quarantined files.
 void journal_from(follower_actor* self, log_index first, const std::string& reason) {
@@ -244,31 +293,17 @@ void journal_from(follower_actor* self, log_index first, const std::string& reas
                    [self, reason](result<std::vector<log_entry>> entries) {
                      if (self->is_ending()) return;
                      if (!entries || entries->empty()) return mark_diverged_and_restart(self);
-                     const auto& store = self->store();
-                     std::vector<loss> found;
-                     for (const auto& entry : *entries)
-                       for (auto& lost : losses_of(entry, self->group().service.name(),
-                                                   self->group().partition, self->node(), reason)) {
-                         if (entry.index <= store.commit) lost.kind = loss_kind::ACKNOWLEDGED;
-                         if (!store.losses->contains(lost.key)) found.push_back(std::move(lost));
-                       }
-                     const auto next = entries->back().index.next();
-                     if (found.empty()) return journal_from(self, next, reason);
-                     self->store().losses->add(
-                         std::move(found),
-                         [self, next, reason](result<std::vector<loss>> journaled) {
-                           if (self->is_ending()) return;
-                           if (journaled) report_losses(self, *journaled);
-                           journal_from(self, next, reason);
-                         });
+                     journal_entries(self, *entries, reason);
                    });
 }
 
 }  // namespace
 
 void handle_divergence(follower_actor* self, log_index first) {
-  auto& s = self->state;
-  if (std::exchange(s.diverged, true)) return;
+  // From now on, the follower accepts no entries and grants no votes.
+  if (self->state.diverged) return;
+  self->state.diverged = true;
+
   coverage_mark(coverage_point::committed_log_diverged);
   const auto& store = self->store();
   const auto from = std::max(first, store.log->first_index());

@@ -8,6 +8,10 @@ namespace understudy::raft {
 
 namespace {
 
+// A snapshot holds each session as a header, followed by its replies:
+//
+//   session: id (8 bytes), first open request (8), last use (8), number of replies (4)
+//   reply:   sequence number (8), length (4), bytes
 constexpr std::size_t session_header_bytes = 28;
 constexpr std::size_t reply_header_bytes = 12;
 
@@ -28,7 +32,9 @@ void put_reply(std::string& to, std::uint64_t sequence, const std::string& reply
 /// Returns the lifetime of a saved key in seconds. Snapshots from before keys had a lifetime have
 /// the value 1, and get the default of that time.
 std::uint32_t saved_key_seconds(std::uint64_t lifetime_ms) {
-  return lifetime_ms == 1 ? 86'400 : static_cast<std::uint32_t>(lifetime_ms / 1000);
+  constexpr std::uint32_t former_default_seconds = 24 * 60 * 60;
+  if (lifetime_ms == 1) return former_default_seconds;
+  return static_cast<std::uint32_t>(lifetime_ms / 1000);
 }
 
 }  // namespace
@@ -41,8 +47,11 @@ std::string idempotent_outcome::encode() const {
 }
 
 idempotent_outcome idempotent_outcome::decode(std::string_view bytes) {
-  if (bytes.size() < 12) return {};
-  return {get_u32(bytes.data()), get_u64(bytes.data() + 4), bytes.substr(12)};
+  constexpr auto fingerprint_offset = sizeof(std::uint32_t);
+  constexpr auto reply_offset = fingerprint_offset + sizeof(std::uint64_t);
+  if (bytes.size() < reply_offset) return {};
+  return {get_u32(bytes.data()), get_u64(bytes.data() + fingerprint_offset),
+          bytes.substr(reply_offset)};
 }
 
 client_sessions::client_sessions(std::size_t sessions_max) : sessions_max_(sessions_max) {}
@@ -81,6 +90,7 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
                              std::uint32_t idempotency_seconds) {
   if (is_idempotency_session(session)) {
     const auto owner = idempotent_outcome::decode(reply).owner;
+    // A temporary key carries its own lifetime in place of the sequence number.
     const auto lifetime = sequence == idempotent_outcome::sequence
                               ? key_lifetime{idempotency_seconds}
                               : key_lifetime{static_cast<std::uint32_t>(sequence.value), true};
@@ -91,9 +101,9 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
 }
 
 void client_sessions::save_clients(std::string& to) const {
-  for (const auto& [session, s] : clients_) {
-    put_session(to, session.value, s.first_open.value, s.last_used, s.replies.size());
-    for (const auto& [sequence, reply] : s.replies) put_reply(to, sequence.value, reply);
+  for (const auto& [id, session] : clients_) {
+    put_session(to, id.value, session.first_open.value, session.last_used, session.replies.size());
+    for (const auto& [sequence, reply] : session.replies) put_reply(to, sequence.value, reply);
   }
 }
 
@@ -107,6 +117,7 @@ std::optional<idempotency_table::cursor> client_sessions::save_keys(
     put_reply(to, kept.lifetime.is_temporary ? seconds : idempotent_outcome::sequence.value,
               kept.result);
   });
+
   // A key without a reply stands for all forgotten keys, including those that expired during the
   // scan.
   if (const auto until_ms = keys_.forgotten_until_ms(); !rest && until_ms >= 0)
@@ -115,12 +126,14 @@ std::optional<idempotency_table::cursor> client_sessions::save_keys(
 }
 
 std::size_t client_sessions::saved_key_bytes() const {
+  // In a snapshot, the two headers take the place of each key's overhead in memory.
   return keys_.bytes() - keys_.size() * (idempotency_table::overhead_bytes - session_header_bytes -
                                          reply_header_bytes);
 }
 
 bool client_sessions::load(std::string_view from) {
   while (!from.empty()) {
+    // Read the header of a client's session, or of an idempotency key.
     if (from.size() < session_header_bytes) return false;
     const session_id session{get_u64(from.data())};
     const auto first_open = get_u64(from.data() + 8);
@@ -132,16 +145,19 @@ bool client_sessions::load(std::string_view from) {
     }
     const auto replies = get_u32(from.data() + 24);
     from.remove_prefix(session_header_bytes);
+
+    // A key without a reply stands for the keys that are forgotten (see save_keys()).
     if (!is_client && replies == 0)
       keys_.mark_forgotten_until(static_cast<std::int64_t>(last_used));
+
+    // Read the replies. Those of a client must be in ascending order.
     for (std::uint32_t i = 0; i < replies; ++i) {
       if (from.size() < reply_header_bytes) return false;
       const request_sequence sequence{get_u64(from.data())};
       const auto length = get_u32(from.data() + 8);
       from.remove_prefix(reply_header_bytes);
-      if (length > from.size() ||
-          (is_client && !clients_.find(session)->replies.is_newest(sequence)))
-        return false;
+      if (length > from.size()) return false;
+      if (is_client && !clients_.find(session)->replies.is_newest(sequence)) return false;
       record(session, sequence, std::string{from.substr(0, length)}, {last_used},
              static_cast<std::int64_t>(last_used), saved_key_seconds(first_open));
       from.remove_prefix(length);

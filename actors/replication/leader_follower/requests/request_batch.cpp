@@ -35,9 +35,11 @@ bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
   constexpr std::size_t small_write_bytes_max = 64u << 10;
   constexpr std::size_t large_share_bytes_min = 4u << 20;
   if (!limits.may_overshoot && bytes > limits.available_bytes) return true;
+  if (limits.is_overloaded()) return true;
+
   const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
-  return limits.is_overloaded() || (bytes > small_write_bytes_max &&
-                                    limits.available_bytes + large_share <= backlog_bytes_max);
+  const bool is_large_share_used = limits.available_bytes + large_share <= backlog_bytes_max;
+  return bytes > small_write_bytes_max && is_large_share_used;
 }
 
 /// On a full disk, delete-only requests may use a reserve, because deleting is how users free
@@ -57,10 +59,10 @@ std::uint64_t fingerprint_of(message::Request::Reader request) try {
 /// Returns true if the reply depends on the records. A rejection does not, unless the request's
 /// handler or precondition has caused the rejection.
 bool observes_state(const request_reply& reply) {
-  return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
-         reply.reason == message::Reason::INTERNAL_ERROR ||
-         reply.reason == message::Reason::PRECONDITION_FAILED ||
-         (reply.is_final && reply.outcome == message::Outcome::REJECTED) || reply.is_repeated_write;
+  if (reply.outcome == message::Outcome::DONE || reply.is_repeated_write) return true;
+  if (reply.is_final && reply.outcome == message::Outcome::REJECTED) return true;
+  return is_handler_rejection(reply.reason) || reply.reason == message::Reason::INTERNAL_ERROR ||
+         reply.reason == message::Reason::PRECONDITION_FAILED;
 }
 
 /// Returns the reply to a request that this leader does not execute. A retry whose key may be
@@ -78,14 +80,15 @@ acknowledgement reply_mode_of(const std::vector<request_reply>& replies, acknowl
   if (mode == acknowledgement::async && is_pinned &&
       std::ranges::count(replies, message::Outcome::REJECTED, &request_reply::outcome) > 0)
     return acknowledgement::quorum;
+
   // A read-only batch need not wait for all followers. The data read is either fully replicated, or
   // the reply to the corresponding write is still waiting.
   const auto is_write = [](const auto& each) {
     return each.body_ref != nullptr || each.is_repeated_write;
   };
-  return mode == acknowledgement::all && std::ranges::none_of(replies, is_write)
-             ? acknowledgement::quorum
-             : mode;
+  if (mode == acknowledgement::all && std::ranges::none_of(replies, is_write))
+    return acknowledgement::quorum;
+  return mode;
 }
 
 /// Returns a predicate that is true for the members that store records.
@@ -98,11 +101,10 @@ auto stores_records(const batch_limits& limits) {
 /// Returns the rejection for `view` if the members lack the memory or the disk space, or nullopt.
 std::optional<rejection> check_room(const node_context& node, const request_view& view,
                                     std::uint64_t request_type, const batch_limits& limits) {
-  auto refused = check_memory(node, view, request_type, stores_records(limits));
-  return refused || limits.members == nullptr
-             ? refused
-             : check_disks(node, view, request_type,
-                           std::span{limits.members->nodes()}.first(limits.members->voter_count()));
+  if (auto refused = check_memory(node, view, request_type, stores_records(limits))) return refused;
+  if (limits.members == nullptr) return std::nullopt;
+  const auto voters = std::span{limits.members->nodes()}.first(limits.members->voter_count());
+  return check_disks(node, view, request_type, voters);
 }
 
 }  // namespace
@@ -118,21 +120,28 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   std::vector<reply_type> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
+
   auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
   // With `async`, a leader that has been replaced would reply without its successor's writes.
   if (submitted.getExplicitReads() || submitted.getMinIndex() != 0)
     mode = std::max(mode, acknowledgement::quorum);
+
+  // Complete the limits with what applies to this batch alone.
   limits.read_only = submitted.getReadOnly();
   limits.is_pinned = !from.epoch.is_none();
   limits.marker_reason = marker_reason(uncommitted_.get(restore_marker_key));
+  limits.replied_bytes = slice.progress.reply_bytes;
+
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
-  limits.replied_bytes = slice.progress.reply_bytes;
   // A rejection would make the client repeat the whole batch in a new session, including the
   // requests of earlier slices whose replies have not arrived yet.
   const auto outcome_of_expiry =
       slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
-  request_sequence last_follower, last_run;
+
+  // The calls that follow a request in its actor's order are its "followers" (ordered_calls.hpp).
+  request_sequence last_follower;  // The end of the current chain of ordered calls.
+  request_sequence last_run;       // The last call of that chain that has been executed.
   while (const auto next = slice.next()) {
     prefetch_records(uncommitted_, requests, next->position);
     const auto request = requests[next->position];
@@ -142,26 +151,38 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
       continue;
     }
     if (sequence < replied_below) continue;  // The client already has the reply.
+
+    // A retry must not run after a later call of its chain. Search each chain only once.
     if (sequence > last_follower) {
-      last_run = last_follower = {sequence.value + request.getFollowers()};
+      last_follower = {sequence.value + request.getFollowers()};
+      last_run = last_follower;
       while (last_run > sequence && !uncommitted_.find_reply(session, last_run)) --last_run.value;
     }
     const bool has_run_follower = request.getFollowers() > 0 && last_run > sequence;
     const auto* refusal =
         has_run_follower || request.getIsOvertaken() ? &overtaken_retry : next->refusal;
+
     const auto bytes_before = bytes_;
     replies.push_back(execute_one(session, request, refusal, next_index, limits, mode));
+    auto& reply = replies.back();
     // Once the follower is committed, no later leader executes the request.
-    replies.back().is_final |= has_run_follower && limits.is_pinned &&
-                               replies.back().outcome == message::Outcome::REJECTED;
-    limits.available_bytes -= std::min(limits.available_bytes, bytes_ - bytes_before);
-    limits.reserve_bytes -= std::min(limits.reserve_bytes, bytes_ - bytes_before);
-    limits.replied_bytes += replies.back().size();
+    if (has_run_follower && limits.is_pinned && reply.outcome == message::Outcome::REJECTED)
+      reply.is_final = true;
+
+    // What this request has used is no longer available to the next one.
+    const auto added_bytes = bytes_ - bytes_before;
+    limits.available_bytes -= std::min(limits.available_bytes, added_bytes);
+    limits.reserve_bytes -= std::min(limits.reserve_bytes, added_bytes);
+    limits.replied_bytes += reply.size();
     slice.progress.reply_bytes = limits.replied_bytes;
     if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
   }
-  if (session_known && outcomes_added_ > outcomes_before && first_open > replied_below)
+
+  // Let the replicas drop the replies that the client has received. That alone is worth no entry.
+  const bool has_logged_outcomes = outcomes_added_ > outcomes_before;
+  if (session_known && has_logged_outcomes && first_open > replied_below)
     uncommitted_.add(session_update{session, first_open}, next_index);
+
   // The state that the requests observed must be committed before the leader replies.
   const bool observed_state = std::ranges::any_of(replies, observes_state);
   // So must the writes of earlier slices. Suppose a pipeline writes x and then reads y, and the
@@ -171,6 +192,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto required_commit =
       observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
   earlier = std::max(earlier, required_commit);
+
   const auto reply_mode = reply_mode_of(replies, mode, limits.is_pinned);
   return {required_commit, 0, from.reply_address(),
           track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
@@ -183,20 +205,24 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
                                             log_index next_index) const {
   // At least 1, because index 0 would mean "do not wait".
   auto required = std::max(uncommitted_.commit(), log_index{1});
-  for (const auto& a : replies) {
-    const bool executed = observes_state(a);
-    if (executed && !a.required_commit) return empty() ? next_index.previous() : next_index;
-    if (executed) required = std::max(required, *a.required_commit);
+  for (const auto& reply : replies) {
+    if (!observes_state(reply)) continue;
+    // A reply that does not name its entry depends on all entries so far, including the open one.
+    if (!reply.required_commit) return empty() ? next_index.previous() : next_index;
+    required = std::max(required, *reply.required_commit);
   }
   return required;
 }
 
+/// Answers one request: with its earlier answer if it is a retry, and otherwise by its handler.
 request_batch::reply_type request_batch::execute_one(session_id session,
                                                      message::Request::Reader request,
                                                      const rejection* refusal, log_index next_index,
                                                      const batch_limits& limits,
                                                      acknowledgement mode) {
   const request_sequence sequence{request.getSequence()};
+
+  // A retry in the same session gets the same answer as the first attempt.
   const auto* reply = uncommitted_.find_reply(session, sequence);
   if (reply != nullptr)
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
@@ -208,9 +234,13 @@ request_batch::reply_type request_batch::execute_one(session_id session,
             message::Reason::OVERLOADED,
             "the leader has rejected too many requests to remember this one; retry later",
             {}};
+
+  // With an idempotency key, so does a retry from another session.
   const auto key = scoped_idempotency_key(group_.service, request);
   if (key != 0)
     if (auto cached = find_idempotent_reply(session, key, request, limits)) return *cached;
+
+  // The request is new. These conditions keep its handler from running.
   if (limits.stopping)
     return {.sequence = sequence,
             .outcome = message::Outcome::REDIRECTED,
@@ -223,9 +253,12 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     return reject(session, sequence, std::move(*cause));
   if (limits.replied_bytes >= limits.reply_bytes)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
+
+  // Only a reply that is in the log has a `body_ref`, and only such a reply needs its key.
   auto result = run_handler(session, request, next_index, limits, mode);
-  if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
+  if (key != 0 && result.body_ref != nullptr)
     record_idempotent_reply(key, request, *result.body_ref, next_index, limits);
+  // The keys would vouch for writes that the restored records do not contain.
   if (result.body_ref != nullptr && begins_restore(request))
     uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
@@ -236,6 +269,8 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     const batch_limits& limits) {
   const auto* stored = uncommitted_.find_key(key);
   const request_sequence sequence{request.getSequence()};
+
+  // An unknown key is new, unless the request is a retry whose key may have expired.
   if (stored == nullptr) {
     if (!may_have_forgotten_key(request)) return std::nullopt;
     rejection forgotten{
@@ -246,12 +281,16 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     return lookup ? find_late_reply(session, *lookup, std::move(forgotten), limits)
                   : reject(session, sequence, std::move(forgotten));
   }
+
+  // The key belongs to a different request if the fingerprints differ.
   const auto first = idempotent_outcome::decode(*stored);
   if (first.fingerprint != fingerprint_of(request))
     return reject(session, sequence,
                   is_retry_across_responder_change(request, first.fingerprint)
                       ? rejection{message::Reason::FORGOTTEN, lost_reply_text}
                       : rejection{message::Reason::MALFORMED, idempotency_conflict_text});
+
+  // Repeat the first reply. If that left the request open, the records have the current one.
   if (const auto lookup = make_late_reply_lookup(request, first.reply))
     return find_late_reply(session, *lookup, {message::Reason::FORGOTTEN, lost_reply_text}, limits);
   auto reply = repeated_reply(sequence, first.reply);
@@ -260,11 +299,14 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
 }
 
 bool request_batch::may_have_forgotten_key(message::Request::Reader retry) {
+  // A first attempt has no age.
   if (retry.getRetryAgeMillis() == 0) return false;
   const auto now = now_ms();
   const auto first_attempt_ms =
       std::max<std::int64_t>(uncommitted_.clock().earliest_ms(now, retry.getRetryAgeMillis()), 0);
   const auto temporary_ms = std::int64_t{retry.getTemporaryKeySeconds()} * 1000;
+
+  // The key may have been dropped with all keys of its time, or at the end of its own lifetime.
   return first_attempt_ms <= uncommitted_.committed_sessions().keys().forgotten_until_ms() ||
          (temporary_ms > 0 && first_attempt_ms + temporary_ms <= now);
 }
@@ -280,12 +322,16 @@ request_batch::reply_type request_batch::find_late_reply(session_id session,
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto found = execute_within_memory(group_.service, request, view, node_,
                                      {limits.request_bytes, true}, limits.replied_bytes);
-  if (found.error && found.error->reason == message::Reason::MALFORMED)  // A different request.
-    return reject(session, sequence, std::move(*found.error));
-  if (found.error)
+  if (found.error) {
+    // MALFORMED means that the key belongs to a different request. After any other error, the
+    // outcome of the first attempt remains unknown.
+    if (found.error->reason == message::Reason::MALFORMED)
+      return reject(session, sequence, std::move(*found.error));
     return {sequence, message::Outcome::UNKNOWN, found.error->reason, found.error->text, {}};
-  if (entities::stored_record<message::LateReply> { found.reply } -> isMissing())
-    return reject(session, sequence, std::move(if_missing));
+  }
+
+  const bool is_missing = entities::stored_record<message::LateReply>(found.reply)->isMissing();
+  if (is_missing) return reject(session, sequence, std::move(if_missing));
   return {
       .sequence = sequence, .text = {}, .body = std::move(found.reply), .is_repeated_write = true};
 }
@@ -295,12 +341,15 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
                                             const std::string& reply, log_index next_index,
                                             const batch_limits& limits) {
   idempotent_outcome outcome{request.getUser(), fingerprint_of(request), kept_reply(reply)};
+
+  // If memory is short, a temporary key drops a large reply, and only prevents a second execution.
   const bool is_optional = request.getTemporaryKeySeconds() > 0 &&
                            idempotency_table::overhead_bytes + reply.size() > small_key_bytes_max;
   if (is_optional && node_.memory->find_full_key_share({.user = request.getUser(),
                                                         .kind = key_kind::optional_reply,
                                                         .is_replica = stores_records(limits)}))
     outcome.reply = {};
+
   auto bytes = outcome.encode();
   bytes_ += bytes.size();
   const auto sequence = std::max(idempotent_outcome::sequence, {request.getTemporaryKeySeconds()});
@@ -308,12 +357,14 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
                    next_index);
 }
 
+/// Rejects a request, and remembers that, so that a late copy of the request is rejected too.
 request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
                                                 rejection cause) {
   uncommitted_.rejected().add(session, sequence, cause);
   return refusal_reply(sequence, std::move(cause));
 }
 
+/// Runs the handler in a transaction, and adds the changes and the reply to the open entry.
 request_batch::reply_type request_batch::run_handler(session_id session,
                                                      message::Request::Reader request,
                                                      log_index next_index,
@@ -326,6 +377,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
                                  {limits.request_bytes, limits.read_only, request.getAcceptsTail()},
                                  limits.replied_bytes);
   });
+
   // An open request can outlast its key. Its retry needs no handler, and so is never parked.
   if (outcome.error && outcome.error->reason == message::Reason::PARKED)
     if (const auto lookup = make_late_reply_lookup(request, {}))
@@ -333,6 +385,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && !view.is_read_only())
     return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
+
+  // If-Match is checked after the handler, because only its changes show which records matter.
   const bool conditional = request.getIfMatch() != 0 && view.has_changes();
   const auto etags = conditional ? view.changed_record_digests() : request_view::digests{};
   if (conditional && etags.before != request.getIfMatch())
@@ -340,6 +394,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
         session, sequence,
         {message::Reason::PRECONDITION_FAILED,
          "a record that the request changes has been modified since the If-Match ETag was issued"});
+
   auto& bytes = outcome.reply;
   // Log the outcome even of a write that changed no record. Otherwise an in-flight retry could be
   // executed again, with a different effect, after the client has accepted this reply. Only
@@ -350,42 +405,24 @@ request_batch::reply_type request_batch::run_handler(session_id session,
     return {sequence, message::Outcome::DONE, message::Reason::NONE,  {}, std::move(bytes),
             nullptr,  view.required_commit(), std::move(outcome.tail)};
   bytes += outcome.tail.bytes;
-  std::optional<small_message_builder> body;  // A copy of an async request, for the loss journal.
-  if (mode == acknowledgement::async && view.has_changes()) try {
+
+  // The loss journal needs a copy of a write that may be acknowledged before it is committed.
+  std::optional<small_message_builder> body;
+  if (mode == acknowledgement::async && view.has_changes()) {
+    try {
       body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
     } catch (...) {
       // The body is malformed in a part that the handler did not read.
       return reject(session, sequence, rejection_from_exception());
     }
+  }
+
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
   const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
-  if (total_bytes > limits.request_bytes)
-    return reject(
-        session, sequence,
-        {message::Reason::UNPROCESSABLE, too_large_message(total_bytes, limits.request_bytes)});
-  if (limits.disk_full && !may_use_disk_reserve(view, total_bytes, limits))
-    return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
-  if (auto refused = check_room(node_, view, request.getType(), limits))
+  if (auto refused = admit_write(request, view, total_bytes, next_index, limits))
     return reject(session, sequence, std::move(*refused));
-  if (request.getIdempotencyKey() != 0) {
-    const key_request key{
-        .user = request.getUser(),
-        .kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting,
-        .is_delete = view.has_changes() && view.counts_as_delete(),
-        .is_replica = stores_records(limits)};
-    if (auto refused = check_key_room(node_, group_.service.name(), key))
-      return reject(session, sequence, std::move(*refused));
-  }
-  if (next_index > limits.last_timely_index &&
-      bytes_ + total_bytes >= group_.limits.append_bytes / 4)
-    return reject(session, sequence,
-                  {message::Reason::OVERLOADED,
-                   "the node is overloaded: the disks or links cannot commit further writes in "
-                   "time; retry later"});
-  const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
-  if (needs_backlog_reserve(total_bytes, limits, backlog_bytes_max) &&
-      !use_backlog_reserve(request.getUser(), total_bytes, backlog_bytes_max, next_index))
-    return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
+
+  // Nothing can fail from here on, so the write becomes visible to later requests.
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
     bytes_ += body_bytes;
@@ -398,6 +435,41 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   ++outcomes_added_;
   return {
       .sequence = sequence, .text = {}, .body = {}, .body_ref = stored_reply, .etag = etags.after};
+}
+
+std::optional<rejection> request_batch::admit_write(message::Request::Reader request,
+                                                    const request_view& view, std::size_t bytes,
+                                                    log_index next_index,
+                                                    const batch_limits& limits) {
+  if (bytes > limits.request_bytes)
+    return rejection{message::Reason::UNPROCESSABLE,
+                     too_large_message(bytes, limits.request_bytes)};
+
+  // The replicas need room for the records, and for the idempotency key.
+  if (limits.disk_full && !may_use_disk_reserve(view, bytes, limits))
+    return rejection{message::Reason::DISK_FULL, leader_disk_full_text};
+  if (auto refused = check_room(node_, view, request.getType(), limits)) return refused;
+  if (request.getIdempotencyKey() != 0) {
+    const key_request key{
+        .user = request.getUser(),
+        .kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting,
+        .is_delete = view.has_changes() && view.counts_as_delete(),
+        .is_replica = stores_records(limits)};
+    if (auto refused = check_key_room(node_, group_.service.name(), key)) return refused;
+  }
+
+  // A batch of this size is appended at once, and its entry would be committed too late.
+  if (next_index > limits.last_timely_index && bytes_ + bytes >= group_.limits.append_bytes / 4)
+    return rejection{message::Reason::OVERLOADED,
+                     "the node is overloaded: the disks or links cannot commit further writes in "
+                     "time; retry later"};
+
+  // This check comes last, because it takes the write's part of the reserve.
+  const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
+  if (needs_backlog_reserve(bytes, limits, backlog_bytes_max) &&
+      !use_backlog_reserve(request.getUser(), bytes, backlog_bytes_max, next_index))
+    return rejection{message::Reason::OVERLOADED, backlog_full_text};
+  return std::nullopt;
 }
 
 bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
@@ -417,9 +489,10 @@ std::size_t request_batch::outcome_count() const {
 std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<change> changes,
                                                                log_index next_index) {
   const auto first_change = empty() ? 0 : uncommitted_.open_entry()->changes.size();
-  for (auto& c : changes) {
-    bytes_ += c.key.size() + c.value.size() + 32;
-    uncommitted_.add(std::move(c), next_index);
+  constexpr std::size_t change_overhead_bytes = 32;  // The encoding around the key and the value.
+  for (auto& each : changes) {
+    bytes_ += each.key.size() + each.value.size() + change_overhead_bytes;
+    uncommitted_.add(std::move(each), next_index);
   }
   return {first_change, first_change + changes.size()};
 }

@@ -11,18 +11,22 @@ namespace understudy::raft {
 uncommitted_state::uncommitted_state(replica_store& store)
     : store_(store), revisions_(store.epoch()) {
   if (store.memory) keys_.charge_to(store.memory);
+
+  // A new leader inherits entries that are not applied yet. They will be committed with its first
+  // entry, so its requests must see them.
   for (const auto& pending : store.unapplied) {
     const auto& content = entries_.emplace_back(entry{pending.index, effects_of(pending)}).content;
-    for (const auto& c : content.changes) add_to_index(c, pending.index);
-    for (const auto& o : content.outcomes) add_to_index(o);
-    for (const auto& m : content.sessions) add_to_index(m, pending.index);
+    for (const auto& each : content.changes) add_to_index(each, pending.index);
+    for (const auto& each : content.outcomes) add_to_index(each);
+    for (const auto& each : content.sessions) add_to_index(each, pending.index);
   }
 }
 
 uncommitted_state::lookup_result uncommitted_state::lookup(std::string_view key) const {
-  if (const auto* w = find_write(key)) {
-    if (!w->value) return {std::nullopt, w->index};
-    return {*w->value, w->index};
+  // The newest layer that knows the key decides: a write, a clear, or the committed state.
+  if (const auto* write = find_write(key)) {
+    if (!write->value) return {std::nullopt, write->index};
+    return {*write->value, write->index};
   }
   if (!cleared_index_.is_none()) return {std::nullopt, cleared_index_};
   return {store_.state->get(key), {}};
@@ -32,15 +36,16 @@ std::uint64_t uncommitted_state::size() const {
   const bool base_visible = cleared_index_.is_none();
   auto count = base_visible ? store_.state->size() : 0;
   for (const auto& shard : writes_)
-    for (const auto& [key, w] : shard) {
+    for (const auto& [key, write] : shard) {
       const bool existed = base_visible && store_.state->get(key).has_value();
-      count +=
-          static_cast<std::uint64_t>(w.value.has_value()) - static_cast<std::uint64_t>(existed);
+      if (write.value && !existed) ++count;
+      if (!write.value && existed) --count;
     }
   return count;
 }
 
 bool uncommitted_state::empty() const {
+  // Each write erases at most one record, which usually saves the expensive count.
   if (cleared_index_.is_none() && store_.state->size() > write_count()) return false;
   return size() == 0;
 }
@@ -64,17 +69,21 @@ std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
                                       const record_callback& visit) const {
   constexpr auto shard_slots = state::slot_count / shard_count;
   if (from >= state::slot_count) return 0;
+
+  // Visit the committed records that no uncommitted write hides. A result of 0 ends the scan.
   auto next = (from / shard_slots + 1) * shard_slots % state::slot_count;
   if (cleared_index_.is_none())
     next = store_.state->scan(from, budget, [&](std::string_view key, std::string_view value) {
       if (find_write(key) == nullptr) visit(key, value);
     });
+
+  // Visit the uncommitted records of the same slots.
   const auto end = next == 0 ? state::slot_count : next;
   for (auto shard = from / shard_slots; shard * shard_slots < end; ++shard)
-    for (const auto& [key, w] : writes_[shard]) {
+    for (const auto& [key, write] : writes_[shard]) {
       const auto slot = state::slot_of(key);
-      if (!w.value || slot < from || slot >= end) continue;
-      visit(key, *w.value);
+      if (!write.value || slot < from || slot >= end) continue;
+      visit(key, *write.value);
       budget.spend(1);
     }
   return next;
@@ -108,6 +117,7 @@ const std::string* uncommitted_state::find_reply(session_id session,
 }
 
 const std::string* uncommitted_state::find_key(std::uint64_t key) const {
+  // The session of a key has exactly one reply.
   const auto session = idempotency_session(key);
   const auto pending = replies_.find(session);
   return pending != replies_.end() ? pending->second.begin()->second
@@ -115,7 +125,10 @@ const std::string* uncommitted_state::find_key(std::uint64_t key) const {
 }
 
 entry_content& uncommitted_state::ensure_open_entry(log_index index) {
-  if (!std::exchange(has_open_entry_, true)) entries_.push_back({index, {}});
+  if (!has_open_entry_) {
+    entries_.push_back({index, {}});
+    has_open_entry_ = true;
+  }
   return entries_.back().content;
 }
 
@@ -154,6 +167,7 @@ const entry_content& uncommitted_state::seal_entry(std::int64_t created_ms, node
 }
 
 void uncommitted_state::add_to_index(const change& c, log_index index) {
+  // A clear hides all earlier writes, committed or not.
   if (c.kind == change_kind::cleared) {
     for (auto& shard : writes_) shard.clear();
     ordered_writes_.clear();
@@ -161,14 +175,18 @@ void uncommitted_state::add_to_index(const change& c, log_index index) {
     revisions_.on_cleared();
     return;
   }
+
   revisions_.on_changed(c.key);
   auto& shard_writes = writes_[shard_of(c.key)];
   auto [it, added] = shard_writes.try_emplace(c.key);
-  if (!added) {  // Repoint the map key, which references an older entry that will be freed first.
+
+  // The map's key points into an older entry, which will be freed first, so point it at this one.
+  if (!added) {
     auto node = shard_writes.extract(it);
     node.key() = c.key;
     it = shard_writes.insert(std::move(node)).position;
   }
+
   const bool exists = c.kind == change_kind::put;
   it->second = {exists ? std::optional<std::string_view>{c.value} : std::nullopt, index};
   if (is_ordered_key(c.key)) ordered_writes_[c.key] = exists;
@@ -189,36 +207,49 @@ void uncommitted_state::on_applied(log_index index) {
   if (cleared_index_ <= index) cleared_index_ = {};
   while (!entries_.empty() && entries_.front().index <= index) {
     const auto& content = entries_.front().content;
-    for (const auto& c : content.changes) {
-      auto& shard_writes = writes_[shard_of(c.key)];
-      const auto it = shard_writes.find(c.key);
-      if (it == shard_writes.end() || it->second.index > index) continue;
-      shard_writes.erase(it);
-      if (is_ordered_key(c.key)) ordered_writes_.erase(c.key);
-    }
-    for (const auto& o : content.outcomes) {
-      if (is_idempotency_session(o.session))
-        keys_.remove(idempotent_outcome::decode(o.reply).owner,
-                     idempotency_table::overhead_bytes + o.reply.size());
-      auto it = replies_.find(o.session);
-      if (it == replies_.end()) continue;
-      it->second.erase(o.sequence);
-      if (it->second.empty()) replies_.erase(it);
-    }
-    for (const auto& m : content.sessions) {
-      auto it = sessions_.find(m.session);
-      if (it != sessions_.end() && it->second.index <= index) sessions_.erase(it);
-    }
+    for (const auto& each : content.changes) remove_from_index(each, index);
+    for (const auto& each : content.outcomes) remove_from_index(each);
+    for (const auto& each : content.sessions) remove_from_index(each, index);
+    // The indexes point into the entry, so it goes last.
     entries_.pop_front();
   }
 }
 
+void uncommitted_state::remove_from_index(const change& applied, log_index index) {
+  // If a later entry has written the key again, that write must stay visible.
+  auto& shard_writes = writes_[shard_of(applied.key)];
+  const auto it = shard_writes.find(applied.key);
+  if (it == shard_writes.end() || it->second.index > index) return;
+  shard_writes.erase(it);
+  if (is_ordered_key(applied.key)) ordered_writes_.erase(applied.key);
+}
+
+void uncommitted_state::remove_from_index(const request_outcome& outcome) {
+  // The committed table accounts for the memory of the key from now on.
+  if (is_idempotency_session(outcome.session))
+    keys_.remove(idempotent_outcome::decode(outcome.reply).owner,
+                 idempotency_table::overhead_bytes + outcome.reply.size());
+
+  const auto it = replies_.find(outcome.session);
+  if (it == replies_.end()) return;
+  it->second.erase(outcome.sequence);
+  if (it->second.empty()) replies_.erase(it);
+}
+
+void uncommitted_state::remove_from_index(const session_update& update, log_index index) {
+  const auto it = sessions_.find(update.session);
+  if (it != sessions_.end() && it->second.index <= index) sessions_.erase(it);
+}
+
 record_bytes request_view::get(std::string_view key) {
+  // A request sees its own changes first.
   if (const auto* local_change = changes_.find(key)) {
     if (local_change->kind != change_kind::put) return std::nullopt;
     return std::string_view{local_change->value};
   }
   if (changes_.is_cleared()) return std::nullopt;
+
+  // The reply must wait for the commit of the entry whose value it has seen.
   auto found = base_.lookup(key);
   required_commit_ = std::max(required_commit_, found.written_by);
   return std::move(found.bytes);
@@ -232,6 +263,7 @@ bool request_view::adds_data() const {
 }
 
 std::uint64_t request_view::revision(std::string_view key) {
+  // A record that this request has changed has no revision yet.
   if (changes_.is_cleared() || changes_.find(key) != nullptr) return 0;
   const auto found = base_.lookup(key);
   required_commit_ = std::max(required_commit_, found.written_by);
@@ -257,7 +289,8 @@ std::uint64_t request_view::size() {
   changes_.for_each_latest([&](const change& each) {
     const bool existed = !changes_.is_cleared() && base_.get(each.key).has_value();
     const bool exists = each.kind == change_kind::put;
-    count += static_cast<std::uint64_t>(exists) - static_cast<std::uint64_t>(existed);
+    if (exists && !existed) ++count;
+    if (existed && !exists) --count;
   });
   return count;
 }
@@ -275,6 +308,9 @@ std::vector<std::string> request_view::ordered_keys(const key_range& range, std:
 std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,
                                  const record_callback& visit) {
   read_all_ = true;
+
+  // Visit the records that this request has not changed, and then its own records in the same
+  // slots.
   std::uint32_t next = 0;
   if (!changes_.is_cleared())
     next = base_.scan(from, budget, [&](std::string_view key, std::string_view value) {
@@ -282,8 +318,8 @@ std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,
     });
   changes_.for_each_latest([&](const change& each) {
     const auto slot = state::slot_of(each.key);
-    if (each.kind == change_kind::put && slot >= from && (next == 0 || slot < next))
-      visit(each.key, each.value);
+    const bool is_in_step = slot >= from && (next == 0 || slot < next);
+    if (each.kind == change_kind::put && is_in_step) visit(each.key, each.value);
   });
   return next;
 }

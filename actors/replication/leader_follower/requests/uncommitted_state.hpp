@@ -106,6 +106,9 @@ class uncommitted_state {
   void add_to_index(const change& c, log_index index);
   void add_to_index(const request_outcome& outcome);
   void add_to_index(const session_update& update, log_index index);
+  void remove_from_index(const change& applied, log_index index);
+  void remove_from_index(const request_outcome& outcome);
+  void remove_from_index(const session_update& update, log_index index);
   static std::uint32_t shard_of(std::string_view key) {
     return state::slot_of(key) / (state::slot_count / shard_count);
   }

@@ -21,11 +21,16 @@ std::string encode_snapshot_prefix(const snapshot_info& info, const client_sessi
   encode_snapshot_header(
       info.id, bytes,
       info.contains_records() ? snapshot_records::embedded : snapshot_records::external);
+
+  // The state other than the records. It is written in one piece, and so is exact at the snapshot's
+  // index.
   add_block(info, snapshot_block_kind::sessions, bytes,
             [&](std::string& out) { sessions.save_clients(out); });
   add_block(info, snapshot_block_kind::epochs, bytes, [&](std::string& out) { epochs.save(out); });
   add_block(info, snapshot_block_kind::members, bytes,
             [&](std::string& out) { members.save(out); });
+
+  // A disk-based engine keeps the records in its own files, which the snapshot only names.
   if (!info.contains_records())
     add_block(info, snapshot_block_kind::store, bytes,
               [&](std::string& out) { encode_store(info.store, out); });

@@ -10,6 +10,7 @@ namespace understudy::raft {
 
 namespace {
 
+/// The replica keeps the newest snapshot, and one more in case that is damaged.
 constexpr std::size_t usable_max = 2;
 /// Passed as the synced index for records that no snapshot references yet.
 constexpr log_index all_synced{UINT64_MAX};
@@ -44,9 +45,13 @@ snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_in
   const auto index = snapshot.id.index;
   if (index.next() < first_index) return snapshot_use::none;
   const bool log_matches = epoch_at_index == snapshot.id.epoch;
+
+  // A received snapshot was meant to replace the log, which a crash may have prevented.
   if (snapshot.installed) return log_matches ? snapshot_use::extends_log : snapshot_use::resets_log;
-  return log_matches && snapshot.consistent_index <= last_index ? snapshot_use::extends_log
-                                                                : snapshot_use::conflicts_with_log;
+
+  // The replica's own snapshot needs the entries that were applied while it was written.
+  const bool has_entries = log_matches && snapshot.consistent_index <= last_index;
+  return has_entries ? snapshot_use::extends_log : snapshot_use::conflicts_with_log;
 }
 
 }  // namespace rules
@@ -54,6 +59,8 @@ snapshot_use classify_snapshot(const snapshot_info& snapshot, log_index first_in
 result<std::optional<loaded_snapshot>> snapshot_loader::run() {
   auto names = list_snapshots(*ports_.disk, files_.directory);
   if (!names) return names.error();
+
+  // Try the snapshots that refer to engine files first, because they need no loading.
   std::stable_partition(names->begin(), names->end(), [this](const snapshot_name& name) {
     return references_store(*ports_.disk, path_in(files_.directory, name));
   });
@@ -61,6 +68,8 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
     if (auto visited = visit_file(name); !visited) return visited.error();
   if (unusable_reason_)
     ports_.log->write(severity::error, "records_not_used", {{"error", unusable_reason_->text}});
+
+  // Without a snapshot, the log must have all entries from the first on.
   if (!newest_ && log_.first_index() > log_index{1}) {
     if (unusable_reason_) return *unusable_reason_;
     return failure{errc::corrupted, files_.directory + ": the change log begins at entry " +
@@ -77,6 +86,7 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
 status snapshot_loader::check_unused_states() const {
   const auto last = std::max(log_.last_index(), newest_ ? newest_->info.id.index : log_index{});
   if (skipped_index_ > last) return *unusable_reason_;
+
   // The replica's own database is in use, so any other is left over from an installation.
   if (newest_ && !newest_->info.contains_records()) return done{};
   const auto numbers = list_states(records_);
@@ -111,6 +121,8 @@ status snapshot_loader::visit_file(const snapshot_name& name) {
     incoming_index_ = std::max(incoming_index_, name.index);
     return done{};
   }
+
+  // Anything else is obsolete, unless it is complete, usable and among the newest.
   const bool finished = name.kind != snapshot_kind::partial;
   if (finished && usable_.size() < usable_max) {
     auto loaded = load(name);
@@ -125,13 +137,18 @@ status snapshot_loader::visit_file(const snapshot_name& name) {
 result<bool> snapshot_loader::load(const snapshot_name& name) {
   const auto path = path_in(files_.directory, name);
   const bool is_first = !newest_;
+
+  // Only the first usable snapshot is loaded. An older one is merely verified.
   loaded_snapshot found;
   status created = done{};
   const auto put = [&](std::span<const state_change> records) {
     if (!is_first || !created) return;
     if (!found.state) {
       auto fresh = engine_.create(records_, ports_.random->next() | 1);
-      if (!fresh) return void(created = fresh.error());
+      if (!fresh) {
+        created = fresh.error();
+        return;
+      }
       found.state = std::move(*fresh);
     }
     (void)found.state->prepare_apply(all_synced);
@@ -139,19 +156,24 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   };
   auto info = read_snapshot(*ports_.disk, path, loading_visitor(found, put, is_first));
   if (!created) return created.error();
+
+  // Set a damaged file aside. It counts as handled, so that clean_up() does not try to delete it.
   if (!info && info.error().code == errc::corrupted) {
     if (auto confirmed = confirm_corruption(info.error(), path, is_first); !confirmed)
       return confirmed.error();
     coverage_mark(coverage_point::snapshot_corrupted);
     ports_.log->write(severity::error, "snapshot_damaged", {{"error", info.error().text}});
-    auto moved = quarantine(path);
-    return moved ? result<bool>{true} : moved.error();
+    if (auto moved = quarantine(path); !moved) return moved.error();
+    return true;
   }
   if (!info) return info.error();
+
+  // The file is intact. Check that it fits the log.
   info->installed = name.kind == snapshot_kind::installed;
   found.use = rules::classify_snapshot(*info, log_.first_index(), log_.last_index(),
                                        log_.epoch_at(info->id.index));
   if (found.use == rules::snapshot_use::none) return false;
+
   // A log that has lost its end is distrusted anyway, so the replica may keep a snapshot that is
   // ahead of the log, unless the snapshot needs later entries to become consistent.
   if (found.use == rules::snapshot_use::conflicts_with_log && info->id.index > log_.last_index()) {
@@ -169,25 +191,31 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   return adopt(std::move(found));
 }
 
+/// Adds `found` to the usable snapshots. The first one also provides the replica's state. Returns
+/// false if its engine files are unusable.
 result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
-  if (!newest_) {
-    if (!found.info.contains_records() || !found.state) {
-      auto created = state_of(found.info);
-      if (!created && is_skippable(created.error().code)) {
-        if (!unusable_reason_) unusable_reason_ = created.error();
-        skipped_index_ = std::max(skipped_index_, found.info.id.index);
-        return false;
-      }
-      if (!created) return created.error();
-      found.state = std::move(*created);
-    }
-    if (found.info.contains_records())
-      found.state->apply({}, {found.info.id.index, found.info.id.epoch});
-    usable_.push_back(found.info);
-    newest_ = std::move(found);
+  if (newest_) {
+    usable_.push_back(std::move(found.info));
     return true;
   }
-  usable_.push_back(std::move(found.info));
+
+  // load() has built a state only if the file had records.
+  if (!found.info.contains_records() || !found.state) {
+    auto created = state_of(found.info);
+    if (!created && is_skippable(created.error().code)) {
+      if (!unusable_reason_) unusable_reason_ = created.error();
+      skipped_index_ = std::max(skipped_index_, found.info.id.index);
+      return false;
+    }
+    if (!created) return created.error();
+    found.state = std::move(*created);
+  }
+
+  // An empty batch tells the state which entry its records belong to.
+  if (found.info.contains_records())
+    found.state->apply({}, {found.info.id.index, found.info.id.epoch});
+  usable_.push_back(found.info);
+  newest_ = std::move(found);
   return true;
 }
 
@@ -211,6 +239,7 @@ status snapshot_loader::check_consistency(const snapshot_info& info) const {
     return failure{errc::corrupted, path + ": the records that the snapshot of entry " +
                                         to_string(info.id.index) + " references are missing"};
   if (!applied) return applied.error();
+
   const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
   const bool extends_snapshot = applied->index > info.id.index &&
                                 log_.epoch_at(applied->index) == applied->epoch &&
@@ -229,9 +258,9 @@ status snapshot_loader::check_consistency(const snapshot_info& info) const {
 status snapshot_loader::confirm_corruption(const failure& corruption, const std::string& path,
                                            bool load_metadata) const {
   loaded_snapshot unused;
-  auto reread = read_snapshot(*ports_.disk, path,
-                              loading_visitor(
-                                  unused, [](auto) {}, load_metadata));
+  const auto ignore_records = [](auto) {};
+  auto reread =
+      read_snapshot(*ports_.disk, path, loading_visitor(unused, ignore_records, load_metadata));
   if (!reread && reread.error().text == corruption.text) return done{};
   return inconsistent_reads_error(corruption.text + "; " +
                                   (reread ? path + ": is intact" : reread.error().text));

@@ -11,15 +11,17 @@ namespace understudy::raft {
 
 namespace {
 
+/// The delays after a failed snapshot.
 constexpr auto retry_after = std::chrono::seconds{1};
 constexpr auto retry_when_full_after = std::chrono::seconds{10};
 constexpr auto flush_poll_interval = std::chrono::milliseconds{20};
+/// How long a snapshot with records is kept after the last call of request_sendable().
 constexpr auto request_ttl = std::chrono::seconds{30};
-// Minimum interval between checks for log entries past the retention age.
+/// The bounds of the interval between checks for log entries past the retention age.
 constexpr duration retention_check_min = std::chrono::seconds{1};
 constexpr duration retention_check_max = std::chrono::minutes{10};
-constexpr std::uint64_t force_snapshot_bytes =
-    UINT64_MAX / 2;  // Assigning this value to bytes_since_snapshot forces a snapshot.
+/// Assigning this value to bytes_since_snapshot forces a snapshot.
+constexpr std::uint64_t force_snapshot_bytes = UINT64_MAX / 2;
 
 snapshot_name name_of(const snapshot_info& info, snapshot_kind kind) {
   return {info.id.index, info.id.salt, kind};
@@ -56,10 +58,13 @@ struct snapshot_manager::chunk_writer {
   snapshot_info info = {};    ///< Used only with `cursor`.
   std::size_t bytes_max = 0;  ///< The chunk size. Used only with `cursor`.
 
+  /// Writes and syncs the next chunk. Runs on the executor.
   void run() noexcept {
     outcome = files->allocation_mutex.enter([this]() -> status {
       if (bytes.empty())
         if (auto filled = fill_chunk(); !filled) return filled;
+
+      // The first chunk creates the file.
       if (!handle) {
         if (auto removed = remove_abandoned(*files, path); !removed) return removed;
         auto opened = files->storage->open(path, open_mode::create);
@@ -67,11 +72,13 @@ struct snapshot_manager::chunk_writer {
         handle = std::move(*opened);
         if (auto truncated = handle->truncate(0); !truncated) return truncated;
       }
+
       auto written = handle->write_at(offset, std::as_bytes(std::span{bytes}));
       return written ? handle->sync() : written;
     });
   }
 
+  /// Reads the next records from `cursor`, and adds the end block after the last of them.
   status fill_chunk() {
     const auto block = begin_block(bytes);
     auto has_more = cursor->read(bytes_max, [this](std::string_view key, std::string_view value) {
@@ -101,12 +108,15 @@ snapshot_manager::~snapshot_manager() {
 
 void snapshot_manager::attach(caf::actor owner, replica_store& store, const replica_limits& limits,
                               std::shared_ptr<disk_limit> space) {
+  // Callbacks that are still on their way to the previous role must do nothing.
   if (owner_token_) owner_token_->self = nullptr;
   owner_token_ = std::make_shared<owner_token>(owner_token{this});
   owner_ = std::move(owner);
   store_ = &store;
   limits_ = limits;
   space_ = std::move(space);
+
+  // The transfers and the snapshot in progress belonged to the previous role.
   pinned_.clear();
   held_bytes_max_ = 0;
   requested_until_ = {};
@@ -132,12 +142,15 @@ std::string snapshot_manager::path_of(const log_files& files, const snapshot_inf
                  name_of(info, info.installed ? snapshot_kind::installed : snapshot_kind::local));
 }
 
+/// Returns the state if a disk-based engine stores it, and otherwise null.
 persistent_state* snapshot_manager::stored() const {
   return store_ != nullptr ? store_->state->persistence() : nullptr;
 }
 
 const snapshot_info* snapshot_manager::newest_sendable() const {
   if (stored() == nullptr) return newest();
+
+  // A follower needs the records themselves, and a log that continues where the snapshot ends.
   const auto first = store_->log->first_index();
   const auto it = std::ranges::find_if(retained_, [&](const snapshot_info& each) {
     return each.contains_records() && each.id.index.next() >= first;
@@ -181,21 +194,30 @@ bool snapshot_manager::reserve_space(bool has_records) {
   return reserved_space_ != nullptr;
 }
 
+/// Returns true if a regular snapshot should start now.
 bool snapshot_manager::is_due(bool has_turn) const {
   const auto* last = newest();
+
   // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
   // the entries that the snapshot would compact.
   if (store_->losses && !store_->losses->is_idle()) return false;
   if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
+
+  // A regular snapshot lets compact() delete one that merely duplicates the engine's records.
   if (last != nullptr && is_redundant(*last)) return true;
   // After a failed flush, try again: a full disk may have free space by now.
   if (auto* on_disk = stored(); on_disk != nullptr && !on_disk->flushed_index()) return true;
+
+  // Otherwise a snapshot needs new entries.
   if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
   if (would_free_space()) return true;
-  const auto bytes_min = last == nullptr       ? 0
-                         : stored() == nullptr ? last->bytes
-                                               : store_->sessions.saved_key_bytes();
+
+  // Wait until the log has grown by as much as the snapshot will write. That bounds the write
+  // amplification of a large state.
+  std::uint64_t bytes_min = 0;
+  if (last != nullptr)
+    bytes_min = stored() == nullptr ? last->bytes : store_->sessions.saved_key_bytes();
   const auto bytes = std::max(limits_.snapshot_bytes, bytes_min);
   return store_->bytes_since_snapshot >= bytes + (has_turn ? 0 : bytes / 2);
 }
@@ -205,12 +227,14 @@ bool snapshot_manager::is_due(bool has_turn) const {
 /// engine then frees. Returns false during a snapshot transfer, which blocks compaction.
 bool snapshot_manager::would_free_space() const {
   if (!is_disk_tight() || !pinned_.empty()) return false;
+
+  // The margin covers the encoding, and keeps a tiny gain from causing a snapshot.
   const auto data = data_bytes();
+  const auto with_margin = data + data / 32;
+  const auto sealed = store_->log->sealed_bytes();
   if (stored() != nullptr)
-    return !store_->log->is_full() &&
-           (store_->log->sealed_bytes() > 0 || data + data / 32 < newest_data_bytes_);
-  return data + data / 32 + limits_.log.segment_bytes / 4 <
-         store_->log->sealed_bytes() + newest_data_bytes_;
+    return !store_->log->is_full() && (sealed > 0 || with_margin < newest_data_bytes_);
+  return with_margin + limits_.log.segment_bytes / 4 < sealed + newest_data_bytes_;
 }
 
 void snapshot_manager::advance() {
@@ -218,16 +242,22 @@ void snapshot_manager::advance() {
   if (stored() != nullptr) newest_data_bytes_ = std::max(newest_data_bytes_, data_bytes());
   // On a full disk, drop the entries kept only for retention.
   if (is_disk_tight()) compact();
+
+  // A fuzzy snapshot is usable only with the entries that were applied during its scan.
+  if (phase_ == phase::awaiting_log_sync) {
+    if (store_->log->synced_index() >= current_.consistent_index) finalize();
+    return;
+  }
+  if (phase_ != phase::idle) return;
+
+  // A snapshot that a follower waits for goes before a regular one.
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
   const bool can_start =
       store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
-  if (phase_ == phase::idle && needs_sendable && can_start && reserve_space(true))
-    return start_full();
-  if (phase_ == phase::idle && is_due(has_turn_) && reserve_space(stored() == nullptr))
-    return start_periodic();
-  if (phase_ == phase::awaiting_log_sync &&
-      store_->log->synced_index() >= current_.consistent_index)
-    finalize();
+  if (needs_sendable && can_start && reserve_space(true))
+    start_full();
+  else if (is_due(has_turn_) && reserve_space(stored() == nullptr))
+    start_periodic();
 }
 
 /// Starts a snapshot of the applied state, and fills its first chunk.
@@ -238,6 +268,7 @@ void snapshot_manager::prepare(store_name records) {
   current_.store = std::move(records);
   current_.id = {store_->applied, *epoch, ports_.random->next()};
   current_.consistent_index = current_.id.index;
+
   next_keys_ = store_->sessions.keys().begin_scan();
   next_slot_ = 0;
   bookmark_ = {};
@@ -269,6 +300,8 @@ void snapshot_manager::start_periodic() {
     phase_ = phase::scanning;
     return write_chunk();
   }
+
+  // The file will refer to the engine's files, so these must contain the snapshot's index first.
   phase_ = phase::flushing_state;
   on_disk->request_flush();
   await_state_flush();
@@ -285,6 +318,7 @@ void snapshot_manager::start_full() {
   write_chunk();
 }
 
+/// Polls the engine until its files contain the snapshot's index, and then writes the snapshot.
 void snapshot_manager::await_state_flush() {
   (void)store_->state->prepare_apply(store_->log->synced_index());
   const auto written = stored()->flushed_index();
@@ -311,6 +345,8 @@ void snapshot_manager::fill_chunk() {
       });
   end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
   if (next_slot_ != 0 || bookmark_.is_inside(0)) return;
+
+  // The scan may have seen any entry up to now, so a reader must replay the log that far.
   writer_->is_last = true;
   current_.records = writer_->records;
   current_.consistent_index = store_->applied;
@@ -333,12 +369,16 @@ void snapshot_manager::on_chunk_written() {
     phase_ = phase::awaiting_log_sync;
     return advance();
   }
+
+  // Pause for the rest of the time that this chunk may take at the configured rate.
   const auto seconds = static_cast<double>(writer_->bytes.size()) /
                        static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate.get(), 1));
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
                      (ports_.clock->now() - chunk_started_at_);
   ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {
                         self.writer_->bytes.clear();
+                        // The keys precede the records. With a cursor, the executor reads the
+                        // records.
                         if (self.next_keys_)
                           self.add_keys_to_chunk();
                         else if (!self.writer_->cursor)
@@ -347,6 +387,7 @@ void snapshot_manager::on_chunk_written() {
                       }));
 }
 
+/// Gives the complete file its final name, in the background.
 void snapshot_manager::finalize() {
   phase_ = phase::renaming;
   auto item = [files = files_, writer = writer_,
@@ -379,11 +420,15 @@ void snapshot_manager::on_finalized() {
 
 /// Takes a copy of `error`, which may belong to the writer that this function destroys.
 void snapshot_manager::abort(failure error) {
+  // Damaged engine files are no problem of the snapshot. They end the replica, which then rebuilds
+  // them.
   if (stored() != nullptr && error.code == errc::corrupted) throw state_failure{error};
   ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
   phase_ = phase::idle;
   writer_.reset();
   reserved_space_.reset();
+
+  // Try again after a delay, however little the log has grown by then.
   store_->bytes_since_snapshot = force_snapshot_bytes;
   const bool full = error.code == errc::disk_full;
   not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
@@ -401,7 +446,7 @@ void snapshot_manager::add(snapshot_info installed) {
   installed.installed = true;
   // Abandon any snapshot in progress, because the installation has replaced the state.
   if (owner_token_) attach(owner_, *store_, limits_, space_);
-  std::erase_if(retained_, [&](const snapshot_info& s) { return s.id == installed.id; });
+  std::erase_if(retained_, [&](const snapshot_info& each) { return each.id == installed.id; });
   retained_.insert(retained_.begin(), installed);
   newest_data_bytes_ = installed.bytes;
   store_->bytes_since_snapshot = 0;
@@ -420,12 +465,14 @@ void snapshot_manager::unpin(const snapshot_id& id) {
 void snapshot_manager::hold_log(log_index index, std::uint64_t bytes_max) {
   held_bytes_max_ = bytes_max;
   const auto before = std::exchange(held_after_, index);
-  if (index > before && newest() != nullptr && before < newest()->id.index) compact();
+
+  // Compact at once if the hold has been the limit, and has now moved on.
+  const bool was_limit = newest() != nullptr && before < newest()->id.index;
+  if (was_limit && index > before) compact();
 }
 
 void snapshot_manager::discard(const snapshot_id& id) {
-  auto it = std::find_if(retained_.begin(), retained_.end(),
-                         [&](const snapshot_info& s) { return s.id == id; });
+  const auto it = std::ranges::find(retained_, id, &snapshot_info::id);
   if (it == retained_.end()) return;
   const auto path = path_of(*files_, *it);
   ports_.log->write(severity::error, "snapshot_damaged", {{"file", path}});
@@ -437,6 +484,7 @@ void snapshot_manager::discard(const snapshot_id& id) {
             [&] { return files->storage->rename(path, path + ".damaged"); });
       },
       owner_, task{});
+
   store_->bytes_since_snapshot = force_snapshot_bytes;
   advance();
 }
@@ -445,18 +493,24 @@ void snapshot_manager::discard(const snapshot_id& id) {
 /// the log reaches back to that snapshot, and the snapshots being sent.
 void snapshot_manager::compact() {
   if (retained_.empty()) return;
+
+  // Keep the entries that follow a snapshot in use, and those that are not synced yet.
   auto up_to = retained_.front().id.index;
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
   up_to = std::min(up_to, store_->log->synced_index());
+
+  // Entries that a lagging follower needs get a larger allowance. A tight disk keeps nothing extra.
   auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
   if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {
     store_->log->compact(held_after_, retention);
     retention.bytes = held_bytes_max_;
   }
   store_->log->compact(up_to, retention);
+
+  // Pick the older snapshots that nobody needs. Go backwards, because the loop erases.
   const auto first = store_->log->first_index();
   std::vector<std::string> obsolete;
-  for (std::size_t i = retained_.size(); i-- > 1;) {
+  for (std::size_t i = retained_.size() - 1; i > 0; --i) {
     const bool log_reaches = i == 1 && !is_disk_tight() && retained_[i].id.index.next() >= first;
     const bool retain = log_reaches || (is_requested() && &retained_[i] == newest_sendable());
     if (pinned_.contains(retained_[i].id) || (retain && !is_redundant(retained_[i]))) continue;
@@ -464,6 +518,7 @@ void snapshot_manager::compact() {
     retained_.erase(retained_.begin() + static_cast<std::ptrdiff_t>(i));
   }
   if (obsolete.empty()) return;
+
   ports_.executor->run(
       lane::bulk,
       [files = files_, obsolete = std::move(obsolete)] {

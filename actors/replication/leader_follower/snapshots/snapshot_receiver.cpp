@@ -26,6 +26,7 @@ std::uint64_t store_number_of(state& records) {
   return stored != nullptr ? stored->name().number : 0;
 }
 
+/// Returns a new place, with a random number, for the state that a received snapshot builds.
 state_destination destination_of(follower_actor* self) {
   const auto& node = self->node();
   return {self->group().engine,
@@ -43,6 +44,8 @@ std::optional<log_index> first_diverged_index(const replica_store& store,
     const auto group_epoch = group_epochs.epoch_at(index);
     return local_epoch && group_epoch && *local_epoch != *group_epoch;
   };
+
+  // By the log matching property, the logs agree up to any entry on which they agree.
   auto index = store.commit;
   if (index.is_none() || !differs(index)) return std::nullopt;
   while (index > store.log->first_index() && differs(index.previous())) index = index.previous();
@@ -59,6 +62,7 @@ void end_download(follower_actor* self, bool corrupted) {
 void install(follower_actor* self, loaded_snapshot& snapshot) {
   auto& s = self->state;
   auto& store = self->store();
+  // The snapshot must not silently replace entries that this replica has committed.
   if (const auto first = first_diverged_index(store, snapshot.epochs))
     return truncation_journal::handle_divergence(self, *first);
   const auto id = snapshot.info.id;
@@ -66,6 +70,8 @@ void install(follower_actor* self, loaded_snapshot& snapshot) {
   coverage_mark(coverage_point::snapshot_installed);
   if (snapshot.members.index() > self->configuration().index())
     coverage_mark(coverage_point::configuration_from_snapshot);
+
+  // Switch to the new state. The next append must compare the logs again.
   const auto old_number = store_number_of(*store.state);
   auto old_state = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
   store.install(snapshot);
@@ -74,6 +80,7 @@ void install(follower_actor* self, loaded_snapshot& snapshot) {
   self->node().ports.log->write(severity::event,
                                 self->node().name + " caught up by a snapshot of " +
                                     std::to_string(snapshot.info.records) + " records");
+
   // Free the old state on a background thread, because freeing a large state is slow.
   self->node().ports.executor->run(
       lane::idle,
@@ -111,19 +118,27 @@ void load(follower_actor* self) {
   auto& download = self->state.incoming_snapshot->download;
   self->state.incoming_snapshot->installing = true;
   auto destination = destination_of(self);
-  const bool reopens = destination.skips_records = !fits_second_state(self, download.total_bytes());
+  const bool reopens = !fits_second_state(self, download.total_bytes());
+  destination.skips_records = reopens;
+
+  // A corrupted file is no failure of this node. It empties `snapshot`, and the leader is told.
   const auto installer = std::make_shared<snapshot_installer>(download.id(), destination);
   const auto snapshot = std::make_shared<std::optional<loaded_snapshot>>(std::in_place);
   download.run_steps(
       [installer, snapshot](const log_files& files) -> std::optional<status> {
         const auto outcome = installer->step(files, **snapshot);
-        if (!outcome || *outcome || outcome->error().code != errc::corrupted) return outcome;
+        const bool is_corrupted = outcome && !*outcome && outcome->error().code == errc::corrupted;
+        if (!is_corrupted) return outcome;
         snapshot->reset();
         return understudy::done{};
       },
       [self, snapshot, reopens] {
-        if (!*snapshot) return end_download(self, /*corrupted=*/true);
-        reopens ? reopen_from(self, **snapshot) : install(self, **snapshot);
+        if (!*snapshot)
+          end_download(self, /*corrupted=*/true);
+        else if (reopens)
+          reopen_from(self, **snapshot);
+        else
+          install(self, **snapshot);
       });
 }
 
@@ -136,17 +151,23 @@ void on_download_complete(follower_actor* self) {
     coverage_mark(coverage_point::snapshot_obsolete);
     return end_download(self, /*corrupted=*/false);
   }
+
+  // After a write to the journal, start over, because the log may have changed meanwhile.
   const auto reason =
       "a snapshot of leader " + self->name_of(download.sender()) + " replaced the entry";
   const bool journaled = truncation_journal::ensure_journaled_after(
       self, self->store().commit, reason, [self](bool succeeded) {
         auto& reception = self->state.incoming_snapshot;
         if (!reception) return;  // The role is ending.
-        succeeded ? on_download_complete(self) : reception->download.abandon();
+        if (succeeded)
+          on_download_complete(self);
+        else
+          reception->download.abandon();
       });
   if (journaled) load(self);
 }
 
+/// Returns the follower's download, which the first chunk creates.
 snapshot_download& download_of(follower_actor* self) {
   auto& reception = self->state.incoming_snapshot;
   if (reception) return reception->download;
@@ -168,9 +189,14 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, con
   auto& store = self->store();
   const auto chunk = read_snapshot_chunk(body);
   if (!store.snapshots || self->state.diverged) return;
+
+  // The snapshot ends with an entry that differs from the one that this replica has committed
+  // there.
   const auto local_epoch = store.log->epoch_at(chunk.id.index);
-  if (chunk.id.index <= store.commit && local_epoch && *local_epoch != chunk.id.epoch)
+  const bool has_other_entry = local_epoch && *local_epoch != chunk.id.epoch;
+  if (has_other_entry && chunk.id.index <= store.commit)
     return truncation_journal::handle_divergence(self, store.log->first_index());
+
   if (rules::needs_snapshot(*store.log, store.commit, chunk.id))
     download_of(self).handle_chunk(chunk, from.node);
   else

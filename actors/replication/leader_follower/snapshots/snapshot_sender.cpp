@@ -23,16 +23,19 @@ outgoing_snapshot* find_transfer(leader_actor* self, node_id to) {
   return nullptr;
 }
 
+/// Returns true if the snapshot for `peer` belongs to a move, and an operator has paused the moves.
 bool is_paused(leader_actor* self, const tracked_follower& peer) {
   return peer.copy && self->group().move_budget && self->node().view()->are_moves_paused;
 }
 
+/// Ends and destroys `transfer`, so that its snapshot and the following entries may be deleted.
 void finish(leader_actor* self, outgoing_snapshot& transfer) {
   if (!transfer.is_witness) self->store().snapshots->unpin(transfer.upload->id());
   std::erase_if(self->state.snapshot_transfers,
                 [&](const outgoing_snapshot& other) { return &other == &transfer; });
 }
 
+/// Reads one chunk of the snapshot file. Blocks.
 result<snapshot_upload::chunk> read_file_chunk(log_files& files, const snapshot_info& info,
                                                std::uint64_t offset, std::size_t bytes_max) {
   std::string bytes(std::min<std::uint64_t>(bytes_max, info.bytes - offset), '\0');
@@ -89,10 +92,13 @@ void start(leader_actor* self, const tracked_follower& peer) {
   if (is_witness) coverage_mark(coverage_point::witness_snapshot_sent);
   auto info = is_witness ? snapshot_info{} : *self->store().snapshots->request_sendable();
   auto source = is_witness ? witness_source(self, info) : file_source(self, info);
+
+  // A snapshot is expected during a move, and otherwise a sign that the follower was far behind.
   self->node().ports.log->write(peer.copy ? severity::info : severity::event,
                                 self->name_of(follower) + " is sent a snapshot of " +
                                     std::to_string(info.bytes) +
                                     " bytes: it lacks entries that the log no longer has");
+
   const snapshot_upload::settings options{
       .receiver = follower,
       .header = self->replica_envelope(/*overtakes=*/false),
@@ -130,11 +136,14 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   if (from.epoch != self->epoch() || transfer == nullptr || !transfer->upload->is_active()) return;
   auto& upload = *transfer->upload;
   upload.handle_reply(reply);
+
   if (upload.current_state() == upload_state::corrupted) {
     coverage_mark(coverage_point::snapshot_rejected);
     if (!transfer->is_witness) discard_if_corrupted(self, upload.id());
     finish(self, *transfer);
   } else if (upload.current_state() == upload_state::installed) {
+    // The transfer stays until the follower has caught up. Otherwise the entries that follow the
+    // snapshot could be compacted, and the follower would need the next snapshot.
     transfer->catch_up_index = self->log().last_index();
     if (auto* follower = self->state.find(from.node))
       follower->progress.on_snapshot_installed(upload.id().index);
@@ -150,11 +159,14 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
 /// partitions together keep at most the writes of one stall timeout.
 void hold_log_for_followers(leader_actor* self, duration timeout) {
   auto slowest = self->log().last_index();
-  for (const auto& each : self->state.followers)
-    if (each.progress.match().next() >= self->log().first_index() &&
-        replicator::time_since_contact(self, each) <= timeout &&
-        each.sync.lag(self->now(), self->now()) <= self->node().timing.stall_timeout)
-      slowest = std::min(slowest, each.progress.match());
+  for (const auto& each : self->state.followers) {
+    const bool can_use_log = each.progress.match().next() >= self->log().first_index();
+    const bool responds = replicator::time_since_contact(self, each) <= timeout;
+    const bool is_stalled =
+        each.sync.lag(self->now(), self->now()) > self->node().timing.stall_timeout;
+    if (can_use_log && responds && !is_stalled) slowest = std::min(slowest, each.progress.match());
+  }
+
   const auto& spec = self->group();
   if (const auto& manager = self->store().snapshots)
     manager->hold_log(slowest, spec.limits.retention.bytes * spec.partition.count);
@@ -164,15 +176,21 @@ void hold_log_for_followers(leader_actor* self, duration timeout) {
 
 void maybe_start(leader_actor* self, tracked_follower& peer) {
   if (is_paused(self, peer)) return;
+
+  // A witness gets a snapshot that is built on demand. Any other follower waits for a file.
   auto* manager = self->store().snapshots.get();
   if (!peer.witness && (manager == nullptr || manager->request_sendable() == nullptr)) return;
   if (auto* transfer = find_transfer(self, peer.node)) {
     if (transfer->upload->is_active()) return;
     finish(self, *transfer);  // The follower installed a snapshot, but needs another.
   }
+
+  // A transfer to a follower that is down would only block the others and the compaction.
   if (self->now() - peer.contact.last_reply_at() > 2 * self->node().timing.election_timeout_min)
     return;
   if (peer.witness) return start(self, peer);
+
+  // Limit the load on the leader's disk and links. A later call starts the transfers that wait.
   const auto running =
       std::ranges::count_if(self->state.snapshot_transfers, [](const outgoing_snapshot& transfer) {
         return transfer.upload->is_active() && !transfer.is_witness;
@@ -188,16 +206,20 @@ typed_handler reply_handler(leader_actor* self) {
 
 void tick(leader_actor* self, duration timeout) {
   hold_log_for_followers(self, timeout);
+
+  // Go backwards, because finish() erases the transfer.
   auto& s = self->state;
-  for (std::size_t i = s.snapshot_transfers.size(); i-- > 0;) {
-    auto& transfer = s.snapshot_transfers[i];
+  for (auto end = s.snapshot_transfers.size(); end > 0; --end) {
+    auto& transfer = s.snapshot_transfers[end - 1];
     auto& upload = *transfer.upload;
     const auto* follower = s.find(transfer.follower);
     const bool unreachable = replicator::time_since_contact(self, *follower) > timeout;
     if (unreachable) coverage_mark(coverage_point::snapshot_transfer_aborted);
+
+    const bool has_failed = unreachable || upload.current_state() == upload_state::unreadable;
     const auto needed_until = std::max(transfer.catch_up_index, upload.id().index);
-    if (unreachable || is_paused(self, *follower) || follower->progress.match() >= needed_until ||
-        upload.current_state() == upload_state::unreadable)
+    const bool has_caught_up = follower->progress.match() >= needed_until;
+    if (has_failed || has_caught_up || is_paused(self, *follower))
       finish(self, transfer);
     else
       upload.tick();

@@ -98,7 +98,13 @@ class basic_role_supervisor : public node_actor, public parent_actor {
     if (!actor_ || down.source != actor_.address()) return;
     actor_ = nullptr;
     registry_->show_only({});
-    if (ended_) return on_role_exited(*std::exchange(ended_, std::nullopt));
+    if (ended_) {
+      auto ended = std::move(*ended_);
+      ended_.reset();
+      return on_role_exited(std::move(ended));
+    }
+
+    // A role that exits without a hand-over has crashed, unless the node is stopping.
     if (is_stopping()) return quit();
     const auto reason = exit_reason_text(system(), down.reason);
     log_role(severity::error, "role_crashed", reason);

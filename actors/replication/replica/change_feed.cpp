@@ -10,6 +10,7 @@ namespace understudy {
 
 namespace {
 
+/// The empty records that the hook sees when the replica has been deleted.
 class deleted_records final : public committed_records {
  public:
   record_bytes get(std::string_view) const override { return std::nullopt; }
@@ -56,7 +57,11 @@ void change_feed::suspend() {
 }
 
 void change_feed::resume() {
-  if (std::exchange(suspended_, false)) call_hook(/*is_reset=*/true, {});
+  if (!suspended_) return;
+  suspended_ = false;
+
+  // The hook has missed changes, and must read the records anew.
+  call_hook(/*is_reset=*/true, {});
 }
 
 /// An exception of the hook restarts the replica, with a reason that names the hook.
@@ -74,14 +79,16 @@ void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot)
 }
 
 result<std::string> change_feed::read_export(snapshot_export& snapshot) {
+  // A feed that has not started this export has not saved the old values for it.
   if (export_.lock().get() != &snapshot)
     snapshot.fail({errc::unreachable, "the replica has restarted during the backup; try again"});
   return snapshot.read_chunk(*records_);
 }
 
 void change_feed::cancel_export(const std::string& reason) {
-  if (const auto running = std::exchange(export_, {}).lock())
-    running->fail({errc::unreachable, reason + "; try again"});
+  const auto running = export_.lock();
+  export_.reset();
+  if (running) running->fail({errc::unreachable, reason + "; try again"});
 }
 
 }  // namespace understudy

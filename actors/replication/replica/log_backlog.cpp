@@ -5,16 +5,21 @@
 namespace understudy {
 
 void log_backlog::add(log_index index, std::size_t bytes) {
+  // A record at an index that is in use means that the log has been truncated.
   release({}, index.previous());
   records_.push_back({index, bytes, clock_->now()});
   memory_.add(bytes);
 }
 
 void log_backlog::release(log_index durable, log_index last) {
-  for (; !records_.empty() && records_.front().index <= durable; records_.pop_front())
+  while (!records_.empty() && records_.front().index <= durable) {
     memory_.remove(records_.front().bytes);
-  for (; !records_.empty() && records_.back().index > last; records_.pop_back())
+    records_.pop_front();
+  }
+  while (!records_.empty() && records_.back().index > last) {
     memory_.remove(records_.back().bytes);
+    records_.pop_back();
+  }
 }
 
 bool log_backlog::accepts_from_peer(std::size_t bytes) {
@@ -32,18 +37,21 @@ bool log_backlog::is_refusing() {
 /// of the room for new writes, so that they do not crowd out the small ones.
 bool log_backlog::admits_write(std::size_t bytes) const {
   constexpr std::size_t short_bytes_max = 1u << 20;  // One full batch of entries.
-  if (!records_.empty() && memory_.account().held(memory_use::log_writes) > short_bytes_max &&
-      clock_->now() - records_.front().appended_at > wait_max_)
+  const bool is_long = memory_.account().held(memory_use::log_writes) > short_bytes_max;
+  if (is_long && !records_.empty() && clock_->now() - records_.front().appended_at > wait_max_)
     return false;
-  return fits(bytes, bytes > replica_share_bytes ? 4 : 2);
+
+  const bool is_large = bytes > replica_share_bytes;
+  return fits(bytes, /*divisor=*/is_large ? 4 : 2);
 }
 
 bool log_backlog::is_short() const {
   constexpr std::size_t records_max = 8;
-  return records_.size() <= records_max && fits(0, 8);
+  return records_.size() <= records_max && fits(0, /*divisor=*/8);
 }
 
 bool log_backlog::fits(std::size_t bytes, std::size_t divisor) const {
+  // Each replica has a small share of its own, so that no other replica can starve it.
   if (memory_.bytes() + bytes <= replica_share_bytes) return true;
   const auto& account = memory_.account();
   return account.held(memory_use::log_writes) <

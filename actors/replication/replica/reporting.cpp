@@ -8,6 +8,8 @@ namespace understudy {
 
 std::string_view role_name(message::Role role) {
   if (role == message::Role::CATCHING_UP) return "catching up";
+
+  // The other names are those of the schema. A role of a newer version gets the first name.
   const auto roles = capnp::Schema::from<message::Role>().getEnumerants();
   const auto number = static_cast<unsigned>(role);
   return roles[number < roles.size() ? number : 0].getProto().getName().cStr();
@@ -16,7 +18,10 @@ std::string_view role_name(message::Role role) {
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
                                    const std::string& reason) {
   std::string text = "waits for ";
-  for (std::size_t i = 0; i < missing.size(); ++i) text += (i > 0 ? ", " : "") + missing[i];
+  for (std::size_t i = 0; i < missing.size(); ++i) {
+    if (i > 0) text += ", ";
+    text += missing[i];
+  }
   return text + ": " + reason;
 }
 

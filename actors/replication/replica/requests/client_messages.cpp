@@ -9,6 +9,7 @@ namespace understudy {
 
 namespace {
 
+/// The most local clients, and the most proxies, that one replica notifies.
 constexpr std::size_t watchers_max = 1024;
 
 void write_routing(message::LeaderChanged::Routing::Builder to, const replica_routing& routing) {
@@ -75,6 +76,7 @@ void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, co
           replies[i].setOutcome(message::Outcome::REDIRECTED);
           replies[i].setReason(message::Reason::NO_LEADER);
           replies[i].setLeader(info.leader.value);
+          // A retry that is pinned to an epoch may have been executed by an earlier attempt.
           replies[i].setIsFinal(client.epoch.is_none());
         }
       },
@@ -83,9 +85,11 @@ void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, co
 
 void leader_watchers::add(const sender& client, const leader_notice& info) {
   if (client.node == self_.node().id) {
+    // A local client stays subscribed for as long as the replica runs.
     if (watchers_.size() >= watchers_max) return;
     watchers_.insert(client.reply_address());
   } else {
+    // On another node, only the partition's proxy may subscribe, and only for a limited time.
     if (client.actor != self_.key()) return;
     std::erase_if(proxies_, [now = self_.now()](const auto& each) { return each.second < now; });
     if (proxies_.size() < watchers_max)
@@ -95,11 +99,15 @@ void leader_watchers::add(const sender& client, const leader_notice& info) {
 }
 
 void leader_watchers::notify(const leader_notice& info) {
+  // The entry in the node's table must not outlive the actor.
   const auto& observed = self_.node().observed;
-  if (!std::exchange(has_table_entry_, true))
+  if (!has_table_entry_) {
+    has_table_entry_ = true;
     self_.attach_functor(
         [observed, replica = self_.key()] { observed->leaders.update({replica}); });
+  }
   observed->leaders.update({self_.key(), info.leader, info.epoch});
+
   for (const auto& each : watchers_) send_leader_changed(self_, each, info);
   for (const auto& [proxy, until] : proxies_)
     if (self_.now() <= until) send_leader_changed(self_, {proxy, self_.key()}, info);

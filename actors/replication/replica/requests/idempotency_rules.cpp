@@ -36,6 +36,8 @@ std::string_view kept_reply(std::string_view reply) {
 
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {
   if (request.getIdempotencyKey() == 0) return 0;
+
+  // Each part of the scope is preceded by its length, so that no two scopes have the same bytes.
   std::string scope;
   put_u64(scope, request.getIdempotencyKey());
   put_u32(scope, request.getUser());
@@ -43,16 +45,23 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
     put_u64(scope, part.size());
     scope += part;
   };
+
+  // Add the entity, and the partitions and records that the request declares.
   try {
     const auto* type = target.find(request.getType());
     const auto declared = type && type->keys_of ? type->keys_of(request.getBody()) : key_set{};
     add(calls_entity(request) ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
-    add(declared.merge_replies ? "all"
-        : declared.partition   ? std::to_string(*declared.partition)
-                               : "");
+    if (declared.merge_replies)
+      add("all");
+    else if (declared.partition)
+      add(std::to_string(*declared.partition));
+    else
+      add("");
     for (const auto& key : declared.keys) add(key);
-  } catch (...) {  // The handler reports the malformed request.
+  } catch (...) {
+    // The handler reports the malformed request.
   }
+
   // A cryptographic hash, so that no user can construct the key of another user.
   records_digest digest;
   digest.add(scope, std::nullopt);
@@ -60,24 +69,30 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
 }
 
 std::uint64_t request_fingerprint(message::Request::Reader request) {
-  if (calls_entity(request) &&
-      request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0)
-    return request_fingerprint(with_edited_call(request, [](auto call) {
-                                 call.getCaller().initGroups(0);
-                               })->getRoot<message::Request>());
+  const bool has_groups =
+      calls_entity(request) &&
+      request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0;
+  if (has_groups) {
+    const auto without_groups =
+        with_edited_call(request, [](auto call) { call.getCaller().initGroups(0); });
+    return request_fingerprint(without_groups->getRoot<message::Request>());
+  }
+
+  // The canonical form is the same however the client has laid out the message.
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
   const auto bytes = words.asBytes();
   return XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType());
 }
 
 bool is_retry_across_responder_change(message::Request::Reader request, std::uint64_t first) try {
-  const auto as_before = [&](message::Invoke::Builder call) {
+  if (!calls_entity(request)) return false;
+
+  // Rebuild the call as the other version of the program would have sent it.
+  const auto as_before = with_edited_call(request, [&](message::Invoke::Builder call) {
     call.setAcceptsLateReply(!call.getAcceptsLateReply());
     call.setIdempotencyKey(call.getAcceptsLateReply() ? request.getIdempotencyKey() : 0);
-  };
-  return calls_entity(request) &&
-         request_fingerprint(with_edited_call(request, as_before)->getRoot<message::Request>()) ==
-             first;
+  });
+  return request_fingerprint(as_before->getRoot<message::Request>()) == first;
 } catch (const kj::Exception&) {
   return false;  // The body is malformed.
 }
@@ -86,9 +101,13 @@ std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::
                                                               std::string_view kept) try {
   if (!calls_entity(request) || !request.getBody().getAs<message::Invoke>().getAcceptsLateReply())
     return nullptr;
-  const std::string aligned{kept};
-  if (!kept.empty() && !entities::stored_record<message::LateReply> { aligned } -> isOpen())
-    return nullptr;
+
+  // A kept reply that is final needs no lookup. Parsing it needs an aligned copy.
+  if (!kept.empty()) {
+    const std::string aligned{kept};
+    const entities::stored_record<message::LateReply> first_reply{aligned};
+    if (!first_reply->isOpen()) return nullptr;
+  }
   return with_edited_call(request, [](auto call) { call.setFindsFirstAttempt(true); });
 } catch (const kj::Exception&) {
   return nullptr;  // The body is malformed.

@@ -12,6 +12,7 @@ namespace {
 std::int64_t expiry_ms(std::int64_t time_ms, key_lifetime lifetime) {
   const auto lifetime_ms = std::int64_t{lifetime.seconds} * 1000;
   const auto kept_ms = lifetime_ms + lifetime_ms / 50;
+  // The sum saturates, because the time may come from a peer.
   return std::min(time_ms, INT64_MAX - kept_ms) + kept_ms;
 }
 
@@ -25,6 +26,7 @@ std::size_t memory_of(const idempotency_table::entry& kept) {
 
 }  // namespace
 
+/// Tells the memory account when the next key will free its memory.
 void idempotency_table::report_next_expiry() {
   auto next_ms = INT64_MAX;
   for (const auto& [lifetime, queue] : queues_)
@@ -39,19 +41,24 @@ const std::string* idempotency_table::find(std::uint64_t key) const {
 
 void idempotency_table::insert(std::uint64_t key, entry added) {
   added.time_ms = std::max<std::int64_t>(added.time_ms, 0);
+
+  // The first result counts for as long as the key lasts. An expired key may be used again.
   if (const auto earlier = entries_.find(key); earlier != entries_.end()) {
     if (!has_expired(earlier->second.time_ms, earlier->second.lifetime, added.time_ms)) return;
     erase(earlier);
   }
+
   latest_ms_ = std::max(latest_ms_, added.time_ms);
   claim_->add(added.owner, memory_of(added));
   queues_[added.lifetime].emplace(added.time_ms, key);
-  entries_.emplace(key, numbered_entry{std::move(added), next_serial_++});
+  entries_.emplace(key, numbered_entry{std::move(added), next_serial_});
+  ++next_serial_;
   report_next_expiry();
 }
 
 void idempotency_table::erase(entry_map::iterator position) {
   const auto& kept = position->second;
+  // The retry of a temporary key knows the key's lifetime, and needs no such mark.
   if (!kept.lifetime.is_temporary) mark_forgotten_until(kept.time_ms);
   claim_->remove(kept.owner, memory_of(kept));
   entries_.erase(position);
@@ -66,16 +73,25 @@ bool idempotency_table::has_expired_key(std::int64_t now_ms) const {
 void idempotency_table::expire(std::int64_t now_ms) {
   const auto previous_ms = std::exchange(latest_ms_, std::max(latest_ms_, now_ms));
   if (!has_expired_key(now_ms)) return;
+
   // If the clock has stepped, a key that seems to be days old may be only seconds old.
   if (now_ms - previous_ms > clock_step_threshold_ms) mark_forgotten_until(now_ms);
-  std::size_t removals_left = 32'768;
-  for (auto& [lifetime, queue] : queues_)
-    for (; removals_left > 0 && !queue.empty() && has_expired(queue.top().first, lifetime, now_ms);
-         --removals_left, queue.pop())
+
+  // Remove the oldest keys of each lifetime. The next call continues where the limit stops this
+  // one.
+  constexpr std::size_t removals_max = 32'768;
+  std::size_t removals = 0;
+  for (auto& [lifetime, queue] : queues_) {
+    while (removals < removals_max && !queue.empty()) {
+      const auto [time_ms, key] = queue.top();
+      if (!has_expired(time_ms, lifetime, now_ms)) break;
       // A key that was used again after its expiry has a later time.
-      if (const auto found = entries_.find(queue.top().second);
-          found != entries_.end() && found->second.time_ms == queue.top().first)
-        erase(found);
+      const auto found = entries_.find(key);
+      if (found != entries_.end() && found->second.time_ms == time_ms) erase(found);
+      queue.pop();
+      ++removals;
+    }
+  }
   std::erase_if(queues_, [](const auto& each) { return each.second.empty(); });
   report_next_expiry();
 }
@@ -104,6 +120,7 @@ std::optional<idempotency_table::cursor> idempotency_table::scan(
   std::size_t scanned_bytes = 0;
   for (auto at = entries_.lower_bound(position.next_key); at != entries_.end(); ++at) {
     if (scanned_bytes > bytes_max) return cursor{position.serial_end, at->first};
+    // Skip the keys that were added after the scan began. They count toward the limit all the same.
     if (at->second.serial < position.serial_end) visit(at->first, at->second);
     scanned_bytes += memory_of(at->second);
   }

@@ -19,19 +19,27 @@ fair_queue::branch* fair_queue::branch::find(std::uint64_t child_id) {
 
 /// Moves the first child to the end, if that child has been served.
 void fair_queue::branch::pass_turn() {
-  if (children.empty() || !std::exchange(children.front().was_served, false)) return;
+  if (children.empty() || !children.front().was_served) return;
+  children.front().was_served = false;
   children.front().pass_turn();
   children.splice(children.end(), children, children.begin());
 }
 
+/// Removes the next request below this branch, and counts it on each level.
 void fair_queue::branch::pop() {
   was_served = true;
   served += 1;
   --size;
+
+  // A subflow takes the request from its first run.
   if (!runs.empty()) {
-    if (auto& run = runs.front(); ++run.begin == run.end) runs.pop_front();
+    auto& run = runs.front();
+    ++run.begin;
+    if (run.begin == run.end) runs.pop_front();
     return;
   }
+
+  // Any other branch takes it from its first child. A subflow's turn ends with its run.
   auto& child = children.front();
   const auto runs_before = child.runs.size();
   child.pop();
@@ -45,9 +53,14 @@ void fair_queue::branch::pop() {
 
 bool fair_queue::branch::peek_subflows(const run_predicate& is_preferred,
                                        const run_predicate& visit) const {
+  // As in prefer(), a flow begins its turn with its first subflow.
   if (!was_served && !is_preferred(children.front().runs.front())) return false;
+
+  // The lanes take turns, so round n visits the run n of each preferred subflow. The first round
+  // finds out how many rounds there are.
   bool has_skipped = false;
-  for (int round = 0, rounds = 1; round < rounds; ++round)
+  int rounds = 1;
+  for (int round = 0; round < rounds; ++round) {
     for (const auto& subflow : children) {
       if (!is_preferred(subflow.runs.front())) {
         has_skipped = true;
@@ -55,30 +68,37 @@ bool fair_queue::branch::peek_subflows(const run_predicate& is_preferred,
       }
       const auto count = static_cast<int>(subflow.runs.size());
       rounds = std::max(rounds, count);
-      if (round < count && !visit(*std::next(subflow.runs.begin(), round))) return false;
+      if (round >= count) continue;
+      if (!visit(*std::next(subflow.runs.begin(), round))) return false;
     }
+  }
   return !has_skipped;
 }
 
 void fair_queue::branch::extract_if(const std::function<bool(request_run&)>& matches,
                                     std::vector<request_run>& out) {
-  for (auto next = runs.begin(); next != runs.end();) {
-    const auto run = next++;
-    if (!matches(*run)) continue;
+  for (auto run = runs.begin(); run != runs.end();) {
+    if (!matches(*run)) {
+      ++run;
+      continue;
+    }
     size -= run->end - run->begin;
     out.push_back(std::move(*run));
-    runs.erase(run);
+    run = runs.erase(run);
   }
+
+  // Do the same in the children, and remove those that become empty.
   for (auto& child : children) {
     const auto size_before = child.size;
     child.extract_if(matches, out);
     size -= size_before - child.size;
+    if (child.size == 0) children_by_id.erase(child.id);
   }
-  children.remove_if(
-      [&](const branch& each) { return each.size == 0 && children_by_id.erase(each.id) > 0; });
+  children.remove_if([](const branch& each) { return each.size == 0; });
 }
 
 void fair_queue::push(subflow_id id, request_run run, time_point now) {
+  // Descend to the subflow. A user, flow or subflow that is new waits behind its siblings.
   const auto count = run.end - run.begin;
   auto* at = &root_;
   for (const auto child_id : {id.user, id.flow, id.subflow}) {
@@ -122,20 +142,24 @@ wait_estimate fair_queue::estimate(subflow_id id, time_point now) {
   auto* const user = root_.find(id.user);
   auto* const flow = user == nullptr ? nullptr : user->find(id.flow);
   if (flow == nullptr) return {};
-  auto& parent = *flow;
-  if (parent.served == 0) return {.backlog_age = now - parent.created_at};
+  const auto backlog_age = now - flow->created_at;
+  if (flow->served == 0) return {.backlog_age = backlog_age};
+
+  // Measure the mean time between two requests of the flow. Scaling the count down to the window
+  // keeps that mean, and lets the old history fade out.
   using seconds = std::chrono::duration<double>;
-  const seconds interval = seconds{now - parent.measured_since} / parent.served;
-  if (now - parent.measured_since > flow_rate_window) {
-    parent.served = flow_rate_window / interval;
-    parent.measured_since = now - flow_rate_window;
+  const seconds interval = seconds{now - flow->measured_since} / flow->served;
+  if (now - flow->measured_since > flow_rate_window) {
+    flow->served = flow_rate_window / interval;
+    flow->measured_since = now - flow_rate_window;
   }
+
   // Each request of the same subflow, and the new request, may wait for one turn of every subflow.
-  const auto* subflow = parent.find(id.subflow);
+  const auto* subflow = flow->find(id.subflow);
   const auto in_subflow = subflow == nullptr ? 0 : subflow->size;
-  const auto ahead = std::min(parent.size, (in_subflow + 1) * parent.children.size());
+  const auto ahead = std::min(flow->size, (in_subflow + 1) * flow->children.size());
   const auto wait = std::min<seconds>(interval * static_cast<double>(ahead), std::chrono::hours{1});
-  return {std::chrono::duration_cast<duration>(wait), now - parent.created_at};
+  return {std::chrono::duration_cast<duration>(wait), backlog_age};
 }
 
 }  // namespace understudy

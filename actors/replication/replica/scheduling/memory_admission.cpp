@@ -9,9 +9,12 @@ std::optional<rejection> check_key_room(const node_context& node, const std::str
                                         const key_request& key) {
   const auto full = node.memory->find_full_key_share(key);
   if (!full) return std::nullopt;
+
   // The finding outlasts the pause of a client that retries after its timeout.
   node.notices->replace("keys of " + service, {findings::keys_full({*full}, service)},
                         node.ports.clock->now() + 2 * node.timing.request_timeout);
+
+  // The lifetime of a temporary key is the client's choice, so no setting can shorten it.
   const auto* cure = key.kind == key_kind::lasting
                          ? "lower idempotency_seconds, or raise memory_max"
                          : "or raise memory_max";

@@ -15,20 +15,29 @@ struct scheduled_task {
   std::string last_error = {};  ///< The error text of the previous run, to avoid logging repeats.
 };
 
+/// Logs why a run has failed, unless the previous run failed in the same way.
+void report_task_outcome(node_actor& self, scheduled_task& scheduled,
+                         const periodic_task_result& outcome) {
+  // execute() has already logged an internal error.
+  const bool is_rejected =
+      outcome.error && outcome.error->reason != message::Reason::INTERNAL_ERROR;
+  auto reason = is_rejected ? outcome.error->text : std::string{};
+  if (!reason.empty() && reason != scheduled.last_error)
+    self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
+                                                      scheduled.group +
+                                                      " failed and changed nothing: " + reason);
+  scheduled.last_error = std::move(reason);
+}
+
+/// Waits for the task's delay, and then for its turn among the requests. Only the end of a run
+/// schedules the next one, so runs never pile up on a busy node.
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
                        bool has_more) {
+  // Work without a deadline is never refused.
   const auto run = [&self, scheduled](const rejection*) {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
-    // execute() has already logged an internal error.
-    const bool is_rejected =
-        outcome->error && outcome->error->reason != message::Reason::INTERNAL_ERROR;
-    auto reason = is_rejected ? outcome->error->text : std::string{};
-    if (!reason.empty() && reason != scheduled->last_error)
-      self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
-                                                        scheduled->group +
-                                                        " failed and changed nothing: " + reason);
-    scheduled->last_error = std::move(reason);
+    report_task_outcome(self, *scheduled, *outcome);
     schedule_next_run(self, scheduled, outcome->has_more);
   };
   self.after(scheduled->definition.next_delay(has_more),

@@ -36,11 +36,17 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
  private:
   void check() {
     const auto previous = std::exchange(mark_, sample_());
-    if (mark_ && mark_ == previous) {
-      if (++repeats_ < samples_per_stall) {
+    const bool stands_still = mark_ && mark_ == previous;
+    if (stands_still) {
+      // The disk may be the cause, so the next sample waits until the disk has responded.
+      ++repeats_;
+      if (repeats_ < samples_per_stall) {
         probe_log_lane();
-        return await_disk(0);
+        await_disk(0);
+        return;
       }
+
+      // The disk has responded every time, so the replica itself is stuck.
       post(self_.node().registry->find(partition_manager_key()), replica_stalled{replica_, work_});
     }
     repeats_ = 0;
@@ -74,6 +80,8 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
     const duration interval = self_.node().timing.election_timeout_min;
     self_.after(delay, [watch = shared_from_this(), since, interval] {
       if (watch->disk_awaited_since_ != since) return;
+
+      // The notice expires by itself, so it is renewed for as long as the wait lasts.
       const auto& node = watch->self_.node();
       const auto now = watch->self_.now();
       const auto length = std::chrono::duration_cast<std::chrono::milliseconds>(now - since);
@@ -100,6 +108,7 @@ void watch_progress(node_actor& self, actor_key replica, const char* work,
 }
 
 progress_mark write_progress_of(const change_log& log) {
+  // A full disk is expected to write nothing.
   if (log.is_full() || log.durable_index() >= log.last_index()) return std::nullopt;
   return log.durable_index().value;
 }

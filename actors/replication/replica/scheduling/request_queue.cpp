@@ -7,11 +7,15 @@
 
 namespace understudy {
 
+/// Connects this queue to the node's scheduler, which the first queue of the node creates.
 request_scheduler& request_queue::attach(node_actor& self) {
   if (!scheduler_) {
     auto& shared = *self.node().scheduler;
     if (!shared) shared = std::make_shared<request_scheduler>(self.node());
     scheduler_ = shared;
+
+    // The scheduler must not keep requests of an actor that has terminated. The queue may be
+    // destroyed before the actor, hence the weak pointer.
     self.attach_functor([weak = std::weak_ptr{lifetime_}] {
       if (const auto queue = weak.lock()) (*queue)->clear();
     });
@@ -43,6 +47,7 @@ progress_mark request_queue::progress() const {
 }
 
 void cancel_waiting_requests(const node_context& node, node_id origin, std::uint64_t caller) {
+  // The caller 0 stands for no outside client. A node without a scheduler has no waiting requests.
   if (const auto& shared = *node.scheduler; shared && caller != 0)
     shared->cancel(origin, caller, node.ports.clock->now());
 }

@@ -27,6 +27,7 @@ constexpr duration crossing_retry_window = 100ms;
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
 
+// Waiting requests point to these rejections, which are therefore never destroyed.
 const auto& wait_too_long = *new rejection{
     message::Reason::OVERLOADED,
     "the node is overloaded: the request would wait too long for its turn; retry later"};
@@ -63,9 +64,14 @@ class first_slice final : public request_slice {
 
   std::optional<sliced_request> next() override {
     if (taken_ == requests_.size()) return std::nullopt;
-    if (taken_ > 0 && ahead_.is_slice_over(clock_.now()) && !requests_[taken_].getJoinsPrevious())
-      return std::nullopt;
-    return sliced_request{taken_++};
+
+    // A slice takes at least one request, and never separates requests that belong together.
+    const bool is_over = taken_ > 0 && ahead_.is_slice_over(clock_.now());
+    if (is_over && !requests_[taken_].getJoinsPrevious()) return std::nullopt;
+
+    const sliced_request request{taken_};
+    ++taken_;
+    return request;
   }
   unsigned taken() const { return taken_; }
 
@@ -91,10 +97,12 @@ class queued_slice final : public request_slice {
   std::optional<sliced_request> next() override {
     if (source_.empty() || source_.front().batch.get() != &scheduled_) return std::nullopt;
     sliced_request request{source_.front().begin, source_.front().refusal};
+
+    // A refusal runs no handler, so only a request that will be executed can end the slice.
     if (request.refusal == nullptr) {
       const auto now = clock_.now();
-      if (taken_ > 0 && turn_.is_slice_over(now) && !requests_[request.position].getJoinsPrevious())
-        return std::nullopt;
+      const bool is_over = taken_ > 0 && turn_.is_slice_over(now);
+      if (is_over && !requests_[request.position].getJoinsPrevious()) return std::nullopt;
       request.refusal = reason_to_stop_waiting(source_.front(), now);
     }
     source_.pop();
@@ -117,6 +125,8 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
                       node_id origin) {
   constexpr std::int64_t negligible_ms = 100;
   constexpr std::int64_t offset_ms_max = 500;
+
+  // The milliseconds are the upper 48 bits of the timestamp.
   const auto sent_ms = static_cast<std::int64_t>(header.getFirstSentAt() >> 16);
   if (sent_ms == 0 || node.ports.clock->wall_ms() - sent_ms < negligible_ms) return {};
   if (std::abs(node.clock_offset_ms(origin)) > offset_ms_max ||
@@ -126,10 +136,13 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
       std::chrono::milliseconds{node.cluster_time_ms() - sent_ms}, 0ms, 24h);
 }
 
-bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
-  return b.getSequence() - a.getSequence() - 1 < a.getFollowers() ||
-         (a.getUser() == b.getUser() && a.getFlow() == b.getFlow() && a.getLane() == b.getLane() &&
-          a.getCaller() == b.getCaller());
+/// Returns true if `next` belongs to the run that begins with `first`.
+bool is_same_run(message::Request::Reader first, message::Request::Reader next) {
+  // The calls that must follow `first` stay with it, because another lane could overtake it.
+  const auto calls_between = next.getSequence() - first.getSequence() - 1;
+  if (calls_between < first.getFollowers()) return true;
+  return first.getUser() == next.getUser() && first.getFlow() == next.getFlow() &&
+         first.getLane() == next.getLane() && first.getCaller() == next.getCaller();
 }
 
 subflow_id subflow_of(const scheduled_batch& batch, message::Request::Reader request) {
@@ -167,10 +180,15 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
     return batch_key{{encoded.head().to, client.reply_address(), header.getSession()},
                      requests[position].getSequence()};
   };
+
+  // Drop the retry of a batch that still waits, or whose replies are on their way.
   if (!batches_.empty()) {
     if (is_repeated(owner, key_at(0), now)) return;
     if (waiting_.empty()) sweep(node, now);
   }
+
+  // The fast path: execute at once. Nothing needs to be remembered if the replica has dropped the
+  // batch, or has finished it quickly.
   scheduled_batch batch{&owner, encoded, client, std::move(execute)};
   batch.arrived_at = now;
   batch.deadline = deadline_of(node, batch, header, now);
@@ -180,10 +198,15 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
     batch.execute(slice);
     charge(node, now);
     position = slice.taken();
-    if (position == 0 || (position == requests.size() && debt_ < slice_time)) return;
+    const bool is_dropped = position == 0;
+    const bool has_finished_quickly = position == requests.size() && debt_ < slice_time;
+    if (is_dropped || has_finished_quickly) return;
     batch.progress = slice.progress;
     batch.progress.is_continued = true;
   }
+
+  // Queue the rest. A slow batch that has finished is recorded too, so that its retry is
+  // recognized.
   batch.number = ++batch_count_;
   batch.first_sequence = requests[0].getSequence();
   const auto shared = std::make_shared<scheduled_batch>(std::move(batch));
@@ -197,8 +220,11 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   const auto now = owner.actor_->now();
   if (may_run_at_once(now)) {
     request.run(nullptr);
-    return charge(node, now);
+    charge(node, now);
+    return;
   }
+
+  // The request waits as a batch of one. Only that of an outside client has a deadline.
   const auto queued = std::make_shared<scheduled_batch>();
   queued->owner = &owner;
   queued->deadline = request.deadline;
@@ -206,15 +232,19 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   queued->work = std::move(request.run);
   const bool is_outside = request.deadline != time_point::max();
   const bool fits = !is_outside || has_room(node, request.bytes);
-  memory_.add(queued->bytes = request.bytes);
+  queued->bytes = request.bytes;
+  memory_.add(queued->bytes);
   admit(request.subflow, {queued, 0, 1}, is_outside, fits, now);
   schedule_turn();
 }
 
 /// Credits the time without handlers, and returns true if the current slice has time left.
 bool request_scheduler::may_run_at_once(time_point now) {
+  // A request must not overtake those that wait.
   if (!waiting_.empty()) return false;
-  const auto pause = std::min(now - std::exchange(debt_at_, now), slice_pause_max);
+
+  const auto pause = std::min(now - debt_at_, slice_pause_max);
+  debt_at_ = now;
   debt_ = std::max(debt_ - pause * handler_time_per_pause, duration{0});
   return debt_ < slice_time;
 }
@@ -222,12 +252,15 @@ bool request_scheduler::may_run_at_once(time_point now) {
 /// `first` names the first request of a batch. A retry has a subset of the original's requests.
 bool request_scheduler::is_repeated(const request_queue& owner, const batch_key& first,
                                     time_point now) const {
+  // The batches are keyed by their last request, so this finds the only one that may contain it.
   const auto found = batches_.lower_bound(first);
   if (found == batches_.end()) return false;
+
+  const auto& [session, sequence] = first;
   const auto& known = *found->second;
-  return known.owner == &owner && found->first.first == first.first &&
-         known.first_sequence <= first.second &&
-         (known.waiting_count > 0 || now - known.updated_at < crossing_retry_window);
+  const bool is_same_session = known.owner == &owner && found->first.first == session;
+  if (!is_same_session || sequence < known.first_sequence) return false;
+  return known.waiting_count > 0 || now - known.updated_at < crossing_retry_window;
 }
 
 /// Leaves a fifth of the timeout for the commit and the reply. The age of a batch rests on wall
@@ -248,10 +281,13 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
                                 time_point now) {
   const auto requests = header.getRequests();
   const bool fits = has_room(batch->owner->actor_->node(), batch->encoded.size());
-  memory_.add(batch->bytes = batch->encoded.size());
+  batch->bytes = batch->encoded.size();
+  memory_.add(batch->bytes);
   batch->waiting_count = requests.size() - position;
   batch->updated_at = now;
   if (batch->waiting_count == 0) return release(*batch, 0, now);
+
+  // Split the requests into runs, each of which waits in one place.
   while (position < requests.size()) {
     const auto first = requests[position];
     request_run run{batch, position, position + 1, first.getCaller()};
@@ -268,10 +304,13 @@ bool request_scheduler::has_room(const node_context& node, std::size_t bytes) co
   return memory_.bytes() < bytes_max + reserve;
 }
 
+/// Queues `run`, or refuses it if it would not be executed in time.
 void request_scheduler::admit(subflow_id subflow, request_run run, bool is_outside, bool fits,
                               time_point now) {
   const auto deadline = run.batch->deadline;
   const duration standing_wait_max = run.batch->owner->actor_->node().timing.request_timeout / 10;
+
+  // A queue that has not been empty for a while is no burst, and must stay short (CoDel).
   const auto [wait, backlog_age] = waiting_.estimate(subflow, now);
   const bool is_standing = is_outside && backlog_age > standing_wait_max;
   if (now >= deadline) {
@@ -279,6 +318,7 @@ void request_scheduler::admit(subflow_id subflow, request_run run, bool is_outsi
   } else if (!fits) {
     refuse(std::move(run), too_many_waiting_bytes);
   } else if (now + wait >= deadline || (is_standing && wait > standing_wait_max)) {
+    // The rejection waits for the next sweep, which slows down a client that retries at once.
     run.refusal = &wait_too_long;
     delayed_.push_back(std::move(run));
   } else {
@@ -295,21 +335,33 @@ void request_scheduler::refuse(request_run run, const rejection& reason) {
 
 /// Starts the pause before the next turn, unless a turn is due already or nothing waits.
 void request_scheduler::schedule_turn() {
-  if (turn_owner_ != nullptr || (refused_.empty() && waiting_.empty() && delayed_.empty())) return;
-  const auto& next = !refused_.empty()   ? refused_.front()
-                     : !waiting_.empty() ? waiting_.front()
-                                         : delayed_.front();
+  if (turn_owner_ != nullptr) return;
+
+  // The turn begins in the actor whose request is next.
+  const request_run* next = nullptr;
+  if (!refused_.empty())
+    next = &refused_.front();
+  else if (!waiting_.empty())
+    next = &waiting_.front();
+  else if (!delayed_.empty())
+    next = &delayed_.front();
+  if (next == nullptr) return;
+
+  // A pause of 0 would mean that the previous turn continues.
   pause_ = debt_ / handler_time_per_pause;
-  post_turn(*next.batch->owner, std::max(pause_, duration{1}));
+  post_turn(*next->batch->owner, std::max(pause_, duration{1}));
 }
 
 /// Continues in the actor of `owner`: with a new turn after a pause, or with the current turn if
 /// `pause` is 0.
 void request_scheduler::post_turn(request_queue& owner, duration pause) {
   turn_owner_ = &owner;
+  ++turn_number_;
+
   // The actor's node keeps the scheduler alive. remove() invalidates the task of a dead owner.
-  owner.actor_->after(pause, [this, number = ++turn_number_, pause] {
+  owner.actor_->after(pause, [this, number = turn_number_, pause] {
     if (number != turn_number_) return;
+    // After a pause, a new turn begins with a full slice.
     if (pause > 0ns) {
       has_served_clients_ = false;
       debt_ = {};
@@ -319,24 +371,34 @@ void request_scheduler::post_turn(request_queue& owner, duration pause) {
   });
 }
 
+/// Runs slices in the actor of `owner`, until the time is up or another actor's request is next.
 void request_scheduler::run_turn(request_queue& owner) {
   const auto& node = owner.actor_->node();
   sweep(node, node.ports.clock->now());
   entities::speculation turn{*node.entity_host, owner.actor_->now() + slice_time - debt_,
                              [&] { look_ahead(owner, turn); }};
-  while ((debt_ < slice_time || !turn.is_slice_over(debt_at_)) &&
-         !(refused_.empty() && waiting_.empty())) {
+  while (!refused_.empty() || !waiting_.empty()) {
+    if (debt_ >= slice_time && turn.is_slice_over(debt_at_)) break;
+
     // The results of a wave would be lost if the turn passed to another partition.
     if (turn.has_results()) waiting_.prefer(belongs_to(owner));
+
+    // Rejections go first, because they are cheap. A request runs only in the actor that owns it.
     auto& source = refused_.empty() ? waiting_ : refused_;
-    if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
+    auto& next_owner = *source.front().batch->owner;
+    if (&next_owner != &owner) return post_turn(next_owner, 0ns);
+
     // A slow background handler would hold up the commits of the requests that have just run.
     const bool is_background = source.front_user() == background_user;
-    if (is_background && has_served_clients_ && pause_ > 0ns)
-      return post_turn(owner, std::exchange(pause_, 0ns));
-    has_served_clients_ |= !is_background && &source == &waiting_;
+    if (is_background && has_served_clients_ && pause_ > 0ns) {
+      const auto pause = std::exchange(pause_, 0ns);
+      return post_turn(owner, pause);
+    }
+
+    if (!is_background && &source == &waiting_) has_served_clients_ = true;
     run_slice(source, turn);
   }
+
   turn_owner_ = nullptr;
   schedule_turn();
 }
@@ -346,8 +408,9 @@ void request_scheduler::run_turn(request_queue& owner) {
 /// `owner`.
 void request_scheduler::look_ahead(const request_queue& owner, entities::speculation& wave) const {
   waiting_.peek(belongs_to(owner), [&, now = owner.actor_->now()](const request_run& run) {
-    if (run.batch->owner != &owner || run.batch->work || reason_to_stop_waiting(run, now))
-      return false;
+    const bool is_own_batch = run.batch->owner == &owner && !run.batch->work;
+    if (!is_own_batch || reason_to_stop_waiting(run, now) != nullptr) return false;
+
     opened_frame opened{run.batch->encoded};
     const auto requests = opened.body<message::SubmitBatch>().getRequests();
     for (auto i = run.begin; i < run.end; ++i)
@@ -361,13 +424,17 @@ void request_scheduler::run_slice(fair_queue& source, const entities::speculatio
   const auto batch = source.front().batch;
   const auto& node = batch->owner->actor_->node();
   const auto started_at = node.ports.clock->now();
+
+  // A single request has no frame, and is a slice by itself.
   if (batch->work) {
     const auto* refusal = source.front().refusal;
     source.pop();
     release(*batch, 1, started_at);
     batch->work(refusal);
-    return charge(node, started_at);
+    charge(node, started_at);
+    return;
   }
+
   opened_frame opened{batch->encoded};
   queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock, turn};
   slice.progress = batch->progress;
@@ -376,16 +443,20 @@ void request_scheduler::run_slice(fair_queue& source, const entities::speculatio
   charge(node, started_at);
   batch->progress = slice.progress;
   batch->progress.is_continued = true;
+
+  // A replica that takes no request gives up the batch, whose other runs must leave the queues too.
   std::size_t count = slice.taken();
   if (drops_rest) {
     const auto is_rest = [&](const request_run& run) { return run.batch == batch; };
     for (const auto& rest : {source.extract_if(is_rest), extract_if(is_rest)})
       for (const auto& run : rest) count += run.end - run.begin;
   }
+
   // A dropped batch has no replies on the way, so its retry must not be dropped as well.
   release(*batch, count, drops_rest ? debt_at_ - crossing_retry_window : debt_at_);
 }
 
+/// Adds the handler time since `started_at` to the debt. The cap bounds the pause that follows.
 void request_scheduler::charge(const node_context& node, time_point started_at) {
   debt_at_ = node.ports.clock->now();
   debt_ = std::min(debt_ + (debt_at_ - started_at), slice_pause_max * handler_time_per_pause);
@@ -398,9 +469,12 @@ void request_scheduler::charge(const node_context& node, time_point started_at) 
 /// and forgets finished batches.
 void request_scheduler::sweep(const node_context& node, time_point now) {
   const bool is_due = now >= next_sweep_at_;
-  if (is_due || waiting_.empty())
-    for (auto& run : std::exchange(delayed_, {})) refuse(std::move(run), wait_too_long);
+  if (is_due || waiting_.empty()) {
+    auto delayed = std::exchange(delayed_, {});
+    for (auto& run : delayed) refuse(std::move(run), wait_too_long);
+  }
   if (!is_due) return;
+
   // A client must hear that its request waits well before it would resend the request.
   const duration notice_interval = node.timing.heartbeat_timeout / 8;
   next_sweep_at_ = now + std::min(scheduler_sweep_interval, notice_interval);
@@ -432,6 +506,8 @@ void request_scheduler::notify_clients(const node_context& node, duration interv
     batch->updated_at = now;
     notices[key.first].push_back(key.second);
   }
+
+  // Send one notice per session. It overtakes large frames, because it must prevent a resend.
   for (const auto& each : notices) {
     const auto& to = each.first;
     const auto fill = [&](message::ReplyBatch::Builder notice) {
@@ -454,6 +530,8 @@ void request_scheduler::cancel(node_id origin, std::uint64_t caller, time_point 
 
 void request_scheduler::flush(request_queue& owner) {
   if (memory_.bytes() == 0) return;
+
+  // Fairness no longer matters, so restore the order of arrival, which yields one slice per batch.
   auto runs = extract_if(belongs_to(owner));
   std::ranges::sort(runs, {}, [](const request_run& run) {
     return std::pair{run.batch->number, run.begin};
@@ -467,12 +545,15 @@ void request_scheduler::flush(request_queue& owner) {
 void request_scheduler::remove(request_queue& owner) {
   for (const auto& run : extract_if(belongs_to(owner)))
     release(*run.batch, run.end - run.begin, {});
+
   // A slice that has thrown leaves requests that were taken but never released.
   std::erase_if(batches_, [&](const auto& each) {
     auto& batch = *each.second;
     if (batch.owner == &owner && batch.waiting_count > 0) release(batch, batch.waiting_count, {});
     return batch.owner == &owner;
   });
+
+  // If the turn was with this owner, invalidate its task, and pass the turn on.
   if (turn_owner_ != &owner) return;
   turn_owner_ = nullptr;
   ++turn_number_;
@@ -484,8 +565,11 @@ progress_mark request_scheduler::progress(const request_queue& owner) const {
   const auto is_waiting = [&](const auto& each) {
     return each.second->owner == &owner && each.second->waiting_count > 0;
   };
-  if (turn_owner_ != nullptr ? turn_owner_ != &owner : std::ranges::none_of(batches_, is_waiting))
-    return std::nullopt;
+  const bool is_responsible =
+      turn_owner_ != nullptr ? turn_owner_ == &owner : std::ranges::any_of(batches_, is_waiting);
+  if (!is_responsible) return std::nullopt;
+
+  // Every slice moves this time.
   return static_cast<std::uint64_t>(debt_at_.time_since_epoch().count());
 }
 

@@ -10,6 +10,7 @@ namespace understudy {
 
 namespace {
 
+/// No snapshot is larger. Bounds what a peer's announcement can make this node write.
 constexpr std::uint64_t download_bytes_max = std::uint64_t{1} << 40;
 /// A download is synced after this many chunks. Every sync delays the log syncs on the same disk,
 /// but a single sync of the whole file would delay the logs for too long.
@@ -23,10 +24,11 @@ std::string incoming_path(const log_files& files, const snapshot_id& id) {
 status remove_downloads(const log_files& files, const std::string& kept_path) {
   auto names = list_snapshots(*files.storage, files.directory);
   if (!names) return names.error();
-  for (const auto& name : *names)
-    if (const auto path = path_in(files.directory, name);
-        name.kind == snapshot_kind::incoming && path != kept_path)
-      if (auto removed = files.storage->remove(path); !removed) return removed;
+  for (const auto& name : *names) {
+    const auto path = path_in(files.directory, name);
+    if (name.kind != snapshot_kind::incoming || path == kept_path) continue;
+    if (auto removed = files.storage->remove(path); !removed) return removed;
+  }
   return done{};
 }
 
@@ -46,12 +48,16 @@ result<std::uint64_t> prepare_download(const log_files& files, const snapshot_id
   if (auto removed = remove_downloads(files, path); !removed) return removed.error();
   auto opened = storage.open(path, open_mode::create);
   if (!opened) return opened.error();
+
+  // Keep the intact blocks of an earlier attempt. They must be durable before they are
+  // acknowledged.
   auto verified_bytes = verified_prefix_bytes(storage, path, id);
   if (!verified_bytes) return verified_bytes;
-  auto prepared = (*opened)->truncate(*verified_bytes);
-  if (prepared) prepared = remove_on_error((*opened)->sync(), storage, path);
-  if (prepared) prepared = storage.sync_directory(files.directory);
-  return prepared ? verified_bytes : prepared.error();
+  if (auto truncated = (*opened)->truncate(*verified_bytes); !truncated) return truncated.error();
+  if (auto synced = remove_on_error((*opened)->sync(), storage, path); !synced)
+    return synced.error();
+  if (auto synced = storage.sync_directory(files.directory); !synced) return synced.error();
+  return verified_bytes;
 }
 
 }  // namespace
@@ -60,9 +66,11 @@ rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& 
                                         const snapshot_chunk& chunk) {
   if (download && download->busy) return chunk_verdict::ignore;
   if (!download || download->id != chunk.id) return chunk_verdict::start_new;
-  const auto end = chunk.offset + chunk.bytes.size();
-  const bool is_next = chunk.offset == download->next_offset() && !chunk.bytes.empty() &&
-                       end <= (chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max);
+
+  // The sender may not know the size yet. An empty chunk is a probe.
+  const auto size_limit = chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max;
+  const bool fits = !chunk.bytes.empty() && chunk.offset + chunk.bytes.size() <= size_limit;
+  const bool is_next = fits && chunk.offset == download->next_offset();
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
 }
 
@@ -95,6 +103,8 @@ void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id
   attempt_ = chunk.attempt;
   if (verdict == rules::chunk_verdict::start_new) return start(chunk);
   if (verdict == rules::chunk_verdict::accept) return write(chunk);
+
+  // The chunk is a probe or out of order. If it lies ahead, an earlier chunk was lost.
   if (chunk.offset > progress_->next_offset())
     return reply(sender_, progress_->id, progress_->written_bytes, reply_kind::gap);
   // A resumed file may already be complete when the sender first announces the size.
@@ -102,6 +112,7 @@ void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id
   on_written(progress_->written_bytes);
 }
 
+/// Begins a download, and tells the sender at which offset to continue once the file is ready.
 void snapshot_download::start(const rules::snapshot_chunk& chunk) {
   progress_ = {chunk.id, chunk.total_bytes, 0, /*busy=*/true};
   queued_memory_->set(0);
@@ -117,11 +128,15 @@ void snapshot_download::start(const rules::snapshot_chunk& chunk) {
       [this, size] { on_written(*size); });
 }
 
+/// Queues `chunk` for the disk, and acknowledges it once it is written.
 void snapshot_download::write(const rules::snapshot_chunk& chunk) {
-  if (!has_room_for_chunk(*queued_memory_) ||
-      chunk_checksum(progress_->id, chunk.offset, chunk.bytes) != chunk.checksum)
-    return;  // The next chunk or probe reveals the gap.
-  queued_memory_->set(progress_->queued_bytes += chunk.bytes.size());
+  // A chunk that is dropped here needs no reply. The next chunk or probe reveals the gap.
+  if (!has_room_for_chunk(*queued_memory_)) return;
+  if (chunk_checksum(progress_->id, chunk.offset, chunk.bytes) != chunk.checksum) return;
+  progress_->queued_bytes += chunk.bytes.size();
+  queued_memory_->set(progress_->queued_bytes);
+
+  // Sync at the end of the file, and whenever the chunk crosses a multiple of `sync_bytes`.
   const auto end = chunk.offset + chunk.bytes.size();
   const auto sync_bytes = chunks_per_sync * chunk.bytes.size();
   const bool needs_sync = end == chunk.total_bytes || end / sync_bytes > chunk.offset / sync_bytes;
@@ -136,7 +151,8 @@ void snapshot_download::write(const rules::snapshot_chunk& chunk) {
       },
       [this, end, total_bytes = chunk.total_bytes] {
         if (progress_->busy) return;  // The sender has sent bytes beyond the end.
-        queued_memory_->set(progress_->queued_bytes = progress_->next_offset() - end);
+        progress_->queued_bytes = progress_->next_offset() - end;
+        queued_memory_->set(progress_->queued_bytes);
         progress_->total_bytes = total_bytes;
         on_written(end);
       });
@@ -145,8 +161,12 @@ void snapshot_download::write(const rules::snapshot_chunk& chunk) {
 void snapshot_download::on_written(std::uint64_t written_bytes) {
   progress_->written_bytes = written_bytes;
   progress_->busy = progress_->is_complete();
-  if (progress_->is_complete()) return callbacks_.on_complete();
-  reply(sender_, progress_->id, written_bytes, reply_kind::written);
+
+  // The last chunk gets its reply from finish(), after the installation.
+  if (progress_->is_complete())
+    callbacks_.on_complete();
+  else
+    reply(sender_, progress_->id, written_bytes, reply_kind::written);
 }
 
 // -- Ending
@@ -225,6 +245,8 @@ void snapshot_download::run_steps(std::function<std::optional<status>(const log_
       owner_.handle(), make_completion(outcome, std::move(on_done)));
 }
 
+/// Returns the task that continues in the owner after background work, unless the download has
+/// ended.
 task snapshot_download::make_completion(std::shared_ptr<status> outcome,
                                         std::function<void()> on_done) {
   return task{[this, outcome, on_done = std::move(on_done), token = std::weak_ptr{token_}] {

@@ -17,10 +17,15 @@ constexpr std::size_t changed_key_bytes = 48;
 }  // namespace
 
 void snapshot_export::before_change(const committed_records& records, std::string_view key) try {
+  // Only the first change of a record that the scan has yet to reach needs any work.
   const auto id = id_of(key);
-  const bool is_passed =
-      id.first < next_slot_ || (bookmark_.is_inside(id.first) && key <= bookmark_.key);
-  if (!is_scanning() || is_passed || !changed_.insert(id).second) return;
+  const auto slot = id.first;
+  const bool is_passed = slot < next_slot_ || (bookmark_.is_inside(slot) && key <= bookmark_.key);
+  if (!is_scanning() || is_passed) return;
+  const bool is_first_change = changed_.insert(id).second;
+  if (!is_first_change) return;
+
+  // Save the old value. A record that does not exist yet is only skipped by the scan.
   auto added_bytes = changed_key_bytes;
   if (const auto value = records.get(key)) {
     if (saved_.empty() || saved_.back().size() >= chunk_bytes) {
@@ -38,12 +43,15 @@ void snapshot_export::before_change(const committed_records& records, std::strin
 
 result<std::string> snapshot_export::read_chunk(const committed_records& records) try {
   if (failure_) return *failure_;
+
+  // The saved values go first, because that frees their memory.
   std::string chunk;
   if (!saved_.empty()) {
     chunk = std::move(saved_.front());
     saved_.pop_front();
     release(chunk.size());
   }
+
   // A steady trickle of saved values must not stop the scan.
   if (saved_.empty() && is_scanning()) chunk += scan_chunk(records);
   return chunk;
@@ -52,6 +60,7 @@ result<std::string> snapshot_export::read_chunk(const committed_records& records
   return *failure_;
 }
 
+/// Returns the next records that have not changed since the export started.
 std::string snapshot_export::scan_chunk(const committed_records& records) {
   std::string chunk;
   scan_budget budget{scan_budget::default_steps, bookmark_};
@@ -60,7 +69,12 @@ std::string snapshot_export::scan_chunk(const committed_records& records) {
         if (changed_.empty() || !changed_.contains(id_of(key))) encode_record(key, value, chunk);
         if (chunk.size() >= chunk_bytes) budget.exhaust();
       });
-  next_slot_ = next == 0 && !bookmark_.is_inside(0) ? slots_per_partition : next;
+
+  // The slot 0 means the end, unless the scan has stopped inside of the first slot.
+  const bool has_ended = next == 0 && !bookmark_.is_inside(0);
+  next_slot_ = has_ended ? slots_per_partition : next;
+
+  // The keys of the finished slots need not be remembered any longer.
   while (!changed_.empty() && changed_.begin()->first < next_slot_) {
     release(changed_key_bytes);
     changed_.erase(changed_.begin());
@@ -80,6 +94,7 @@ snapshot_export::key_id snapshot_export::id_of(std::string_view key) const {
   return {state::slot_of(key), siphash(salt_, 0, key)};
 }
 
+/// Counts `bytes` against the budget. Beyond it, the export fails, so that no write has to wait.
 void snapshot_export::charge(std::size_t bytes) {
   charged_bytes_ += bytes;
   budget_->bytes += bytes;

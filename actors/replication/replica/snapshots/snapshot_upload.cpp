@@ -9,6 +9,7 @@ namespace understudy {
 
 namespace {
 
+/// How long an upload may be silent before it asks the receiver for its offset.
 constexpr duration snapshot_probe_interval = std::chrono::milliseconds{300};
 
 }  // namespace
@@ -20,6 +21,8 @@ snapshot_upload::snapshot_upload(node_actor& owner, const settings& options, sou
       held_memory_(&owner.node(), memory_use::links),
       started_at_(owner.now()),
       rate_limit_(transfer_budget::burst, started_at_) {
+  // The reply to the first probe tells where to begin, because the receiver may have a part
+  // already.
   send({});
 }
 
@@ -30,37 +33,51 @@ unsigned snapshot_upload::percent_sent() const {
 
 void snapshot_upload::handle_reply(message::SnapshotReply::Reader reply) {
   if (!is_active() || reply.getSalt() != settings_.id.salt) return;
+
+  // The receiver's verdict ends the transfer, whichever attempt it answers.
   if (reply.getCorrupted() || reply.getFinished()) {
     state_ = reply.getCorrupted() ? state::corrupted : state::installed;
-    return continue_at(offset_);
+    continue_at(offset_);
+    return;
   }
+
+  // The reply to the first probe gives the window its first round trip.
   if (reply.getAttempt() != attempt_) return;
-  if (std::exchange(state_, state::sending) == state::probing)
-    window_.on_acknowledged(0, started_at_, owner_.now());
+  if (state_ == state::probing) window_.on_acknowledged(0, started_at_, owner_.now());
+  state_ = state::sending;
+
   const auto total = settings_.total_bytes;
   const auto written = total == 0 ? reply.getOffset() : std::min(reply.getOffset(), total);
   acknowledge(written);
+
+  // After a gap, go back to the acknowledged offset, and send the held chunks again.
   if (reply.getHasGap()) {
     // A late reply may be behind `offset_`. Only a receiver that has lost data is behind the start
     // of the attempt.
     if (written < attempt_offset_) continue_at(written);
     ++attempt_;
     attempt_offset_ = offset_;
-    inflight_chunks_ = inflight_bytes_ = 0;
+    inflight_chunks_ = 0;
+    inflight_bytes_ = 0;
     window_.on_loss();
   }
   schedule_chunk();
 }
 
+/// Frees the held chunks that end at or before `offset`.
 void snapshot_upload::acknowledge(std::uint64_t offset) {
-  for (; !held_.empty() && offset_ + held_.front().bytes.size() <= offset; held_.pop_front()) {
+  while (!held_.empty() && offset_ + held_.front().bytes.size() <= offset) {
     const auto bytes = held_.front().bytes.size();
     offset_ += bytes;
     held_memory_.remove(bytes);
-    if (inflight_chunks_ == 0) continue;
-    --inflight_chunks_;
-    inflight_bytes_ -= bytes;
-    window_.on_acknowledged(bytes, held_.front().sent_at, owner_.now());
+
+    // A chunk of an earlier attempt may be acknowledged before this attempt has sent it.
+    if (inflight_chunks_ > 0) {
+      --inflight_chunks_;
+      inflight_bytes_ -= bytes;
+      window_.on_acknowledged(bytes, held_.front().sent_at, owner_.now());
+    }
+    held_.pop_front();
   }
   if (offset > offset_) continue_at(offset);  // The receiver resumes an earlier download.
 }
@@ -70,14 +87,18 @@ void snapshot_upload::continue_at(std::uint64_t offset) {
   offset_ = offset;
   held_.clear();
   held_memory_.set(0);
-  inflight_chunks_ = inflight_bytes_ = 0;
+  inflight_chunks_ = 0;
+  inflight_bytes_ = 0;
 }
 
 bool snapshot_upload::can_send() const {
   if (!is_active() || !window_.is_open(inflight_bytes_)) return false;
+
+  // A held chunk is in memory already. A new one must exist, and needs room.
   if (inflight_chunks_ < held_.size()) return true;
-  return (settings_.total_bytes == 0 || offset_ + inflight_bytes_ < settings_.total_bytes) &&
-         has_room_for_chunk(held_memory_);
+  const bool has_more =
+      settings_.total_bytes == 0 || offset_ + inflight_bytes_ < settings_.total_bytes;
+  return has_more && has_room_for_chunk(held_memory_);
 }
 
 /// Even a chunk that is due takes a timer, so that requests run between the chunks of a window.
@@ -96,6 +117,8 @@ void snapshot_upload::on_chunk_due() {
   awaited_ = awaited::window;
   if (!can_send()) return;
   if (inflight_chunks_ < held_.size()) return send_held_chunk();
+
+  // All held chunks are in flight, so read the next one.
   awaited_ = awaited::source;
   const auto offset = offset_ + inflight_bytes_;
   read_(offset, [weak = weak_from_this(), offset](result<chunk> read) {
@@ -105,13 +128,15 @@ void snapshot_upload::on_chunk_due() {
 
 void snapshot_upload::on_chunk_read(std::uint64_t offset, result<chunk> read) {
   awaited_ = awaited::window;
+  // During the read, the transfer may have ended, or moved to another offset.
   if (!is_active() || offset != offset_ + held_memory_.bytes()) return schedule_chunk();
   if (!read || read->bytes.empty()) {
     state_ = state::unreadable;
     const std::string error = read ? "the snapshot is truncated" : read.error().text;
-    return owner_.node().ports.log->write(severity::warning, "snapshot_not_read",
-                                          {{"error", error}});
+    owner_.node().ports.log->write(severity::warning, "snapshot_not_read", {{"error", error}});
+    return;
   }
+
   settings_.total_bytes = read->total_bytes;
   held_memory_.add(read->bytes.size());
   held_.push_back({std::move(read->bytes), owner_.now()});
@@ -123,6 +148,8 @@ void snapshot_upload::send_held_chunk() {
   send(bytes);
   ++inflight_chunks_;
   inflight_bytes_ += bytes.size();
+
+  // The chunk counts against both the upload's own rate and the node's budget for moves.
   rate_limit_.consume(settings_.rate.time_for(bytes.size()), owner_.now());
   if (settings_.budget) settings_.budget->consume(bytes.size(), owner_.now());
   schedule_chunk();

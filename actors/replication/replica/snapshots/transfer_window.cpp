@@ -9,10 +9,14 @@ bool transfer_window::is_open(std::size_t inflight_bytes) const {
 }
 
 void transfer_window::on_acknowledged(std::size_t bytes, time_point sent_at, time_point now) {
+  // The shortest delay so far is the round trip without any queue.
   const duration delay = std::max<duration>(now - sent_at, duration{0});
   round_trip_min_ = std::min(round_trip_min_, delay);
+
+  // The window is what was acknowledged within the last one and a half round trips.
   recent_.push_back({now, bytes});
   while (now - recent_.front().at > round_trip_min_ * 3 / 2) recent_.pop_front();
+
   // One more chunk keeps the link busy while a reply travels. If a chunk takes four round trips,
   // the link is already busy for three quarters of the time, and a short queue is worth more.
   bytes_ = delay < 4 * round_trip_min_ ? bytes : 0;

@@ -196,6 +196,7 @@ void campaign(candidate_actor* self) {
 
 /// Ends the role as the winner of the election, and records if the election may have lost writes.
 void become_leader(candidate_actor* self) {
+  ensure(self->state.own_vote_durable);
   const auto& votes = self->state.tally;
   if (votes.has_certain_majority()) return self->transition_to(role::leader, self->start_reason());
 

@@ -212,6 +212,7 @@ bool role_base::is_stranded_request(const frame& f) const {
 }
 
 void role_base::release_store() {
+  ensure(store_holds_ > 0);
   --store_holds_;
   finish_when_idle();
 }

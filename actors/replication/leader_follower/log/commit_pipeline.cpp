@@ -4,6 +4,7 @@
 #include "actors/replication/leader_follower/log/in_sync.hpp"
 #include "actors/replication/leader_follower/log/replicator.hpp"
 #include "runtime/core/coverage.hpp"
+#include "runtime/core/ensure.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -129,6 +130,8 @@ void commit_pipeline::propose_batch() {
 }
 
 void commit_pipeline::propose(entry_content content) {
+  // An open batch would have reserved the index of this entry.
+  ensure(self_->state.batch->empty());
   content.created_ms = self_->group_time_ms();
   content.leader = self_->node().id;
   append(content);

@@ -71,7 +71,7 @@ struct deletion_journal_work {
                        limits.loss_journal_bytes};
     if (auto opened = writer.open(); !opened) return opened;
 
-    // Read what the journal has, so that a repeated job adds nothing twice.
+    // Read what the journal has, so that a repeated attempt adds nothing twice.
     std::map<loss_key, bool> is_undecided;  // For each loss in the journal.
     const auto read =
         read_loss_files(*node_ports.disk, directory,

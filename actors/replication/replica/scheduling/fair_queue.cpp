@@ -56,7 +56,7 @@ bool fair_queue::branch::peek_subflows(const run_predicate& is_preferred,
   // As in prefer(), a flow begins its turn with its first subflow.
   if (!was_served && !is_preferred(children.front().runs.front())) return false;
 
-  // The lanes take turns, so round n visits the run n of each preferred subflow. The first round
+  // The subflows take turns, so round n visits the run n of each preferred subflow. The first round
   // finds out how many rounds there are.
   bool has_skipped = false;
   int rounds = 1;

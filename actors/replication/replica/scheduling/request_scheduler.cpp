@@ -138,7 +138,7 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
 
 /// Returns true if `next` belongs to the run that begins with `first`.
 bool is_same_run(message::Request::Reader first, message::Request::Reader next) {
-  // The calls that must follow `first` stay with it, because another lane could overtake it.
+  // The calls that must follow `first` stay with it, because another subflow could overtake it.
   const auto calls_between = next.getSequence() - first.getSequence() - 1;
   if (calls_between < first.getFollowers()) return true;
   return first.getUser() == next.getUser() && first.getFlow() == next.getFlow() &&

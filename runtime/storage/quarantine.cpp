@@ -34,10 +34,13 @@ std::optional<std::uint64_t> quarantine_number_of(std::string_view name) {
   const auto start = name.find(quarantine_suffix);
   if (start == name.npos) return std::nullopt;
   const auto rest = name.substr(start + quarantine_suffix.size());
-  if (rest.empty()) return 1;
+  if (rest.empty()) return 1;  // The first quarantine has no number.
+
+  // Accept only what quarantine::path() produces, and no name that an operator has made up.
   std::uint64_t number = 0;
   std::from_chars(rest.data() + 1, rest.data() + rest.size(), number);
-  return number > 1 && rest == "-" + std::to_string(number) ? std::optional{number} : std::nullopt;
+  if (number <= 1 || rest != "-" + std::to_string(number)) return std::nullopt;
+  return number;
 }
 
 status ignore_missing(status outcome) {
@@ -70,6 +73,8 @@ status move_into_quarantine(disk& storage, const quarantine& files) {
     auto moved = storage.rename(entry_path(files.directory, part), files.path(part));
     if (!moved) return moved;
   }
+
+  // The renames must be durable before the mark that would repeat them is gone.
   if (auto synced = storage.sync_directory(files.directory); !synced) return synced;
   if (auto removed = storage.remove(files.path(pending_part)); !removed) return removed;
   return storage.sync_directory(files.directory);
@@ -99,11 +104,16 @@ bool is_quarantine_name(std::string_view name) {
 result<std::vector<quarantine>> list_quarantines(disk& storage, const std::string& directory) {
   const auto names = storage.list(directory);
   if (!names) return names.error();
+
+  // Any one of the three directories shows that a quarantine exists.
   std::set<std::uint64_t> numbers;
-  for (const auto& name : *names)
-    if (const auto number = quarantine_number_of(name);
-        number && std::ranges::count(quarantined_parts, name.substr(0, name.find('.'))) > 0)
-      numbers.insert(*number);
+  for (const auto& name : *names) {
+    const auto number = quarantine_number_of(name);
+    const auto part = name.substr(0, name.find('.'));
+    if (number && std::ranges::count(quarantined_parts, part) > 0) numbers.insert(*number);
+  }
+
+  // A quarantine without a mark in its log directory is unexamined.
   std::vector<quarantine> found;
   for (const auto number : numbers) {
     auto& added = found.emplace_back(quarantine{directory, number});
@@ -119,14 +129,20 @@ result<std::vector<quarantine>> list_quarantines(disk& storage, const std::strin
 
 result<quarantine> quarantine_replica(const std::shared_ptr<disk>& storage,
                                       const std::string& directory, quarantine_state initial) {
+  // Fence the work items of the replica, which could otherwise still write to the moved files.
   const auto log = entry_path(directory, "log");
   (void)acquire_directory(storage, log);
   (void)acquire_directory(storage, entry_path(directory, "snapshots"));
+
+  // Free the space of earlier repairs, and take the next number.
   if (auto removed = remove_replaced_quarantines(*storage, directory); !removed)
     return removed.error();
   auto earlier = list_quarantines(*storage, directory);
   if (!earlier) return earlier.error();
   quarantine files{directory, earlier->empty() ? 1 : earlier->back().number + 1, initial};
+
+  // The state is stored before the renames, so that the quarantine never exists without it. From
+  // the pending mark on, finish_quarantine() can complete the work after a crash.
   auto moved = storage->make_directory(log);
   if (moved) moved = store_quarantine_state(*storage, log, initial);
   if (moved) moved = create_empty_file(*storage, files.path(pending_part));
@@ -139,14 +155,18 @@ status finish_quarantine(disk& storage, const std::string& directory) {
   const auto names = storage.list(directory);
   if (!names) return names.error();
   for (const auto& name : *names)
-    if (const auto number = quarantine_number_of(name); number && name.starts_with(pending_part))
-      return move_into_quarantine(storage, {directory, *number});
+    if (name.starts_with(pending_part)) {
+      if (const auto number = quarantine_number_of(name))
+        return move_into_quarantine(storage, {directory, *number});
+    }
   return done{};
 }
 
 status conclude_quarantine(disk& storage, const quarantine& files, quarantine_state outcome) {
   if (auto stored = store_quarantine_state(storage, files.path("log"), outcome); !stored)
     return stored;
+
+  // The records may be deleted only once the state `replaced` is durable.
   if (outcome != quarantine_state::replaced) return done{};
   if (auto removed = ignore_missing(remove_tree(storage, files.path("records"))); !removed)
     return removed;

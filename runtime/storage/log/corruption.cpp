@@ -14,13 +14,22 @@ result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
   const auto& name = (*files)[segment_position];
   auto bytes = read_segment(storage, path_in(directory, name));
   if (!bytes) return bytes.error();
+
   const auto seed = name.seed();
   std::vector<entry_bytes> entries;
-  for (std::uint64_t offset = 0; offset < bytes->view().size();) {
+  std::uint64_t offset = 0;
+  while (offset < bytes->view().size()) {
+    // The length of a damaged record cannot be trusted, so try each possible start after it. A
+    // checksum is valid only at the offset that it was written for, which rules out false matches.
     const auto next = decode_record(bytes->view().subspan(offset), seed, offset);
-    if (next && next->record.kind == record_kind::entry)
-      entries.push_back(to_entry(next->record).bytes);
-    offset += next ? next->total_bytes() : 8;  // Records are 8-byte aligned.
+    if (!next) {
+      offset += record_alignment;
+      continue;
+    }
+
+    // Votes, truncations and headers hold no writes.
+    if (next->record.kind == record_kind::entry) entries.push_back(to_entry(next->record).bytes);
+    offset += next->total_bytes();
   }
   return std::optional{std::move(entries)};
 }

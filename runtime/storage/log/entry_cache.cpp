@@ -46,9 +46,12 @@ void entry_cache::trim(log_index durable) {
 std::vector<log_entry> entry_cache::read(log_index first, std::size_t bytes_max) const {
   std::vector<log_entry> entries;
   if (!contains(first)) return entries;
+
+  // The indexes are contiguous, so the first entry is found by subtraction.
+  const auto start = first.value - entries_.front().index.value;
   std::size_t bytes = 0;
-  for (auto position = first.value - entries_.front().index.value; position < entries_.size();
-       ++position) {
+  for (auto position = start; position < entries_.size(); ++position) {
+    // The first entry is returned even if it is too large, or the reader could never get past it.
     bytes += entries_[position].bytes->size();
     if (bytes > bytes_max && !entries.empty()) break;
     entries.push_back(entries_[position]);

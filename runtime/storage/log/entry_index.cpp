@@ -1,6 +1,7 @@
 #include "runtime/storage/log/entry_index.hpp"
 
 #include "runtime/core/ensure.hpp"
+#include "runtime/storage/log/record_format.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -32,7 +33,11 @@ void entry_epochs::push(understudy::epoch epoch) {
 }
 
 void entry_epochs::truncate_after(log_index last, understudy::epoch epoch_of_last) {
-  if (last < base_index_) return reset(last, epoch_of_last);
+  // Recovery can replay a truncation that reaches into segments that were deleted since.
+  if (last < base_index_) {
+    reset(last, epoch_of_last);
+    return;
+  }
   if (last >= last_) return;
   while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
   last_ = last;
@@ -41,9 +46,16 @@ void entry_epochs::truncate_after(log_index last, understudy::epoch epoch_of_las
 void entry_epochs::compact_through(log_index index) {
   const auto epoch = at(index);
   ensure(epoch.has_value(), index.value, base_index_.value, last_.value);
+
+  // The last removed entry becomes the base, whose epoch Raft's consistency check still needs.
   base_index_ = index;
   base_epoch_ = *epoch;
-  if (index == last_) return runs_.clear();
+  if (index == last_) {
+    runs_.clear();
+    return;
+  }
+
+  // The run of the first remaining entry stays, and now begins with that entry.
   const auto first = find_run(runs_, index.next());
   runs_.erase(runs_.begin(), first);
   runs_.front().first = index.next();
@@ -64,11 +76,14 @@ void entry_locations::reset(log_index base_index) {
 void entry_locations::push(const entry_location& location) {
   if (runs_.empty() || runs_.back().segment != location.segment)
     runs_.push_back({last().next(), location.segment});
-  offsets_.push_back(static_cast<std::uint32_t>(location.offset / 8));
+  offsets_.push_back(static_cast<std::uint32_t>(location.offset / record_alignment));
 }
 
 void entry_locations::truncate_after(log_index last) {
-  if (last < base_index_) return reset(last);
+  if (last < base_index_) {
+    reset(last);
+    return;
+  }
   if (last >= this->last()) return;
   offsets_.resize(last.value - base_index_.value);
   while (!runs_.empty() && runs_.back().first > last) runs_.pop_back();
@@ -80,14 +95,19 @@ void entry_locations::compact_through(log_index index) {
   const auto end = last();
   offsets_.erase(offsets_.begin(), offsets_.begin() + count);
   base_index_ = index;
-  if (index == end) return runs_.clear();
+  if (index == end) {
+    runs_.clear();
+    return;
+  }
+
+  // The run of the first remaining entry stays, and now begins with that entry.
   runs_.erase(runs_.begin(), find_run(runs_, index.next()));
   runs_.front().first = index.next();
 }
 
 log_index entry_locations::first_after_segment(std::uint64_t segment) const {
   auto run = std::find_if(runs_.begin(), runs_.end(),
-                          [segment](const auto& record) { return record.segment > segment; });
+                          [segment](const auto& each) { return each.segment > segment; });
   return run == runs_.end() ? last().next() : run->first;
 }
 
@@ -97,6 +117,7 @@ entry_location entry_locations::at(log_index index) const {
 
 std::vector<std::uint64_t> entry_locations::segment_offsets(log_index first,
                                                             std::uint64_t bytes_max) const {
+  // One read covers one file, so the result ends with the run of the first entry.
   auto run = run_of(first);
   auto end = std::next(run) == runs_.end() ? last().next() : std::next(run)->first;
   auto start = offset_of(first);
@@ -115,7 +136,7 @@ std::vector<entry_locations::run>::const_iterator entry_locations::run_of(log_in
 }
 
 std::uint64_t entry_locations::offset_of(log_index index) const {
-  return std::uint64_t{offsets_[index.value - base_index_.value - 1]} * 8;
+  return std::uint64_t{offsets_[index.value - base_index_.value - 1]} * record_alignment;
 }
 
 }  // namespace understudy

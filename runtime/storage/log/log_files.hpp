@@ -56,8 +56,8 @@ struct log_files {
   /// is held.
   closable_mutex sync_mutex;
   closable_mutex allocation_mutex;
-  std::optional<failure>
-      sync_error;  ///< The error of the first failed sync. Guarded by sync_mutex.
+  /// The error of the first failed sync. Guarded by sync_mutex.
+  std::optional<failure> sync_error;
   std::atomic<bool> is_closed = false;  ///< True once the redo log knows that the log is gone.
 
   /// Syncs `target`. After one sync has failed, all later syncs fail too, because the data of a

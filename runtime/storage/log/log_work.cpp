@@ -12,8 +12,9 @@
 namespace understudy {
 namespace {
 
-// A write buffer above this size is freed after use, because each partition has one.
+/// A write buffer above this size is freed after use, because each partition has one.
 constexpr std::size_t retained_buffer_bytes_max = 64u << 10;
+/// See is_large().
 constexpr std::size_t large_payload_bytes = 256u << 10;
 
 failure out_of_memory(const std::string& directory) {
@@ -30,7 +31,7 @@ log_record to_record(const pending_record& pending) {
 /// copying the payload would cost more than an extra write call.
 bool is_large(const pending_record& record) {
   return record.bytes && record.bytes->size() >= large_payload_bytes &&
-         record.bytes->size() % 8 == 0;
+         record.bytes->size() % record_alignment == 0;  // No padding is needed.
 }
 
 /// Opens a segment by its name. Fails with `corrupted` if the file is gone or has shrunk.
@@ -66,12 +67,15 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
       *new std::map<std::pair<const disk*, std::string>, std::weak_ptr<log_files>>{};
   std::lock_guard lock{mutex};
   std::erase_if(owned, [](const auto& entry) { return entry.second.expired(); });
+
+  // Closing a mutex waits for the running work item, and makes the later ones fail.
   auto& slot = owned[{storage.get(), directory}];
   if (auto previous = slot.lock()) {
     previous->write_mutex.close();
     previous->sync_mutex.close();
     previous->allocation_mutex.close();
   }
+
   auto files = std::make_shared<log_files>();
   files->storage = std::move(storage);
   files->directory = std::move(directory);
@@ -100,17 +104,22 @@ void group_write::encode_and_write(bool syncs_target) noexcept {
 }
 
 status group_write::write(bool syncs_target) {
+  // The synced records must be a prefix of the log, so the previous segment is synced first.
   if (previous_segment)
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
+
   // If the preallocated segment is gone, failing before its first write loses no record.
   if (header)
     if (auto opened = open_whole_segment(*files, segment, capacity); !opened) return opened.error();
+
   auto position = offset;
   for (const auto slice : slices_) {
     auto written = target->write_at(position, slice);
     if (!written) return written;
     position += slice.size();
   }
+
+  // The watermark advances only after the sync, so that it is never ahead of the durable records.
   if (!syncs_target) return done{};
   auto synced = files->sync(*target);
   if (synced) marks->advance(end_mark());
@@ -120,6 +129,8 @@ status group_write::write(bool syncs_target) {
 void sync_work::run() noexcept {
   outcome = files->sync(*target);
   if (!outcome) return;
+
+  // The mutex keeps a log that has been reopened from getting this instance's watermark.
   (void)files->sync_mutex.enter([this]() -> status {
     marks->advance(end_mark);
     return done{};
@@ -131,8 +142,11 @@ void check_work::run() noexcept {
     outcome = files->allocation_mutex.enter([this]() -> status {
       auto checked = check();
       if (checked) marks->restore_if_missing();
-      // The node is about to exit, and a restarted replica must not recreate a deleted directory.
-      return checked || files->storage->is_in_place() ? checked : done{};
+
+      // If the whole data directory is gone, report no damage. The node is about to exit, and a
+      // restarted replica must not recreate the directory.
+      if (!checked && !files->storage->is_in_place()) return done{};
+      return checked;
     });
   } catch (const std::bad_alloc&) {
     outcome = out_of_memory(files->directory);
@@ -142,6 +156,7 @@ void check_work::run() noexcept {
 status check_work::check() const {
   const auto opened = open_whole_segment(*files, segment.name, segment.capacity);
   if (!opened) return opened.error();
+
   // Two reads must agree, because a bit that flips on its way from the disk is no damage.
   std::array<std::array<std::byte, record_header_bytes>, 2> reads{};
   for (auto& bytes : reads) {
@@ -155,16 +170,21 @@ status check_work::check() const {
   return failure{errc::corrupted, location + ": was overwritten while the log was open"};
 }
 
+/// Encodes the records into `slices_`: ranges of the buffer, with the large payloads between them.
 void group_write::encode() {
   slices_.clear();
+
+  // The buffer gets its final size first, because the slices point into it.
   auto copied = static_cast<std::size_t>(bytes);
   for (const auto& queued : records)
     if (is_large(queued)) copied -= queued.bytes->size();
   if (buffer_.size() < copied) buffer_.resize(copied);
-  auto* to = buffer_.data();
-  auto* slice = to;
-  std::uint64_t position = 0;
+
+  auto* out = buffer_.data();
+  auto* slice_start = out;
+  auto record_offset = offset;
   for (const auto& queued : records) {
+    // The segment's header is made only here, because it needs the id of the file.
     auto record = to_record(queued);
     std::byte header_payload[segment_header_payload_bytes];
     if (queued.kind == record_kind::segment) {
@@ -172,19 +192,22 @@ void group_write::encode() {
       encode_segment_header(*header, header_payload);
       record.payload = header_payload;
     }
-    const log_record_location location{seed, offset + position, offset};
-    position += log_record_bytes(record.payload.size());
-    if (!is_large(queued)) {
-      encode_record(record, location, to);
-      to += log_record_bytes(record.payload.size());
-      continue;
+
+    const log_record_location location{seed, record_offset, offset};
+    record_offset += log_record_bytes(record.payload.size());
+    if (is_large(queued)) {
+      // The current slice ends with the record's header, and the payload is a slice of its own.
+      encode_header(record, location, out);
+      out += record_header_bytes;
+      slices_.push_back({slice_start, out});
+      slices_.push_back(record.payload);
+      slice_start = out;
+    } else {
+      encode_record(record, location, out);
+      out += log_record_bytes(record.payload.size());
     }
-    encode_header(record, location, to);
-    to += record_header_bytes;
-    slices_.push_back({std::exchange(slice, to), to});
-    slices_.push_back(record.payload);
   }
-  if (slice != to) slices_.push_back({slice, to});
+  if (slice_start != out) slices_.push_back({slice_start, out});
 }
 
 void preallocate_work::run() noexcept {
@@ -224,6 +247,7 @@ void read_work::run() noexcept {
 result<std::vector<log_entry>> read_work::read() const {
   auto opened = files->storage->open(path_in(files->directory, segment), open_mode::read);
   if (!opened) return opened.error();
+
   // Read all entries in one call, except for the last entry's payload, whose length is known only
   // after the entry's header is decoded.
   auto start = offsets.front();
@@ -232,13 +256,17 @@ result<std::vector<log_entry>> read_work::read() const {
   auto count = read_fully(**opened, start, window);
   if (!count) return count.error();
   window.resize(*count);
+
   std::vector<log_entry> entries;
   std::uint64_t total = 0;
   for (auto offset : offsets) {
+    // A file that has shrunk leaves no bytes for the header, which then counts as damaged.
     auto rest = std::span<const std::byte>{window};
     rest = rest.subspan(static_cast<std::size_t>(std::min<std::uint64_t>(offset - start, *count)));
     auto header = decode_header(rest, segment.seed(), offset);
     if (!header) return corruption_error(offset);
+
+    // The first entry is returned even if it is too large.
     total += header->length;
     if (total > bytes_max && !entries.empty()) break;
     auto entry = read_entry(**opened, rest, *header, offset);
@@ -249,6 +277,7 @@ result<std::vector<log_entry>> read_work::read() const {
   return entries;
 }
 
+/// Decodes the entry at the start of `bytes`, and reads it again if `bytes` holds only a part.
 result<log_entry> read_work::read_entry(file& segment_handle, std::span<const std::byte> bytes,
                                         const record_header& header, std::uint64_t offset) const {
   std::vector<std::byte> buffer;

@@ -12,13 +12,17 @@ namespace {
 
 enum class on_damage : unsigned char { fail, skip };
 
+/// Returns true if two scans have come to the same conclusions about a log.
 bool same_content(const recovered_log& first, const recovered_log& second) {
   const auto same = [](const recovered_segment& a, const recovered_segment& b) {
     return a.name.text() == b.name.text() && a.content.end == b.content.end;
   };
-  return first.epochs.last() == second.epochs.last() && first.vote.epoch == second.vote.epoch &&
-         first.epochs.first() == second.epochs.first() && first.trust == second.trust &&
-         first.damage.value_or(failure{}).text == second.damage.value_or(failure{}).text &&
+  const bool same_entries =
+      first.epochs.first() == second.epochs.first() && first.epochs.last() == second.epochs.last();
+  const bool same_damage =
+      first.trust == second.trust &&
+      first.damage.value_or(failure{}).text == second.damage.value_or(failure{}).text;
+  return same_entries && same_damage && first.vote.epoch == second.vote.epoch &&
          std::ranges::equal(first.segments, second.segments, same);
 }
 
@@ -32,9 +36,11 @@ result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail
     return found;
   };
   auto recovered = scan();
-  if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail &&
-                     !recovered->damage && recovered->trust == log_trust::intact))
-    return recovered;
+  if (!recovered) return recovered;
+  const bool may_lose_records = tail_state == unsynced_tail::lost || recovered->has_torn_tail ||
+                                recovered->damage || recovered->trust != log_trust::intact;
+  if (!may_lose_records) return recovered;
+
   auto rescanned = scan();
   if (rescanned && !same_content(*recovered, *rescanned))
     return inconsistent_reads_error(files.directory);
@@ -45,16 +51,21 @@ result<opened_log> recover_and_open(const ports& used, std::string directory,
                                     const log_options& options, on_damage policy) {
   // Fence the work items of any earlier log instance in this directory.
   auto files = acquire_directory(used.disk, std::move(directory));
+
+  // The newest writes may be durable only in the redo log.
   if (auto flushed = flush_redo_log(*files->storage, options.redo.get(), files->directory);
       !flushed)
     return flushed.error();
   if (auto created = make_log_directory(*files->storage, files->directory); !created)
     return created.error();
+
+  // Find out what the files hold, and only then change them.
   auto recovered = scan_and_verify(*files, options.tail_state, policy);
   if (!recovered) return recovered.error();
   if (auto repaired = repair_log(*files->storage, files->directory, *recovered, options.tail_state);
       !repaired)
     return repaired.error();
+
   auto damage = recovered->damage;
   auto log = std::make_unique<segmented_log>(std::move(files), used.executor, used.clock, options);
   if (auto started = log->start(std::move(*recovered)); !started) return started.error();
@@ -85,6 +96,8 @@ result<std::optional<std::string>> describe_lost_end(disk& storage, const std::s
   auto mark = read_watermark(storage, watermark_path(directory));
   if (!mark) return mark.error();
   if (mark->trust != log_trust::lost_end) return std::optional<std::string>{};
+
+  // The watermark knows how long the segment was, unless it is a copy or the log had none.
   auto text = directory + ": the change log has lost its end";
   if (mark->end != 0)
     text += " (" + mark->segment.text() + " had at least " + std::to_string(mark->end) +

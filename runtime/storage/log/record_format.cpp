@@ -12,6 +12,29 @@ constexpr std::uint64_t segment_magic = 0x474f4c5453444e55;  // "UNDSTLOG"
 // The multiplier is odd, so distinct offsets yield distinct checksum seeds.
 constexpr std::uint64_t offset_multiplier = 0x9e3779b97f4a7c15;
 
+/// The offsets of the fields in a record's header. See record_format.hpp.
+struct record_field {
+  static constexpr std::size_t checksum = 0;
+  static constexpr std::size_t length = 4;
+  static constexpr std::size_t hash = 8;
+  static constexpr std::size_t group = 16;
+  static constexpr std::size_t kind = 20;
+  static constexpr std::size_t index = 24;
+  static constexpr std::size_t epoch = 32;
+  static constexpr std::size_t commit = 40;
+};
+
+/// The offsets of the fields in the payload of a segment's header.
+struct segment_field {
+  static constexpr std::size_t magic = 0;
+  static constexpr std::size_t version = 8;
+  static constexpr std::size_t file_id = 12;
+  static constexpr std::size_t number = 16;
+  static constexpr std::size_t previous_end = 24;
+  static constexpr std::size_t vote_epoch = 32;
+  static constexpr std::size_t vote_candidate = 40;
+};
+
 template <class Number>
 void store_le(std::byte* to, Number value) {
   for (std::size_t i = 0; i < sizeof(Number); ++i) to[i] = static_cast<std::byte>(value >> (8 * i));
@@ -25,11 +48,15 @@ Number load_le(const std::byte* from) {
   return static_cast<Number>(value);
 }
 
+/// Hashes the header from its second field on. The location is part of the seed, so that a record
+/// is valid nowhere else.
 std::uint32_t header_checksum(const std::byte* header, std::uint64_t seed, std::uint64_t offset) {
-  return static_cast<std::uint32_t>(XXH3_64bits_withSeed(header + 4, record_header_bytes - 4,
-                                                         seed ^ (offset * offset_multiplier)));
+  constexpr auto start = record_field::length;
+  return static_cast<std::uint32_t>(XXH3_64bits_withSeed(
+      header + start, record_header_bytes - start, seed ^ (offset * offset_multiplier)));
 }
 
+/// Hashes a payload of `length` bytes together with its padding.
 std::uint64_t payload_hash(const std::byte* payload, std::size_t length) {
   return XXH3_64bits(payload, log_record_bytes(length) - record_header_bytes);
 }
@@ -41,14 +68,17 @@ bool is_known_kind(std::uint8_t kind) {
 
 void write_header(const log_record& record, const log_record_location& location, std::uint64_t hash,
                   std::byte* out) {
-  store_le(out + 4, static_cast<std::uint32_t>(record.payload.size()));
-  store_le(out + 8, hash);
-  store_le(out + 16, static_cast<std::uint32_t>(location.group_offset / 8));
-  store_le(out + 20, static_cast<std::uint32_t>(record.kind));
-  store_le(out + 24, record.index);
-  store_le(out + 32, record.epoch.value);
-  store_le(out + 40, record.commit.value);
-  store_le(out, header_checksum(out, location.seed, location.offset));
+  store_le(out + record_field::length, static_cast<std::uint32_t>(record.payload.size()));
+  store_le(out + record_field::hash, hash);
+  store_le(out + record_field::group,
+           static_cast<std::uint32_t>(location.group_offset / record_alignment));
+  store_le(out + record_field::kind, static_cast<std::uint32_t>(record.kind));
+  store_le(out + record_field::index, record.index);
+  store_le(out + record_field::epoch, record.epoch.value);
+  store_le(out + record_field::commit, record.commit.value);
+
+  // The checksum comes last, because it covers the other fields.
+  store_le(out + record_field::checksum, header_checksum(out, location.seed, location.offset));
 }
 
 }  // namespace
@@ -68,19 +98,25 @@ void encode_header(const log_record& record, const log_record_location& location
 std::optional<record_header> decode_header(std::span<const std::byte> bytes, std::uint64_t seed,
                                            std::uint64_t offset) {
   if (bytes.size() < record_header_bytes) return std::nullopt;
+
+  // The cheap checks come before the checksum, because recovery tries many offsets without a
+  // record.
   const auto* data = bytes.data();
-  auto kind = load_le<std::uint32_t>(data + 20);
+  auto kind = load_le<std::uint32_t>(data + record_field::kind);
   if (kind > 0xff || !is_known_kind(static_cast<std::uint8_t>(kind))) return std::nullopt;
   record_header header;
-  header.group_offset = std::uint64_t{load_le<std::uint32_t>(data + 16)} * 8;
+  header.group_offset =
+      std::uint64_t{load_le<std::uint32_t>(data + record_field::group)} * record_alignment;
   if (header.group_offset > offset) return std::nullopt;
-  if (load_le<std::uint32_t>(data) != header_checksum(data, seed, offset)) return std::nullopt;
-  header.length = load_le<std::uint32_t>(data + 4);
-  header.hash = load_le<std::uint64_t>(data + 8);
+  const auto checksum = load_le<std::uint32_t>(data + record_field::checksum);
+  if (checksum != header_checksum(data, seed, offset)) return std::nullopt;
+
+  header.length = load_le<std::uint32_t>(data + record_field::length);
+  header.hash = load_le<std::uint64_t>(data + record_field::hash);
   header.record.kind = static_cast<record_kind>(kind);
-  header.record.index = load_le<std::uint64_t>(data + 24);
-  header.record.epoch = {load_le<std::uint64_t>(data + 32)};
-  header.record.commit = {load_le<std::uint64_t>(data + 40)};
+  header.record.index = load_le<std::uint64_t>(data + record_field::index);
+  header.record.epoch = {load_le<std::uint64_t>(data + record_field::epoch)};
+  header.record.commit = {load_le<std::uint64_t>(data + record_field::commit)};
   return header;
 }
 
@@ -96,41 +132,42 @@ std::optional<record_header> decode_record(std::span<const std::byte> bytes, std
 }
 
 void encode_segment_header(const segment_header& header, std::byte* out) {
-  store_le(out, segment_magic);
-  store_le(out + 8, header.version);
-  store_le(out + 12, header.file_id);
-  store_le(out + 16, header.number);
-  store_le(out + 24, header.previous_end);
-  store_le(out + 32, header.vote_epoch.value);
-  store_le(out + 40, header.vote_candidate.value);
+  store_le(out + segment_field::magic, segment_magic);
+  store_le(out + segment_field::version, header.version);
+  store_le(out + segment_field::file_id, header.file_id);
+  store_le(out + segment_field::number, header.number);
+  store_le(out + segment_field::previous_end, header.previous_end);
+  store_le(out + segment_field::vote_epoch, header.vote_epoch.value);
+  store_le(out + segment_field::vote_candidate, header.vote_candidate.value);
 }
 
 std::optional<segment_header> decode_segment_header(std::span<const std::byte> payload) {
   if (payload.size() != segment_header_payload_bytes) return std::nullopt;
   const auto* data = payload.data();
-  if (load_le<std::uint64_t>(data) != segment_magic) return std::nullopt;
+  if (load_le<std::uint64_t>(data + segment_field::magic) != segment_magic) return std::nullopt;
+
   segment_header header;
-  header.version = load_le<std::uint32_t>(data + 8);
-  header.file_id = load_le<std::uint32_t>(data + 12);
-  header.number = load_le<std::uint64_t>(data + 16);
-  header.previous_end = load_le<std::uint64_t>(data + 24);
-  header.vote_epoch = {load_le<std::uint64_t>(data + 32)};
-  header.vote_candidate = {load_le<std::uint64_t>(data + 40)};
+  header.version = load_le<std::uint32_t>(data + segment_field::version);
+  header.file_id = load_le<std::uint32_t>(data + segment_field::file_id);
+  header.number = load_le<std::uint64_t>(data + segment_field::number);
+  header.previous_end = load_le<std::uint64_t>(data + segment_field::previous_end);
+  header.vote_epoch = {load_le<std::uint64_t>(data + segment_field::vote_epoch)};
+  header.vote_candidate = {load_le<std::uint64_t>(data + segment_field::vote_candidate)};
   return header;
 }
 
 std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start) {
   if (file_start.size() < segment_header_bytes) return std::nullopt;
   const auto* payload = file_start.data() + record_header_bytes;
-  if (load_le<std::uint64_t>(payload) != segment_magic) return std::nullopt;
+  if (load_le<std::uint64_t>(payload + segment_field::magic) != segment_magic) return std::nullopt;
+
   // If the payload has its hash with this program's version, then the version field is damaged.
   std::array<std::byte, segment_header_payload_bytes> repaired{};
   std::memcpy(repaired.data(), payload, repaired.size());
-  store_le(repaired.data() + 8, log_format_version);
-  if (payload_hash(repaired.data(), repaired.size()) ==
-      load_le<std::uint64_t>(file_start.data() + 8))
-    return log_format_version;
-  return load_le<std::uint32_t>(payload + 8);
+  store_le(repaired.data() + segment_field::version, log_format_version);
+  const auto stored_hash = load_le<std::uint64_t>(file_start.data() + record_field::hash);
+  if (payload_hash(repaired.data(), repaired.size()) == stored_hash) return log_format_version;
+  return load_le<std::uint32_t>(payload + segment_field::version);
 }
 
 }  // namespace understudy

@@ -38,6 +38,8 @@ namespace understudy {
 /// The log format version, which covers both the record layout and the encoding of the entries in
 /// the payloads.
 constexpr std::uint32_t log_format_version = 1;
+/// Each record starts at a multiple of this many bytes.
+constexpr std::size_t record_alignment = 8;
 constexpr std::size_t record_header_bytes = 48;
 
 enum class record_kind : std::uint8_t { entry = 1, vote = 2, truncate = 3, segment = 4, reset = 5 };

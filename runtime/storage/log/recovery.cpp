@@ -20,6 +20,7 @@ status check_chain(const recovered_log& log, const std::string& directory,
     return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
                                         ": offset 0: the segment's header is damaged"};
   }
+
   const auto& previous = log.segments.back();
   if (next.number != previous.name.number + 1)
     return failure{errc::corrupted, directory + ": segment " +
@@ -62,14 +63,19 @@ class log_builder {
     for (const auto& each : log_.unused_segments) log_.skipped_segments.push_back(each);
     log_.segments.clear();
     log_.unused_segments.clear();
-    is_end_known_ = is_vote_known_ = false;
+    is_end_known_ = false;
+    is_vote_known_ = false;
   }
 
   /// Draws the conclusions from damage that no later record has made up for.
   status finish() {
+    // Without any valid record after the damage, nothing says where the log ends.
     if (!is_end_known_) return *log_.damage;
     log_.commit = std::min(log_.commit, log_.epochs.last());
     if (is_vote_known_) return done{};
+
+    // The damage may have taken a vote, so the log counts as a copy. The epoch is at least that of
+    // the last entry.
     log_.trust = log_trust::doubted;
     if (log_.vote.epoch < log_.epochs.last_epoch()) log_.vote = {log_.epochs.last_epoch(), {}};
     return done{};
@@ -81,6 +87,7 @@ class log_builder {
     is_vote_known_ = true;
   }
 
+  /// Restarts the log, empty, after the index of `record`.
   status begin_after(const log_record& record) {
     log_.epochs.reset({record.index}, record.epoch);
     log_.locations.reset({record.index});
@@ -92,6 +99,7 @@ class log_builder {
     const auto header = decode_segment_header(record.payload).value_or(segment_header{});
     if (auto chained = check_chain(log_, directory_, header); !chained) add_damage(chained.error());
     set_vote({header.vote_epoch, header.vote_candidate});
+
     // All earlier segments were deleted by compaction, or are damaged.
     if (log_.segments.empty() || !is_end_known_) return begin_after(record);
     if (log_index{record.index} == log_.epochs.last()) return done{};
@@ -109,6 +117,8 @@ class log_builder {
         return begin_after(record);
       (void)begin_after({record.kind, record.index - 1, record.epoch, {}, {}});
     }
+
+    // Valid records that contradict each other are no damage that could be skipped.
     if (log_index{record.index} != log_.epochs.last().next() ||
         record.epoch < log_.epochs.last_epoch())
       return failure{errc::corrupted, "entry " + std::to_string(record.index) + " of epoch " +
@@ -133,6 +143,7 @@ std::uint64_t first_possible_hole(const segment_name& name, const watermark& mar
   return name.number == mark.segment.number ? mark.end : 0;
 }
 
+/// Returns true if the watermark names records that the scan has not found.
 bool ends_before_watermark(const recovered_log& log) {
   const auto& mark = log.mark;
   if (mark.end == 0) return false;
@@ -142,6 +153,8 @@ bool ends_before_watermark(const recovered_log& log) {
   return newest.name.salt != mark.segment.salt || newest.content.end < mark.end;
 }
 
+/// Returns true if the log lacks durable records. After a power failure, the watermark's offset may
+/// be outdated, and only the size of the file still reveals a cut.
 bool has_lost_end(const recovered_log& log) {
   if (ends_before_watermark(log)) return true;
   if (log.segments.empty()) return false;
@@ -172,6 +185,8 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
   if (!names) return names.error();
   auto mark = read_watermark(storage, watermark_path(directory));
   if (!mark) return mark.error();
+
+  // Replay the segments in order. Only one of them is in memory at a time.
   recovered_log log;
   log.mark = *mark;
   log_builder builder{log, directory};
@@ -186,21 +201,27 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
     auto content = scan_segment(bytes->view(), name, path, visit,
                                 first_possible_hole(name, log.mark, tail_state));
     if (!content) return content.error();
+
+    // A segment without any record was preallocated, or its first write was torn.
     log.has_torn_tail = log.has_torn_tail || content->dirty_end > content->end;
     if (content->end > 0)
       log.segments.push_back({name, bytes->view().size(), *content});
     else
       log.unused_segments.push_back(name);
   }
+
   if (auto finished = builder.finish(); !finished) return finished.error();
   log.trust = has_lost_end(log) ? log_trust::lost_end : std::max(log.trust, log.mark.trust);
   return log;
 }
 
 result<bool> is_log_copied(disk& storage, const std::string& directory) {
+  // The watermark remembers an earlier doubt, even if the files look intact by now.
   auto mark = read_watermark(storage, watermark_path(directory));
   if (!mark) return mark.error();
   if (mark->trust != log_trust::intact) return true;
+
+  // Otherwise the newest segment with a header decides.
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
@@ -233,11 +254,15 @@ bool verify_records(std::span<const std::byte> bytes, const recovered_segment& s
   return offset == segment.content.end;
 }
 
+/// Writes the segment's records from the offset `from` again, and zeros over the invalid bytes
+/// after them.
 status rewrite_tail(disk& storage, const std::string& path, const recovered_segment& segment,
                     std::uint64_t from) {
   const auto& content = segment.content;
   auto opened = storage.open(path, open_mode::read_write);
   if (!opened) return opened.error();
+
+  // Only the valid part of the buffer is read from the file. The rest stays zero.
   std::vector<std::byte> tail(static_cast<std::size_t>(content.dirty_end - from));
   auto valid = std::span{tail}.first(static_cast<std::size_t>(content.end - from));
   auto count = read_fully(**opened, from, valid);
@@ -270,6 +295,8 @@ status repair_log(disk& storage, const std::string& directory, const recovered_l
   // The repair removes evidence, so the conclusion must be durable first.
   if (log.trust != log_trust::intact)
     if (auto noted = distrust_log(storage, directory, log.trust); !noted) return noted;
+
+  // Only the newest segment can have records that were never synced.
   if (!log.segments.empty()) {
     auto newest = log.segments.back();
     // Invalid bytes before the watermark are no torn write, but the remains of durable records.

@@ -51,9 +51,11 @@ std::uint64_t segment_name::seed() const {
 }
 
 std::optional<segment_name> segment_name::parse(std::string_view text) {
-  if (text.size() != 2 * digits + 1 + suffix.size() || text[digits] != '-' ||
-      !text.ends_with(suffix))
-    return std::nullopt;
+  // Check the shape first, because the parts are at fixed positions.
+  const auto name_bytes = 2 * digits + 1 + suffix.size();
+  if (text.size() != name_bytes) return std::nullopt;
+  if (text[digits] != '-' || !text.ends_with(suffix)) return std::nullopt;
+
   auto number = parse_hexadecimal(text.substr(0, digits));
   auto salt = parse_hexadecimal(text.substr(digits + 1, digits));
   if (!number || !salt || *number == 0) return std::nullopt;
@@ -79,9 +81,13 @@ result<std::vector<segment_name>> list_segments(disk& storage, const std::string
 }
 
 status make_log_directory(disk& storage, const std::string& directory) {
+  // A directory survives a power failure only if all its ancestors do.
   auto parent = parent_of(directory);
-  if (!parent.empty() && !storage.open(manifest_path(parent), open_mode::read))
+  const bool is_parent_durable =
+      parent.empty() || storage.open(manifest_path(parent), open_mode::read);
+  if (!is_parent_durable)
     if (auto created = make_log_directory(storage, parent); !created) return created;
+
   if (auto created = storage.make_directory(directory); !created) return created;
   return storage.sync_directory(parent);
 }
@@ -112,8 +118,10 @@ status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation 
 
 std::uint32_t file_id_of(const file& handle) {
   const auto identity = handle.birth_time();
-  return identity == 0 ? 0
-                       : static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
+  if (identity == 0) return 0;
+
+  // The low bit keeps a known id from being 0.
+  return static_cast<std::uint32_t>(XXH3_64bits(&identity, sizeof identity)) | 1;
 }
 
 bool is_copy(const file& handle, std::uint32_t recorded_id) {
@@ -122,6 +130,7 @@ bool is_copy(const file& handle, std::uint32_t recorded_id) {
 }
 
 status write_zeros(file& target, std::uint64_t from, std::uint64_t to) {
+  // Never destroyed, because another thread may still be writing when the process exits.
   static const auto& zeros = *new std::vector<std::byte>(zero_fill_bytes);
   while (from < to) {
     auto count = std::min<std::uint64_t>(zeros.size(), to - from);

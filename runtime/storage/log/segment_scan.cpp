@@ -12,6 +12,7 @@ failure corrupted_at(const std::string& path, std::uint64_t offset, const std::s
   return {errc::corrupted, path + ": offset " + std::to_string(offset) + ": " + message};
 }
 
+/// Returns the offset after the last byte that is not zero.
 std::uint64_t end_of_content(std::span<const std::byte> bytes) {
   // Most of a segment is usually preallocated zeros, so skip whole blocks of zeros before comparing
   // single bytes.
@@ -43,7 +44,7 @@ std::optional<std::uint64_t> find_end_of_damage(std::span<const std::byte> bytes
                                                 std::uint64_t seed, std::uint64_t end,
                                                 std::uint64_t dirty_end) {
   std::optional<std::uint64_t> first;
-  for (auto offset = end + 8; offset < dirty_end; offset += 8) {
+  for (auto offset = end + record_alignment; offset < dirty_end; offset += record_alignment) {
     const auto header = decode_record(bytes.subspan(offset), seed, offset);
     if (!header) continue;
     if (!first) first = offset;
@@ -74,22 +75,30 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
   const auto seed = name.seed();
   if (auto version = check_version(bytes, path); !version) return version.error();
   const auto dirty_end = end_of_content(bytes);
+
   std::optional<log_record> last_vote;
   while (scanned.end < bytes.size()) {
     auto next = next_record(bytes, seed, scanned.end, scanned.last_group_offset);
     if (!next) {
+      // An invalid record is the end of the segment, unless a later group proves it to be damage.
       if (scanned.end >= holes_from) break;
       const auto resumed = find_end_of_damage(bytes, seed, scanned.end, dirty_end);
       if (!resumed) break;
       visit.on_damage(
           corrupted_at(path, scanned.end, "a damaged record is followed by valid records"));
+
       // Damage makes the visitor doubt the vote, so repeat a vote that the damage cannot have
       // changed.
       if (!is_one_entry(bytes, seed, scanned.end, *resumed)) last_vote.reset();
       if (last_vote) (void)visit.on_record(*last_vote, scanned.end);
+
+      // Go on with the first valid record after the damage.
       next = decode_record(bytes.subspan(*resumed), seed, *resumed);
-      scanned.end = scanned.intact_from = *resumed;
+      scanned.intact_from = *resumed;
+      scanned.end = *resumed;
     }
+
+    // Follow the vote, which the segment's header and each vote record state.
     if (next->record.kind == record_kind::segment) {
       auto header = decode_segment_header(next->record.payload);
       if (!header || header->number != name.number)
@@ -100,6 +109,7 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
           log_record{record_kind::vote, header->vote_candidate.value, header->vote_epoch, {}, {}};
     }
     if (next->record.kind == record_kind::vote) last_vote = next->record;
+
     if (auto visited = visit.on_record(next->record, scanned.end); !visited)
       return corrupted_at(path, scanned.end, visited.error().text);
     scanned.last_group_offset = next->group_offset;

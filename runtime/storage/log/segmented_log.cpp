@@ -28,6 +28,7 @@ result<log_index> replay_segment(const replay_source& segment, const entry_locat
   const auto start = locations.at(index).offset;
   auto bytes = read_segment(*segment.files.storage, path, start, segment.end);
   if (!bytes) return bytes.error();
+
   for (; index <= last && locations.at(index).segment == segment.name.number;
        index = index.next()) {
     const auto offset = locations.at(index).offset;
@@ -72,6 +73,8 @@ log_index last_index_surviving(const std::deque<pending_record>& pending, log_in
   return first == pending.end() ? last_grouped : std::min(last_grouped, log_index{first->index});
 }
 
+/// Returns a number that differs between two segments with the same number. It needs no secrecy, so
+/// both clocks serve as its source.
 std::uint64_t make_salt(const clock& time, std::uint64_t number) {
   auto now = static_cast<std::uint64_t>(time.now().time_since_epoch().count());
   return (static_cast<std::uint64_t>(time.wall_ms()) << 20) ^ now ^ (number << 56);
@@ -106,20 +109,31 @@ segmented_log::~segmented_log() {
 status segmented_log::start(recovered_log recovered) {
   epochs_ = std::move(recovered.epochs);
   locations_ = std::move(recovered.locations);
-  vote_ = grouped_vote_ = recovered.vote;
-  commit_ = grouped_commit_ = recovered.commit;
-  durable_ = synced_ = writing_up_to_ = epochs_.last();
+  vote_ = recovered.vote;
+  commit_ = recovered.commit;
+
+  // Recovery has made all records durable, so nothing is on its way to the disk.
+  grouped_vote_ = vote_;
+  grouped_commit_ = commit_;
   grouped_epoch_ = epochs_.last_epoch();
+  writing_up_to_ = epochs_.last();
+  durable_ = epochs_.last();
+  synced_ = epochs_.last();
   for (const auto& segment : recovered.segments) {
     segments_.push_back({segment.name, segment.size, clock_->now()});
     sealed_bytes_ += segment.size;
   }
   obsolete_ = std::move(recovered.skipped_segments);
+
+  // The watermark of a distrusted log stays as it is until the next write replaces it.
   const bool is_trusted = recovered.trust == log_trust::intact;
-  group_write_->marks = sync_work_->marks =
+  group_write_->marks =
       std::make_shared<watermark_writer>(*files_->storage, watermark_path(files_->directory),
                                          is_trusted ? recovered.mark : watermark{});
+  sync_work_->marks = group_write_->marks;
   if (recovered.segments.empty()) return done{};
+
+  // Continue to append to the newest segment.
   const auto& newest = recovered.segments.back();
   auto opened =
       files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
@@ -130,6 +144,7 @@ status segmented_log::start(recovered_log recovered) {
   watch_.start_at(
       {files_, group_write_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
   if (is_trusted) group_write_->marks->advance({newest.name, current_end_, newest.size});
+
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy. A new segment also
   // leaves the remains of lost records untouched.
@@ -139,6 +154,7 @@ status segmented_log::start(recovered_log recovered) {
 }
 
 void segmented_log::attach(caf::actor owner, callbacks handlers) {
+  // Disarm the tasks and timers of the previous owner.
   if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
   attachment_ = std::make_shared<attachment>();
   attachment_->owner = std::move(owner);
@@ -146,33 +162,30 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
   attachment_->log.store(this, std::memory_order_release);
   write_done_task_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
   pending_votes_.clear();  // these callbacks belong to the previous owner
-  retry_scheduled_ = sync_timer_armed_ = false;
+  retry_scheduled_ = false;
+  sync_timer_armed_ = false;
+
   watch_.attach(attachment_->owner, [this](const segment_name& name, const failure& damage) {
     if (has_segment(name)) fail(damage);
   });
   if (has_unsynced_data_) schedule_sync();
+
   // The executor sends the completions of running work items to the previous owner. Lanes are FIFO,
   // so an empty work item on the same lane reports each completion to the new owner.
-  if (writing_) {
+  const auto report_after = [this](lane queue, task on_done) {
     executor_->run(
-        lane::log, [] {}, attachment_->owner, write_done_task_);
-  }
+        queue, [] {}, attachment_->owner, std::move(on_done));
+  };
+  if (writing_) report_after(lane::log, write_done_task_);
   if (syncing_)
-    executor_->run(
-        lane::sync, [] {}, attachment_->owner,
-        bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
+    report_after(lane::sync, bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
   if (preallocating_)
-    executor_->run(
-        lane::bulk, [] {}, attachment_->owner,
-        bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
+    report_after(lane::bulk, bind_to_owner([](segmented_log& log) { log.on_prepare_done(); }));
   if (removing_)
-    executor_->run(
-        lane::bulk, [] {}, attachment_->owner,
-        bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
+    report_after(lane::bulk, bind_to_owner([](segmented_log& log) { log.on_remove_done(); }));
   if (failure_)
-    executor_->run(
-        lane::log, [] {}, attachment_->owner,
-        bind_to_owner([](segmented_log& log) { log.notify_failure(); }));
+    report_after(lane::log, bind_to_owner([](segmented_log& log) { log.notify_failure(); }));
+
   if (!next_segment_) preallocate_segment();
   write_next_group();
 }
@@ -186,6 +199,8 @@ void segmented_log::append(log_entry entry, log_index commit) {
   ensure(entry.bytes && entry.index == epochs_.last().next(), entry.index.value,
          epochs_.last().value);
   ensure(entry.bytes->size() < std::numeric_limits<std::uint32_t>::max() / 2, entry.bytes->size());
+
+  // The entry is visible at once. Until it is durable, only the cache can supply it.
   epochs_.push(entry.epoch);
   commit_ = std::max(commit_, commit);
   enqueue(record_kind::entry, entry.index.value, entry.epoch, commit, entry.bytes);
@@ -200,10 +215,13 @@ void segmented_log::truncate_after(log_index last) {
   if (last == epochs_.last()) return;
   epochs_.truncate_after(last, *epoch);
   cache_.truncate_after(last);
+
+  // A running write or sync must not report the new entries at these indexes as durable.
   durable_ = std::min(durable_, last);
   synced_ = std::min(synced_, last);
   writing_up_to_ = std::min(writing_up_to_, last);
   syncing_up_to_ = std::min(syncing_up_to_, last);
+
   // Drop truncated records that are still pending instead of writing them.
   std::erase_if(pending_, [last](const pending_record& record) {
     return record.kind != record_kind::vote && record.index > last.value;
@@ -216,9 +234,15 @@ void segmented_log::truncate_after(log_index last) {
 void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
   epochs_.reset(last, epoch);
   cache_.clear();
+
   // The snapshot through `last` is already durable.
-  durable_ = synced_ = writing_up_to_ = syncing_up_to_ = last;
+  durable_ = last;
+  synced_ = last;
+  writing_up_to_ = last;
+  syncing_up_to_ = last;
   commit_ = std::max(commit_, last);
+
+  // Of the records that are not written yet, only the votes still matter.
   std::erase_if(pending_,
                 [](const pending_record& record) { return record.kind != record_kind::vote; });
   enqueue(record_kind::reset, last.value, epoch, last);
@@ -228,16 +252,19 @@ void segmented_log::reset_after(log_index last, understudy::epoch epoch) {
 
 void segmented_log::compact(log_index up_to, const log_retention& retention) {
   ensure(up_to <= synced_, up_to.value, synced_.value);
+
   // Until a truncation is durable, a crash can restore the truncated entries. The entries before
   // them must then still exist.
   if (failure_ || last_truncation_ > last_durable_operation_) return;
   auto bytes = sealed_bytes_ + current_end_;
   const auto now = clock_->now();
   auto compacted_through = epochs_.first().previous();
+
   // Until the header of a new segment is durable, only the previous segment holds the vote and the
   // last index.
   const std::size_t segments_min = writing_ && group_write_->offset == 0 ? 2 : 1;
   while (segments_.size() > segments_min) {
+    // A segment goes only as a whole, and only if neither the caller nor the retention needs it.
     const auto& oldest = segments_.front();
     const auto end = locations_.first_after_segment(oldest.name.number).previous();
     const bool retained =
@@ -249,6 +276,8 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
     obsolete_.push_back(oldest.name);
     segments_.pop_front();
   }
+
+  // The entries vanish at once, and the files in the background.
   epochs_.compact_through(compacted_through);
   locations_.compact_through(compacted_through);
   cache_.compact_through(compacted_through);
@@ -256,6 +285,7 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
 }
 
 void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> callback) {
+  // Raft's rule: the epoch never falls, and a vote within an epoch never changes.
   ensure(new_vote.epoch >= vote_.epoch, new_vote.epoch.value, vote_.epoch.value);
   ensure(new_vote.epoch > vote_.epoch || vote_.candidate.is_none() ||
              new_vote.candidate == vote_.candidate,
@@ -269,7 +299,8 @@ void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> 
 void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch,
                             log_index commit, entry_bytes bytes) {
   if (failure_) return;
-  pending_.push_back({kind, index, epoch, commit, std::move(bytes), ++last_operation_});
+  ++last_operation_;
+  pending_.push_back({kind, index, epoch, commit, std::move(bytes), last_operation_});
 }
 
 std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t bytes_max) const {
@@ -279,6 +310,8 @@ std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t b
 void segmented_log::read(log_index first, std::size_t bytes_max,
                          std::function<void(read_result)> callback) {
   ensure(attachment_ != nullptr, first.value);
+
+  // Even a result that is known at once passes the executor, so the callback is always deferred.
   auto item = std::make_shared<read_work>();
   item->files = files_;
   std::function<void()> work = [] {};
@@ -298,8 +331,10 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
     item->bytes_max = bytes_max;
     work = [item] { item->run(); };
   }
+
   executor_->run(lane::bulk, std::move(work), attachment_->owner,
                  bind_to_owner([item, callback = std::move(callback)](segmented_log& log) {
+                   // A missing file is normal after a compaction, and damage otherwise.
                    if (!item->outcome && item->outcome.error().code == errc::not_found &&
                        log.has_segment(item->segment))
                      item->outcome = failure{errc::corrupted, item->outcome.error().text};
@@ -321,6 +356,8 @@ status segmented_log::replay(log_index first, log_index last,
                                         to_string(epochs_.first()) + " to " +
                                         to_string(epochs_.last()) + ", not " + to_string(first) +
                                         " to " + to_string(last)};
+
+  // Read one segment at a time. The newest one ends before its preallocated zeros.
   for (auto index = first; index <= last;) {
     const auto number = locations_.at(index).segment;
     const auto& segment = segments_[number - segments_.front().name.number];
@@ -337,6 +374,9 @@ status segmented_log::replay(log_index first, log_index last,
 
 void segmented_log::write_next_group() {
   if (failure_ || writing_ || !attachment_ || pending_.empty()) return;
+
+  // A record never spans two segments. If the next segment is not ready, on_prepare_done() calls
+  // this function again.
   if (!fits(pending_.front().disk_bytes())) {
     auto needed = segment_header_bytes + pending_.front().disk_bytes();
     const bool next_is_ready = next_segment_ && next_segment_->capacity >= needed;
@@ -344,12 +384,15 @@ void segmented_log::write_next_group() {
     if (!next_is_ready) return;
     roll_segment();
   }
+
+  // A write that syncs, or is large, would block the event loop. Any other may run inline.
   form_group();
   auto item = [item = group_write_] { item->run(); };
+  const bool may_block = group_write_->sync || group_write_->previous_segment ||
+                         group_write_->bytes > inline_write_bytes_max;
   if (uses_redo()) {
     options_.redo->submit(group_write_, attachment_->owner, write_done_task_);
-  } else if (group_write_->sync || group_write_->previous_segment ||
-             group_write_->bytes > inline_write_bytes_max) {
+  } else if (may_block) {
     executor_->run(lane::log, std::move(item), attachment_->owner, write_done_task_);
   } else {
     executor_->try_run_inline(lane::log, std::move(item), attachment_->owner, write_done_task_);
@@ -372,11 +415,13 @@ bool segmented_log::has_room(std::uint64_t bytes) const {
 /// Switches to the preallocated segment. The next group starts with the segment's header record.
 void segmented_log::roll_segment() {
   if (current_) {
+    // The full segment may have records that are not synced in the file itself.
     if (has_unsynced_data_ || syncing_ || uses_redo())
       group_write_->previous_segment = current_->handle;
     sealed_bytes_ += segments_.back().bytes;
     segments_.back().filled_at = clock_->now();
   }
+
   segments_.push_back({next_segment_->name, next_segment_->capacity, {}});
   group_write_->header = segment_header{next_segment_->name.number, current_end_,
                                         grouped_vote_.epoch, grouped_vote_.candidate};
@@ -385,6 +430,7 @@ void segmented_log::roll_segment() {
   current_end_ = 0;
 }
 
+/// Prepares `group_write_` with the pending records that fit, and marks the write as running.
 void segmented_log::form_group() {
   group_write_->target = current_->handle;
   group_write_->segment = current_->name;
@@ -395,18 +441,23 @@ void segmented_log::form_group() {
   take_pending_records();
   group_write_->bytes = current_end_ - group_write_->offset;
   group_write_->sync = must_sync();
+
+  // The group's entries count as durable afterwards, unless a waiting truncation removes them.
   writing_up_to_ =
       std::max(last_index_surviving(pending_, locations_.last()), epochs_.first().previous());
   writing_ = true;
 }
 
 void segmented_log::take_pending_records() {
+  // The first group of a segment begins with the header.
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
     group_write_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
                                      grouped_commit_, nullptr, 0});
     end += segment_header_bytes;
   }
+
+  // The limit of a group never holds back its first record, however large that is.
   while (!pending_.empty()) {
     auto& queued = pending_.front();
     auto bytes = queued.disk_bytes();
@@ -433,7 +484,8 @@ bool segmented_log::must_sync() const {
 }
 
 void segmented_log::schedule_sync() {
-  if (std::exchange(sync_timer_armed_, true)) return;
+  if (sync_timer_armed_) return;
+  sync_timer_armed_ = true;
   clock_->after(options_.sync_interval, attachment_->owner, bind_to_owner([](segmented_log& log) {
                   log.sync_timer_armed_ = false;
                   log.sync_due_ = log.has_unsynced_data_;
@@ -444,8 +496,12 @@ void segmented_log::schedule_sync() {
 /// Starts the interval sync if one is due. Waits for a running write, because that write may have
 /// to sync the previous segment first.
 void segmented_log::sync_if_due() {
-  if (!sync_due_ || syncing_ || writing_ || failure_ || !attachment_) return;
-  sync_due_ = has_unsynced_data_ = false;
+  const bool is_busy = syncing_ || writing_;
+  if (!sync_due_ || is_busy || failure_ || !attachment_) return;
+
+  // The sync covers only what has been written before it starts.
+  sync_due_ = false;
+  has_unsynced_data_ = false;
   syncing_ = true;
   syncing_up_to_ = durable_;
   sync_work_->target = current_->handle;
@@ -456,15 +512,23 @@ void segmented_log::sync_if_due() {
 }
 
 void segmented_log::on_sync_done() {
-  if (!std::exchange(syncing_, false)) return;
+  if (!syncing_) return;
+  syncing_ = false;
   sync_work_->target.reset();
-  if (!sync_work_->outcome) return fail(sync_work_->outcome.error());
+  if (!sync_work_->outcome) {
+    fail(sync_work_->outcome.error());
+    return;
+  }
+
   synced_ = std::max(synced_, syncing_up_to_);
   sync_if_due();
+
+  // The copy keeps the handlers alive if the callback attaches another owner.
   auto attached = attachment_;
   if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
 }
 
+/// Follows a record that has just joined a group, at `offset` in the current segment.
 void segmented_log::index_record(const pending_record& record, std::uint64_t offset) {
   grouped_commit_ = std::max(grouped_commit_, record.commit);
   switch (record.kind) {
@@ -489,12 +553,19 @@ void segmented_log::index_record(const pending_record& record, std::uint64_t off
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
+
+  // Release the group's memory and files, because the work item stays for the next group.
   if (group_write_->outcome) watch_.on_written(*group_write_);
   group_write_->records.clear();
   group_write_->header.reset();
   group_write_->previous_segment.reset();
   if (failure_) return;
-  if (!group_write_->outcome) return fail(group_write_->outcome.error());
+  if (!group_write_->outcome) {
+    fail(group_write_->outcome.error());
+    return;
+  }
+
+  // With a sync interval, the group counts as durable before it is synced.
   durable_ = writing_up_to_;
   has_unsynced_data_ = !group_write_->sync;
   if (has_unsynced_data_) {
@@ -504,9 +575,13 @@ void segmented_log::on_write_done() {
     sync_due_ = false;
   }
   sync_if_due();
-  const auto operations_done = last_durable_operation_ = operations_grouped_;
-  write_next_group();  // keep the disk busy while the callbacks run
+
+  // Start the next group first, so that the disk works while the callbacks run.
+  const auto operations_done = operations_grouped_;
+  last_durable_operation_ = operations_done;
+  write_next_group();
   cache_.trim(durable_);
+
   auto attached = attachment_;
   if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
   // A callback may have attached another owner or destroyed the log.
@@ -520,6 +595,7 @@ void segmented_log::on_write_done() {
 
 // -- segment preallocation and removal
 
+/// Returns the configured size of a segment, or more if a waiting record would not fit into that.
 std::uint64_t segmented_log::next_segment_bytes() const {
   auto bytes = options_.segment_bytes;
   if (!current_) bytes = std::min(bytes, first_segment_bytes);
@@ -550,12 +626,19 @@ void segmented_log::on_prepare_done() {
   preallocating_ = false;
   if (preallocate_work_->segment.handle) next_segment_ = std::move(preallocate_work_->segment);
   preallocate_work_->segment = {};
+
+  // Records may have been waiting for this segment.
   if (preallocate_work_->outcome) {
     full_ = false;
-    return write_next_group();
+    write_next_group();
+    return;
   }
-  if (preallocate_work_->outcome.error().code != errc::disk_full)
-    return fail(preallocate_work_->outcome.error());
+
+  // A full disk can pass, and any other error is fatal.
+  if (preallocate_work_->outcome.error().code != errc::disk_full) {
+    fail(preallocate_work_->outcome.error());
+    return;
+  }
   full_ = true;
   schedule_preallocation_retry();
 }
@@ -579,7 +662,8 @@ void segmented_log::remove_obsolete_segments() {
 
 /// Handles the completion of a removal. The next compaction retries the segments that remain.
 void segmented_log::on_remove_done() {
-  if (!std::exchange(removing_, false)) return;
+  if (!removing_) return;
+  removing_ = false;
   auto& remaining = remove_work_->names;
   obsolete_.insert(obsolete_.begin(), remaining.begin(), remaining.end());
   remaining.clear();

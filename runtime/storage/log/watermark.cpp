@@ -11,16 +11,40 @@
 namespace understudy {
 namespace {
 
-constexpr std::size_t watermark_fields_bytes = 7 * 8;
+/// The positions of the file's 8-byte words. watermark_writer::write() has the same order.
+enum class watermark_word : std::size_t {
+  segment_number,
+  segment_salt,
+  end,
+  capacity,
+  trust,
+  boot_id,
+  file_id,
+  checksum
+};
+constexpr std::size_t watermark_fields_bytes =
+    8 * static_cast<std::size_t>(watermark_word::checksum);
 constexpr std::size_t watermark_file_bytes = watermark_fields_bytes + 8;
 
 /// Returns nullopt if the `bytes` of the file `source` are damaged.
 std::optional<watermark> decode_watermark(std::string_view bytes, const file& source) {
-  const auto field = [&](std::size_t position) { return get_u64(bytes.data() + 8 * position); };
-  if (field(7) != XXH3_64bits(bytes.data(), watermark_fields_bytes)) return std::nullopt;
-  const auto trust = std::min(field(4), static_cast<std::uint64_t>(log_trust::lost_end));
-  watermark mark{{field(0), field(1)}, field(2), field(3), static_cast<log_trust>(trust), field(5)};
-  if (is_copy(source, static_cast<std::uint32_t>(field(6)))) {
+  using word = watermark_word;
+  const auto field = [&](word position) {
+    return get_u64(bytes.data() + 8 * static_cast<std::size_t>(position));
+  };
+  if (field(word::checksum) != XXH3_64bits(bytes.data(), watermark_fields_bytes))
+    return std::nullopt;
+
+  // An unknown level of trust counts as the worst.
+  const auto trust = std::min(field(word::trust), static_cast<std::uint64_t>(log_trust::lost_end));
+  watermark mark{.segment = {field(word::segment_number), field(word::segment_salt)},
+                 .end = field(word::end),
+                 .capacity = field(word::capacity),
+                 .trust = static_cast<log_trust>(trust),
+                 .boot_id = field(word::boot_id)};
+
+  // A backup may have copied the watermark later than the segments, so its offset proves nothing.
+  if (is_copy(source, static_cast<std::uint32_t>(field(word::file_id)))) {
     mark.end = 0;
     mark.trust = std::max(mark.trust, log_trust::doubted);
   }
@@ -36,7 +60,10 @@ bool differs_only_in_offset(const watermark& a, const watermark& b) {
 }  // namespace
 
 bool watermark::is_cut(std::uint64_t size, std::uint64_t records_end, bool is_tail_clean) const {
-  return size < capacity && (!is_tail_clean || records_end + record_header_bytes > size);
+  if (size >= capacity) return false;
+
+  // A file that has lost only zeros still has room for a further header after its records.
+  return !is_tail_clean || records_end + record_header_bytes > size;
 }
 
 std::string watermark_path(const std::string& directory) {
@@ -47,6 +74,7 @@ result<watermark> read_watermark(disk& storage, const std::string& path) {
   auto opened = storage.open(path, open_mode::read);
   if (!opened && opened.error().code == errc::not_found) return watermark{};
   if (!opened) return opened.error();
+
   // A transient read error must not switch the detection off.
   std::array<std::array<char, watermark_file_bytes>, 2> reads{};
   for (auto& bytes : reads) {
@@ -74,6 +102,7 @@ status watermark_writer::store(const watermark& next) {
 
 void watermark_writer::advance(const watermark& next) {
   const std::lock_guard lock{mutex_};
+  // Syncs and checkpoints run on different threads, and may arrive here out of order.
   if (std::pair{next.segment.number, next.end} >= std::pair{written_.segment.number, written_.end})
     (void)write(next);
 }
@@ -81,6 +110,8 @@ void watermark_writer::advance(const watermark& next) {
 void watermark_writer::restore_if_missing() {
   const auto opened = storage_.open(path_, open_mode::read);
   if (opened || opened.error().code != errc::not_found) return;
+
+  // The old handle writes to the deleted file. Without a handle, the first write creates the file.
   const std::lock_guard lock{mutex_};
   if (!handle_) return;
   handle_.reset();
@@ -91,6 +122,7 @@ void watermark_writer::restore_if_missing() {
 status watermark_writer::write(const watermark& next) {
   needs_sync_ = needs_sync_ || !differs_only_in_offset(written_, next);
   written_ = next;
+
   if (!handle_) {
     auto opened = storage_.open(path_, open_mode::create);
     if (!opened) return opened.error();
@@ -99,6 +131,8 @@ status watermark_writer::write(const watermark& next) {
     handle_ = std::move(*opened);
     file_id_ = file_id_of(*handle_);
   }
+
+  // A failed write may have left anything, so the next one is synced in any case.
   std::array<std::uint64_t, watermark_file_bytes / 8> words{next.segment.number,
                                                             next.segment.salt,
                                                             next.end,

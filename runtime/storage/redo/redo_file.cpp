@@ -23,20 +23,23 @@ std::uint64_t redo_record_stride(std::uint64_t payload_bytes) {
 /// Adds the writes in the payload of a batch to `writes`. Returns false for a malformed payload.
 bool decode_redo_batch(std::span<const std::byte> payload, std::vector<redo_write>& writes) {
   while (payload.size() >= redo_write_header_bytes) {
+    // See redo_file.hpp for the fields.
     const auto* header = reinterpret_cast<const char*>(payload.data());
+    const segment_name segment{get_u64(header), get_u64(header + 8)};
+    const auto offset = get_u64(header + 16);
     const std::size_t directory_bytes = get_u32(header + 24);
     const std::size_t data_bytes = get_u32(header + 28);
     payload = payload.subspan(redo_write_header_bytes);
+
     if (directory_bytes + data_bytes > payload.size()) return false;
-    writes.push_back({{header + redo_write_header_bytes, directory_bytes},
-                      {get_u64(header), get_u64(header + 8)},
-                      get_u64(header + 16),
-                      payload.subspan(directory_bytes, data_bytes)});
+    const std::string_view directory{header + redo_write_header_bytes, directory_bytes};
+    writes.push_back({directory, segment, offset, payload.subspan(directory_bytes, data_bytes)});
     payload = payload.subspan(directory_bytes + data_bytes);
   }
   return payload.empty();
 }
 
+/// Searches all sectors, so that the generation is found even if the first record is damaged.
 epoch highest_redo_generation(std::span<const std::byte> bytes, std::uint64_t seed) {
   epoch highest;
   for (std::size_t offset = 0; offset < bytes.size(); offset += redo_sector_bytes)
@@ -88,10 +91,13 @@ bool redo_file::fits(std::uint64_t batch_bytes) const {
 
 status redo_file::append(std::string_view batch) {
   ensure(fits(batch.size()), end_, batch.size());
+
+  // Each batch is one record, and a group of its own.
   const log_record record{
       record_kind::entry, 0, {generation_}, {}, std::as_bytes(std::span{batch})};
   buffer_.resize(log_record_bytes(batch.size()));
   encode_record(record, {file_.seed, end_, end_}, buffer_.data());
+
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
   end_ += redo_record_stride(batch.size());
   auto synced = file_.handle->sync();
@@ -102,12 +108,15 @@ status redo_file::append(std::string_view batch) {
 status redo_file::clear() {
   // The watermark falls first, because it must never be ahead of the file.
   if (auto lowered = marks_->store(mark_at(0)); !lowered) return lowered;
+
+  // A header with the next generation makes all batches in the file obsolete.
   std::array<std::byte, segment_header_payload_bytes> payload{};
   segment_header header;
   header.number = file_.name.number;
   encode_segment_header(header, payload.data());
+  ++generation_;
   std::array<std::byte, segment_header_bytes> bytes{};
-  encode_record({record_kind::segment, 0, {++generation_}, {}, payload}, {file_.seed, 0, 0},
+  encode_record({record_kind::segment, 0, {generation_}, {}, payload}, {file_.seed, 0, 0},
                 bytes.data());
   end_ = redo_sector_bytes;
   if (auto written = file_.handle->write_at(0, bytes); !written) return written;
@@ -118,6 +127,8 @@ result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const se
   if (const auto version = peek_format_version(bytes); version && *version > log_format_version)
     return newer_format_error(path_in(redo_directory, name), "written in log format", *version,
                               log_format_version);
+
+  // Try every sector instead of following the lengths, to find batches behind an unreadable one.
   const auto seed = name.seed();
   const auto generation = highest_redo_generation(bytes, seed);
   redo_content content;
@@ -125,9 +136,12 @@ result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const se
   for (auto offset = expected; offset < bytes.size(); offset += redo_sector_bytes) {
     const auto batch = decode_record(bytes.subspan(offset), seed, offset);
     if (!batch || batch->record.epoch != generation) continue;
-    if (!decode_redo_batch(batch->record.payload, content.writes) || offset != expected)
-      content.is_damaged = true;
-    content.end = expected = offset + redo_record_stride(batch->length);
+
+    // A batch that does not start where the previous one ends has a lost batch before it.
+    const bool is_well_formed = decode_redo_batch(batch->record.payload, content.writes);
+    if (!is_well_formed || offset != expected) content.is_damaged = true;
+    expected = offset + redo_record_stride(batch->length);
+    content.end = expected;
   }
   return content;
 }

@@ -31,8 +31,13 @@ redo_log::redo_log(const ports& node_ports, const redo_options& options)
 
 void redo_log::submit(std::shared_ptr<group_write> item, caf::actor owner, task on_done) {
   const std::lock_guard lock{batch_mutex_};
-  if (const auto open = open_batch_.lock())
-    return open->push_back({std::move(item), std::move(owner), std::move(on_done)});
+
+  // Join the batch whose work item has not started yet, if there is one.
+  if (const auto open = open_batch_.lock()) {
+    open->push_back({std::move(item), std::move(owner), std::move(on_done)});
+    return;
+  }
+
   // The executor notifies the owner of the first write, and run_batch() notifies the other owners.
   auto batch = std::make_shared<write_batch>();
   batch->push_back({std::move(item), {}, {}});
@@ -43,6 +48,7 @@ void redo_log::submit(std::shared_ptr<group_write> item, caf::actor owner, task 
 }
 
 void redo_log::run_batch(write_batch& batch) {
+  // Close the batch. Later writes open the next one.
   {
     const std::lock_guard lock{batch_mutex_};
     open_batch_.reset();
@@ -53,6 +59,8 @@ void redo_log::run_batch(write_batch& batch) {
     for (const auto& write : batch)
       write.item->outcome = failure{errc::io_failed, "out of memory for the redo log"};
   }
+
+  // The executor notifies the owner of the first write.
   batch.erase(batch.begin());
   if (!batch.empty()) notify_owners(std::move(batch));
 }
@@ -65,19 +73,27 @@ void redo_log::write_together(const write_batch& batch) {
     item.run();
     forget_previous_segment(item);
   };
+
+  // A write syncs its own segment if sharing would save nothing, or is not allowed.
   for (const auto& write : batch) {
     auto& item = *write.item;
     const auto bytes = redo_bytes(item.files->directory, item.bytes);
-    if (batch.size() == 1 || item.bytes > redo_write_bytes_max ||
-        batch_bytes + bytes > file_bytes_ / 2 || item.files->is_closed) {
+    const bool is_too_large =
+        item.bytes > redo_write_bytes_max || batch_bytes + bytes > file_bytes_ / 2;
+    if (batch.size() == 1 || is_too_large || item.files->is_closed) {
       write_alone(item);
     } else {
       shared.push_back(&item);
       batch_bytes += bytes;
     }
   }
+
+  // The other writes share one sync, provided that a redo file has space for them.
   if (shared.size() > 1) {
-    if (auto* target = select_half(batch_bytes)) return append(*target, shared);
+    if (auto* target = select_half(batch_bytes)) {
+      append(*target, shared);
+      return;
+    }
     count_saved_syncs(shared.size() - 1);
   }
   for (auto* item : shared) write_alone(*item);
@@ -90,8 +106,10 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
   for (std::size_t tried = 0; tried < halves_.size(); ++tried) {
     auto& current = halves_[current_half_];
     if (!current.awaits_checkpoint && current.file.fits(batch_bytes)) return &current;
-    if (!std::exchange(current.awaits_checkpoint, true))
+    if (!current.awaits_checkpoint) {
+      current.awaits_checkpoint = true;
       executor_->run(lane::sync, [self = shared_from_this()] { self->checkpoint(); }, {}, {});
+    }
     current_half_ = (current_half_ + 1) % halves_.size();
   }
   return nullptr;
@@ -99,6 +117,8 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
 
 /// Performs `items` without syncing their segments, and makes the writes durable in `target`.
 void redo_log::append(half& target, const std::vector<group_write*>& items) {
+  // Write the segments, and remember them for the checkpoint. A failed write stays out of the
+  // batch.
   payload_.clear();
   for (auto* item : items) {
     const auto data = item->run_without_sync();
@@ -109,6 +129,8 @@ void redo_log::append(half& target, const std::vector<group_write*>& items) {
     add_to_batch(payload_, {item->files->directory, item->segment, item->offset, data});
   }
   if (payload_.empty()) return;
+
+  // One sync makes all of these writes durable, or fails them all.
   const auto appended = target.file.append(payload_);
   if (!appended) fail(appended.error());
   for (auto* item : items) {
@@ -139,14 +161,20 @@ void redo_log::notify_owners(write_batch finished) const {
   auto notify = [time = clock_, writes = std::move(finished)] {
     for (const auto& write : writes) time->after(duration{0}, write.owner, write.on_done);
   };
-  if (loop_ == nullptr) return notify();
-  call_on_loop(*loop_, std::move(notify));
+  if (loop_ == nullptr)
+    notify();
+  else
+    call_on_loop(*loop_, std::move(notify));
 }
 
 // -- Creating the files
 
+/// Counts the syncs that redo files would have saved, and creates the files once that pays off.
 void redo_log::count_saved_syncs(std::uint64_t count) {
-  if (phase_ != phase::without_files || (saved_syncs_ += count) < saved_syncs_min_) return;
+  if (phase_ != phase::without_files) return;
+  saved_syncs_ += count;
+  if (saved_syncs_ < saved_syncs_min_) return;
+
   phase_ = phase::creating_files;
   saved_syncs_ = 0;
   executor_->run(lane::sync, [self = shared_from_this()] { self->create_files(); }, {}, {});
@@ -155,10 +183,13 @@ void redo_log::count_saved_syncs(std::uint64_t count) {
 void redo_log::create_files() {
   const std::lock_guard maintenance{maintenance_mutex_};
   if (phase_ != phase::creating_files) return;
+
+  // The files are created without write_mutex_, so that the logs keep writing meanwhile.
   auto created = create_halves();
   // Free the space of an incomplete redo log. If the removal fails, the next start removes the
   // files.
   if (!created) (void)replay_redo_files(*disk_);
+
   const std::lock_guard lock{write_mutex_};
   if (phase_ != phase::creating_files) return;
   phase_ = created ? phase::appending : phase::without_files;
@@ -222,6 +253,9 @@ void redo_log::checkpoint() {
     if (phase_ != phase::appending || !each.awaits_checkpoint) continue;
     const auto logs = each.logs;
     lock.unlock();
+
+    // The copies may go only once the segments are synced. No batch enters a file that awaits its
+    // checkpoint, so this needs no lock.
     status step = done{};
     for (const auto& [directory, log] : logs) {
       if (!step || !log.unsynced_segment) continue;
@@ -230,7 +264,10 @@ void redo_log::checkpoint() {
     }
     if (step) step = each.file.clear();
     lock.lock();
-    if (!step) return fail(step.error());
+    if (!step) {
+      fail(step.error());
+      return;
+    }
     each.logs.clear();
     each.awaits_checkpoint = false;
   }
@@ -259,9 +296,11 @@ status redo_log::replay() {
 
 std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, std::uint64_t segment_bytes) {
   redo_options options{.bytes = std::min(segment_bytes, redo_bytes_max)};
-  // Small files cost few syncs to create.
+
+  // Small files cost few syncs to create, so they pay off sooner: after one saved sync per 16 KiB.
+  constexpr std::uint64_t bytes_per_saved_sync = 16u << 10;
   options.saved_syncs_min =
-      std::clamp<std::uint64_t>(options.bytes >> 14, 4, options.saved_syncs_min);
+      std::clamp<std::uint64_t>(options.bytes / bytes_per_saved_sync, 4, options.saved_syncs_min);
   return std::make_shared<redo_log>(node_ports, options);
 }
 

@@ -40,6 +40,7 @@ status keep_orphaned_writes(disk& storage, const std::vector<const redo_write*>&
   auto mark = read_watermark(storage, watermark_path(directory));
   if (!mark) return mark.error();
   if (mark->segment.text() != name.text()) return done{};
+
   auto opened = storage.open(path_in(directory, name) + ".damaged", open_mode::create);
   auto kept = opened ? write_and_sync(**opened, writes) : status{opened.error()};
   if (kept) kept = storage.sync_directory(directory);
@@ -48,9 +49,11 @@ status keep_orphaned_writes(disk& storage, const std::vector<const redo_write*>&
 
 /// Repeats `writes`, and syncs the segments that the writes have changed.
 status repeat_writes(disk& storage, const std::vector<redo_write>& writes) {
+  // Group the writes, so that each segment is opened and synced once.
   std::map<std::string, std::vector<const redo_write*>> by_segment;
   for (const auto& write : writes)
     by_segment[path_in(std::string{write.directory}, write.segment)].push_back(&write);
+
   for (const auto& [path, of_segment] : by_segment) {
     auto opened = storage.open(path, open_mode::read_write);
     if (!opened && opened.error().code != errc::not_found) return opened.error();
@@ -69,8 +72,11 @@ bool is_readable_file(disk& storage, const std::string& path) {
 
 /// Lowers the trust in each log in or below `directory`.
 status distrust_logs(disk& storage, const std::string& directory, log_trust trust) {
+  // Listing fails for a file too, which is no error.
   const auto names = storage.list(directory);
   if (!names) return is_readable_file(storage, directory) ? status{done{}} : names.error();
+
+  // A directory with segments is a log. Any other directory may contain logs.
   const auto is_segment = [](const auto& name) { return segment_name::parse(name).has_value(); };
   if (std::ranges::any_of(*names, is_segment)) return distrust_log(storage, directory, trust);
   for (const auto& name : *names) {
@@ -84,6 +90,7 @@ status distrust_logs(disk& storage, const std::string& directory, log_trust trus
 /// Deletes the redo log durably, the watermarks first. Syncs the directory even without files to
 /// delete, because a killed process may have left a deletion that is not durable yet.
 status remove_redo_files(disk& storage, const std::vector<segment_name>& names) {
+  // A watermark without its file would look like a lost redo log, so the watermarks go first.
   bool needs_sync = !names.empty();
   for (std::uint64_t number = 1; number <= redo_file_count; ++number) {
     const auto removed = storage.remove(redo_watermark_path(number));
@@ -92,6 +99,7 @@ status remove_redo_files(disk& storage, const std::vector<segment_name>& names) 
   }
   if (needs_sync)
     if (auto synced = storage.sync_directory(""); !synced) return synced;
+
   for (const auto& name : names)
     if (auto removed = storage.remove(path_in(redo_directory, name)); !removed) return removed;
   auto synced = storage.sync_directory(redo_directory);
@@ -105,9 +113,12 @@ result<bool> replay_redo_file(disk& storage, const segment_name& name, const wat
   auto content = decode_redo_file(bytes->view(), name);
   if (!content) return content.error();
   if (auto repeated = repeat_writes(storage, content->writes); !repeated) return repeated.error();
-  if (mark.end == 0) return !content->is_damaged;
-  return !content->is_damaged && name.salt == mark.segment.salt && content->end >= mark.end &&
-         bytes->view().size() >= mark.capacity;
+
+  // The watermark tells whether the end of the file was a torn write, or durable and then lost.
+  if (content->is_damaged) return false;
+  if (mark.end == 0) return true;
+  const bool is_same_file = name.salt == mark.segment.salt;
+  return is_same_file && content->end >= mark.end && bytes->view().size() >= mark.capacity;
 }
 
 }  // namespace
@@ -115,19 +126,28 @@ result<bool> replay_redo_file(disk& storage, const segment_name& name, const wat
 result<redo_health> replay_redo_files(disk& storage) {
   const auto names = list_segments(storage, redo_directory);
   if (!names) return names.error();
+
   auto trust = log_trust::intact;
   for (std::uint64_t number = 1; number <= redo_file_count; ++number) {
     auto mark = read_watermark(storage, redo_watermark_path(number));
     if (!mark) return mark.error();
-    result<bool> is_whole = mark->end == 0;
-    for (const auto& name : *names)
-      if (is_whole && name.number == number) is_whole = replay_redo_file(storage, name, *mark);
-    if (!is_whole) return is_whole.error();
-    if (*is_whole) continue;
+
+    // A missing file is whole only if its watermark says that it was empty.
+    bool is_whole = mark->end == 0;
+    for (const auto& name : *names) {
+      if (name.number != number) continue;
+      const auto replayed = replay_redo_file(storage, name, *mark);
+      if (!replayed) return replayed.error();
+      is_whole = *replayed;
+    }
+    if (is_whole) continue;
+
+    // Without a reboot, the page cache has most likely kept the writes to the segments.
     const bool is_same_boot = mark->boot_id != 0 && mark->boot_id == storage.boot_id();
     const bool is_backup = mark->trust == log_trust::doubted;
     trust = std::max(trust, is_same_boot || is_backup ? log_trust::doubted : log_trust::lost_end);
   }
+
   // The files are deleted last, so that a crash cannot leave a log that is wrongly trusted.
   if (trust != log_trust::intact)
     if (auto marked = distrust_logs(storage, "", trust); !marked) return marked.error();

@@ -12,6 +12,7 @@ namespace understudy::rocks {
 
 namespace {
 
+/// Returns the path of the file that holds a confirmed corruption error.
 std::string corruption_marker_path(const std::string& path) {
   return path + "/damaged";
 }
@@ -53,9 +54,12 @@ std::string slot_start_key(std::uint32_t slot) {
 failure to_failure(const rocksdb::Status& rocks_status, const std::string& path) {
   auto text = path + ": " + rocks_status.ToString();
   std::ranges::replace(text, '\n', ' ');
+
+  // RocksDB reports some newer formats only in the text of another error.
   if (rocks_status.IsNotSupported() || text.find("newer version of RocksDB") != std::string::npos)
     return {errc::newer_format, text + newer_format_advice};
   if (rocks_status.IsNoSpace()) return {errc::disk_full, std::move(text)};
+  // A file that the database refers to but cannot find is damage too.
   if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound())
     return {errc::corrupted, std::move(text)};
   return {errc::io_failed, std::move(text)};
@@ -65,11 +69,14 @@ void flush_listener::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&)
   std::vector<std::string> names;
   std::uint64_t written = 0;
   if (!db->GetLiveFiles(names, &written, /*flush_memtable=*/false).ok()) return;
+
   for (const auto& name : names) {
     if (!name.starts_with("/MANIFEST-")) continue;
     std::error_code error;
     const auto size = std::filesystem::file_size(db->GetName() + name, error);
-    if (error ? error != std::errc::no_such_file_or_directory : size >= written) continue;
+    const bool is_deleted = error == std::errc::no_such_file_or_directory;
+    const bool is_cut = !error && size < written;
+    if (!is_deleted && !is_cut) continue;
     auto damage = rocksdb::Status::Corruption(name.substr(1), "the file was deleted or cut");
     OnBackgroundError(rocksdb::BackgroundErrorReason::kManifestWrite, &damage);
   }
@@ -109,10 +116,14 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
   std::error_code error;
   if (!create && !std::filesystem::exists(path + "/CURRENT", error))
     return failure{errc::not_found, path + ": there is no database"};
+
+  // RocksDB notices a damaged block only on reading it, so an earlier run has left a marker.
   if (auto damage = first_line(corruption_marker_path(path)); !damage.empty())
     return failure{errc::corrupted, std::move(damage)};
+
   auto listener = std::make_shared<flush_listener>();
-  options.create_if_missing = options.error_if_exists = create;
+  options.create_if_missing = create;
+  options.error_if_exists = create;
   options.listeners = {listener};
 #if ROCKSDB_MAJOR >= 10
   std::unique_ptr<rocksdb::DB> opened;
@@ -130,7 +141,9 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
 void database::close() {
   std::lock_guard lock{cursor_mutex_};
   if (!db_) return;
-  for (auto& visit : scans_) release_scan(visit);
+
+  // RocksDB requires that iterators and snapshots are released before their database.
+  for (auto& scan : scans_) release_scan(scan);
   db_.reset();
 }
 
@@ -141,13 +154,17 @@ void database::release_scan(scan_state& scan) {
 
 void database::report_corruption(const failure& error) const {
   std::lock_guard lock{corruption_mutex_};
-  if (!reported_corruptions_.insert(error.text).second) return;
-  const bool confirmed = has_line(suspected_corruption_path(path_), error.text);
-  std::ofstream{confirmed ? corruption_marker_path(path_) : suspected_corruption_path(path_),
-                std::ios::app}
-      << error.text << std::endl;
+
+  // A repetition within one run confirms nothing, because it may come from the same cached bytes.
+  const bool is_first_report = reported_corruptions_.insert(error.text).second;
+  if (!is_first_report) return;
+
+  const bool is_confirmed = has_line(suspected_corruption_path(path_), error.text);
+  const auto path = is_confirmed ? corruption_marker_path(path_) : suspected_corruption_path(path_);
+  std::ofstream{path, std::ios::app} << error.text << std::endl;
 }
 
+/// Reads one RocksDB snapshot. The database owns the iterator, so that close() can release it.
 class database::snapshot_cursor final : public record_cursor {
  public:
   snapshot_cursor(std::shared_ptr<database> parent, scan_handle scan)
@@ -163,6 +180,7 @@ class database::snapshot_cursor final : public record_cursor {
     std::lock_guard lock{database_->cursor_mutex_};
     if (!database_->db_)
       return failure{errc::wrong_owner, database_->path_ + ": the database was closed"};
+
     auto& it = *scan_->iterator;
     std::size_t bytes = 0;
     for (; it.Valid() && bytes < bytes_max; it.Next()) {
@@ -170,6 +188,8 @@ class database::snapshot_cursor final : public record_cursor {
       visit(key, it.value().ToStringView());
       bytes += key.size() + it.value().size();
     }
+
+    // An iterator becomes invalid both at the end and on an error.
     if (it.Valid()) return true;
     if (it.status().ok()) return false;
     auto error = to_failure(it.status(), database_->path_);
@@ -186,9 +206,13 @@ std::unique_ptr<record_cursor> database::open_cursor() {
   std::lock_guard lock{cursor_mutex_};
   auto scan = scans_.emplace(scans_.end());
   scan->snapshot = db_->GetSnapshot();
+
+  // The cursor reads everything once, which would push the hot blocks out of the cache.
   rocksdb::ReadOptions options;
   options.snapshot = scan->snapshot;
   options.fill_cache = false;
+
+  // Stop before the ordered index and the metadata. RocksDB keeps the pointer to the bound.
   static const auto& end = *new std::string(slot_start_key(state::slot_count));
   static const auto& bound = *new rocksdb::Slice{end};
   options.iterate_upper_bound = &bound;

@@ -47,9 +47,9 @@ std::uint32_t slot_of_key(const rocksdb::Slice& key) {
          static_cast<unsigned char>(key[1]);
 }
 
-/// Visits records until the iterator ends or the budget is spent, stopping only between slots
-/// unless the budget has a bookmark.
-/// Returns the slot at which to resume, or nullopt if the iterator ended.
+/// Visits records until the iterator ends or the budget is spent. Stops only between slots, unless
+/// the budget has a bookmark. Returns the slot at which to resume, or nullopt if the iterator
+/// ended.
 std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_budget& budget,
                                                  const record_callback& visit) {
   std::vector<std::uint64_t> aligned;
@@ -58,9 +58,13 @@ std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_bud
     const auto next = slot_of_key(it.key());
     if (slot && next != *slot && budget.is_exhausted()) return next;
     slot = next;
+
+    // Handlers need 8-byte aligned values, which RocksDB does not provide.
     const auto value = it.value();
     aligned.resize(value.size() / sizeof(std::uint64_t) + 1);
     std::memcpy(aligned.data(), value.data(), value.size());
+
+    // The time in the handler is no wait for the disk.
     const disk_wait_scope visiting{/*is_waiting=*/false};
     const auto key = it.key().ToStringView().substr(slot_bytes);
     visit(key, {reinterpret_cast<const char*>(aligned.data()), value.size()});
@@ -102,12 +106,15 @@ status rocks_state::load() {
   std::string bytes;
   const auto outcome = db_->db().Get({}, rocksdb::Slice{metadata_key}, &bytes);
   if (!outcome.ok() && !outcome.IsNotFound()) return to_failure(outcome, db_->path());
+
+  // See encode_metadata() for the layout. A database without metadata was never completed.
   const auto version = bytes.size() < 4 ? 0 : get_u32(bytes.data());
   if (version > format_version)
     return newer_format_error(db_->path(), "records in format", version, format_version);
   if (bytes.size() != metadata_bytes || get_u64(bytes.data() + 4) != name_.number)
     return failure{errc::corrupted,
                    db_->path() + ": the database does not match the snapshot that references it"};
+
   applied_ = {{get_u64(bytes.data() + 12)}, {get_u64(bytes.data() + 20)}};
   size_ = get_u64(bytes.data() + 28);
   bytes_ = get_u64(bytes.data() + 36);
@@ -124,6 +131,7 @@ void rocks_state::throw_if_failed(const rocksdb::Status& outcome) const {
 
 record_bytes rocks_state::get(std::string_view key) const {
   const disk_wait_scope reading;
+  // The result is a copy, which is aligned, and stays valid when RocksDB evicts the block.
   encode_key(key_buffer_, slot_of(key), key);
   rocksdb::PinnableSlice value;
   const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
@@ -136,6 +144,7 @@ record_bytes rocks_state::get(std::string_view key) const {
 
 /// Returns the size of the record `key`, or nullopt if the record does not exist.
 std::optional<std::size_t> rocks_state::stored_bytes(std::string_view key) const {
+  // The earlier changes of this entry are only in the batch so far.
   if (auto it = batch_keys_.find(key); it != batch_keys_.end()) return it->second;
   if (batch_cleared_ || size_ == 0) return std::nullopt;
   encode_key(key_buffer_, slot_of(key), key);
@@ -150,25 +159,35 @@ void rocks_state::clear() {
   throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(index_slot + 1)));
   batch_keys_.clear();
   batch_cleared_ = true;
-  size_ = bytes_ = 0;
+  size_ = 0;
+  bytes_ = 0;
 }
 
 void rocks_state::add_to_batch(const state_change& change) {
-  if (change.kind == change_kind::cleared) return clear();
+  if (change.kind == change_kind::cleared) {
+    clear();
+    return;
+  }
   ensure(change.key.size() <= length_max && change.value.size() <= length_max, change.key.size(),
          change.value.size());
+
+  // RocksDB has no exact counts, so each write first looks up what it replaces.
   const auto before = stored_bytes(change.key);
   const bool is_put = change.kind == change_kind::put;
   if (!before && !is_put) return;
   encode_key(key_buffer_, slot_of(change.key), change.key);
   throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value})
                          : batch_.Delete(key_buffer_));
+
+  // The ordered index changes only when a record appears or disappears.
   if (is_put != before.has_value() && is_ordered_key(change.key)) {
     encode_key(key_buffer_, index_slot, change.key);
     throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{})
                            : batch_.Delete(key_buffer_));
   }
-  size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(before.has_value());
+
+  if (is_put && !before) ++size_;
+  if (!is_put) --size_;
   auto& after = batch_keys_[change.key];
   after = is_put ? std::optional{change.key.size() + change.value.size()} : std::nullopt;
   bytes_ += after.value_or(0) - before.value_or(0);
@@ -178,10 +197,14 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
   batch_.Clear();
   batch_keys_.clear();
   batch_cleared_ = false;
+
+  // The changes and the metadata form one atomic batch.
   const auto before = std::tuple{applied_, size_, bytes_};
   for (const auto& change : changes) add_to_batch(change);
   applied_ = entry;
   throw_if_failed(batch_.Put(rocksdb::Slice{metadata_key}, encode_metadata()));
+
+  // After a full disk, the same entry is applied again, so the counts must be as before.
   const auto written = db_->db().Write(no_wal_options(), &batch_);
   if (!written.ok()) std::tie(applied_, size_, bytes_) = before;
   throw_if_failed(written);
@@ -195,8 +218,11 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
 std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
                                 const record_callback& visit) const {
   const disk_wait_scope reading;
+
+  // Appending a zero byte gives the smallest key after the bookmark.
   auto bookmark = budget.take_bookmark(first_slot);
-  if (!bookmark.empty()) bookmark += '\0';  // The smallest key after the bookmark.
+  if (!bookmark.empty()) bookmark += '\0';
+
   std::string begin;
   std::string end;
   rocksdb::Slice bound;
@@ -204,6 +230,7 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
   options.iterate_upper_bound = &bound;  // RocksDB re-reads the bound on every seek.
   std::unique_ptr<rocksdb::Iterator> it;
   for (std::uint32_t span = 1; first_slot < slot_count;) {
+    // Visit the next `span` slots. Only the first seek starts at the bookmark.
     const auto to = std::min(first_slot + span, slot_count);
     encode_key(end, to, {});
     bound = end;
@@ -213,6 +240,8 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
     it->Seek(begin);
     if (const auto next = visit_within_budget(*it, budget, visit)) return *next;
     throw_if_failed(it->status());
+
+    // Tombstones cost time too, although they yield no record.
     const auto skipped = skipped_key_count() - before;
     budget.spend(seek_steps + skipped * steps_per_key);
     if (budget.is_exhausted()) return to % slot_count;
@@ -239,10 +268,17 @@ std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
   options.iterate_lower_bound = &lower;
   options.iterate_upper_bound = &upper;
   const std::unique_ptr<rocksdb::Iterator> it{db_->db().NewIterator(options)};
-  for (range.is_reverse ? it->SeekToLast() : it->SeekToFirst(); it->Valid();
-       range.is_reverse ? it->Prev() : it->Next()) {
+  if (range.is_reverse)
+    it->SeekToLast();
+  else
+    it->SeekToFirst();
+  while (it->Valid()) {
     keys.emplace_back(it->key().ToStringView().substr(slot_bytes));
     if (keys.size() == count_max) break;
+    if (range.is_reverse)
+      it->Prev();
+    else
+      it->Next();
   }
   throw_if_failed(it->status());
   return keys;
@@ -259,9 +295,15 @@ bool rocks_state::poll_flushes() {
 
 bool rocks_state::prepare_apply(log_index synced) {
   if (db_->listener().background_error()) return try_resume(synced);
-  const bool full = unflushed_bytes_ >= memtable_bytes_;
-  if (!flush_requested_ && (!full || poll_flushes())) return true;
+
+  // Flush on request, or when the memtable is full and the previous flush has ended.
+  const bool is_full = unflushed_bytes_ >= memtable_bytes_;
+  const bool needs_flush = flush_requested_ || (is_full && !poll_flushes());
+  if (!needs_flush) return true;
+
+  // The database must never be ahead of the log. Applying pauses until the log has caught up.
   if (synced < applied_.index) return false;
+
   const auto sequence = db_->db().GetLatestSequenceNumber();
   rocksdb::FlushOptions options;
   options.wait = false;
@@ -281,6 +323,8 @@ bool rocks_state::prepare_apply(log_index synced) {
 bool rocks_state::try_resume(log_index synced) {
   const auto background_error = db_->listener().background_error();
   if (!background_error->IsNoSpace()) throw_if_failed(*background_error);
+
+  // Resuming flushes the memtable, so it too must wait for the log.
   if (!flush_requested_ || synced < applied_.index) return false;
   flush_requested_ = false;
   if (const auto resumed = db_->db().Resume(); !resumed.ok()) {
@@ -309,6 +353,8 @@ result<log_index> rocks_state::flushed_index() {
     if (error.code == errc::corrupted) db_->report_corruption(error);
     return error;
   }
+
+  // With nothing left in memory, the disk has every applied entry.
   const bool all_flushed = !poll_flushes() && unflushed_bytes_ == 0;
   return all_flushed ? applied_.index : durable_;
 }

@@ -49,10 +49,12 @@ class block_reader {
   /// Reads the next block. Fails with `corrupted` if no complete, valid block starts at offset().
   result<block> next() {
     auto bytes = read(offset_, snapshot_block_header_bytes);
-    if (!bytes) return bytes.error();
+
+    // The length is checked against the file before it decides the size of a buffer.
     const auto header = decode_block_header(*bytes);
     if (!header || offset_ + snapshot_block_header_bytes + header->length > size_)
       return corrupted_at(path_, offset_);
+
     auto payload = read(offset_ + snapshot_block_header_bytes, header->length);
     if (!payload) return payload.error();
     if (!verify_block(id_, *header, *payload, offset_)) return corrupted_at(path_, offset_);
@@ -65,6 +67,7 @@ class block_reader {
   const std::string& path() const { return path_; }
 
  private:
+  /// Returns up to `count` bytes at `offset`. The result is valid until the next call.
   result<std::string_view> read(std::uint64_t offset, std::size_t count) {
     if (buffer_.size() < count) buffer_.resize(count);
     auto destination = std::as_writable_bytes(std::span{buffer_}).first(count);
@@ -97,6 +100,8 @@ std::optional<snapshot_name> snapshot_name::parse(std::string_view text) {
   const auto salt = parse_hexadecimal(text.substr(snapshot_digits + 1, snapshot_digits));
   if (suffix == suffixes.end() || !index || !salt) return std::nullopt;
   snapshot_name name{{*index}, *salt, static_cast<snapshot_kind>(suffix - suffixes.begin())};
+
+  // Rejects a wrong separator and uppercase digits.
   if (name.text() != text) return std::nullopt;
   return name;
 }
@@ -144,7 +149,8 @@ struct snapshot_reader::impl {
       case snapshot_block_kind::end: return handle_end(block.payload, offset);
       default: valid = visit.on_block(block.kind, block.payload);
     }
-    return valid ? std::nullopt : std::optional<result<snapshot_info>>{corruption_error(offset)};
+    if (!valid) return result<snapshot_info>{corruption_error(offset)};
+    return std::nullopt;
   }
 
   bool handle_records(std::string_view payload) {
@@ -152,6 +158,8 @@ struct snapshot_reader::impl {
     const bool valid = decode_records(payload, [&](auto key, auto value) {
       changes.push_back({change_kind::put, key, value});
     });
+
+    // A snapshot either holds its records or names a database, but never does both.
     if (!valid || store.number != 0) return false;
     records += changes.size();
     visit.on_records(changes);
@@ -167,11 +175,16 @@ struct snapshot_reader::impl {
 
   result<snapshot_info> handle_end(std::string_view payload, std::uint64_t offset) {
     const auto footer = decode_footer(payload);
-    if (!footer || footer->records != records || footer->consistent_index < id->index ||
-        reader.offset() != reader.size())
+    if (!footer || footer->records != records || footer->consistent_index < id->index)
       return corruption_error(offset);
-    return snapshot_info{*id,   footer->consistent_index, records, reader.size(),
-                         false, std::move(store)};
+    const bool is_last_block = reader.offset() == reader.size();
+    if (!is_last_block) return corruption_error(offset);
+    return snapshot_info{.id = *id,
+                         .consistent_index = footer->consistent_index,
+                         .records = records,
+                         .bytes = reader.size(),
+                         .installed = false,
+                         .store = std::move(store)};
   }
 
   block_reader reader;
@@ -188,6 +201,7 @@ snapshot_reader::snapshot_reader(disk& storage, std::string path, snapshot_visit
 snapshot_reader::~snapshot_reader() = default;
 
 std::optional<result<snapshot_info>> snapshot_reader::read_block() {
+  // The first call also reads the header.
   if (!impl_->id) {
     auto id = impl_->reader.open();
     if (!id) return id.error();
@@ -208,10 +222,12 @@ result<snapshot_info> read_snapshot(disk& storage, const std::string& path,
 
 result<std::uint64_t> verified_prefix_bytes(disk& storage, const std::string& path,
                                             const snapshot_id& id) {
+  // Damage only shortens the prefix, because the rest is sent again. A failing disk is an error.
   block_reader reader{storage, path};
   auto file_id = reader.open();
   if (!file_id && file_id.error().code == errc::io_failed) return file_id.error();
   if (!file_id || *file_id != id) return std::uint64_t{0};
+
   while (true) {
     auto block = reader.next();
     if (!block && block.error().code == errc::io_failed) return block.error();

@@ -11,7 +11,19 @@ namespace understudy {
 namespace {
 
 constexpr std::uint64_t snapshot_magic = 0x50414e5353444e55;  // "UNDSSNAP"
+// The offsets in a snapshot's header. The checksum follows the bytes that it covers.
+constexpr std::size_t snapshot_version_offset = 8;
+constexpr std::size_t snapshot_records_offset = 12;
+constexpr std::size_t snapshot_index_offset = 16;
+constexpr std::size_t snapshot_epoch_offset = 24;
+constexpr std::size_t snapshot_salt_offset = 32;
 constexpr std::size_t checksummed_bytes = 40;
+
+// The offsets in a block's header, which begins with the length.
+constexpr std::size_t block_kind_offset = 4;
+constexpr std::size_t block_checksum_offset = 8;
+
+/// Odd, so that distinct offsets yield distinct seeds.
 constexpr std::uint64_t snapshot_seed_multiplier = 0x9e3779b97f4a7c15;
 
 template <class Number>
@@ -19,6 +31,8 @@ void store_number(char* out, Number number) {
   std::memcpy(out, &number, sizeof number);
 }
 
+/// The seed holds the snapshot, the offset, the length and the kind. One checksum thus also
+/// protects the block's header, and a block is valid nowhere else.
 std::uint64_t block_checksum(const snapshot_id& id, snapshot_block_kind kind,
                              std::string_view payload, std::uint64_t offset) {
   const auto shape = std::uint64_t{payload.size()} << 8 | static_cast<std::uint64_t>(kind);
@@ -44,22 +58,27 @@ void encode_snapshot_header(const snapshot_id& id, std::string& out, snapshot_re
 result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::string& path) {
   if (bytes.size() < snapshot_header_bytes || get_u64(bytes.data()) != snapshot_magic)
     return failure{errc::corrupted, path + ": offset 0: not a snapshot file"};
-  const auto version = get_u32(bytes.data() + 8);
+
   // If the checksum matches with this program's version, then the version field is damaged.
-  std::string repaired{bytes.substr(0, 8)};
-  put_u32(repaired, snapshot_format_version);
-  repaired += bytes.substr(12, checksummed_bytes - 12);
-  if (version > snapshot_format_version &&
-      get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(repaired.data(), repaired.size()))
-    return newer_format_error(path, "written in snapshot format", version, snapshot_format_version);
-  if (get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(bytes.data(), checksummed_bytes))
+  const auto version = get_u32(bytes.data() + snapshot_version_offset);
+  const auto checksum = get_u64(bytes.data() + checksummed_bytes);
+  if (version > snapshot_format_version) {
+    std::string repaired{bytes.substr(0, checksummed_bytes)};
+    store_number(repaired.data() + snapshot_version_offset, snapshot_format_version);
+    if (checksum != XXH3_64bits(repaired.data(), repaired.size()))
+      return newer_format_error(path, "written in snapshot format", version,
+                                snapshot_format_version);
+  }
+
+  if (checksum != XXH3_64bits(bytes.data(), checksummed_bytes))
     return failure{errc::corrupted, path + ": offset 0: the snapshot header is damaged"};
-  return snapshot_id{
-      {get_u64(bytes.data() + 16)}, {get_u64(bytes.data() + 24)}, get_u64(bytes.data() + 32)};
+  return snapshot_id{.index = {get_u64(bytes.data() + snapshot_index_offset)},
+                     .epoch = {get_u64(bytes.data() + snapshot_epoch_offset)},
+                     .salt = get_u64(bytes.data() + snapshot_salt_offset)};
 }
 
 snapshot_records snapshot_records_of(std::string_view header) {
-  return static_cast<snapshot_records>(get_u32(header.data() + 12));
+  return static_cast<snapshot_records>(get_u32(header.data() + snapshot_records_offset));
 }
 
 std::size_t begin_block(std::string& out) {
@@ -71,9 +90,10 @@ std::size_t begin_block(std::string& out) {
 void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out, std::size_t start,
                std::uint64_t offset) {
   const auto payload = std::string_view{out}.substr(start + snapshot_block_header_bytes);
-  store_number(out.data() + start, static_cast<std::uint32_t>(payload.size()));
-  store_number(out.data() + start + 4, static_cast<std::uint32_t>(kind));
-  store_number(out.data() + start + 8, block_checksum(id, kind, payload, offset));
+  auto* header = out.data() + start;
+  store_number(header, static_cast<std::uint32_t>(payload.size()));
+  store_number(header + block_kind_offset, static_cast<std::uint32_t>(kind));
+  store_number(header + block_checksum_offset, block_checksum(id, kind, payload, offset));
 }
 
 void append_block(const snapshot_id& id, snapshot_block_kind kind, std::string_view payload,
@@ -85,11 +105,11 @@ void append_block(const snapshot_id& id, snapshot_block_kind kind, std::string_v
 
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes) {
   if (bytes.size() < snapshot_block_header_bytes) return std::nullopt;
-  const auto kind = get_u32(bytes.data() + 4);
+  const auto kind = get_u32(bytes.data() + block_kind_offset);
   if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::log_records))
     return std::nullopt;
   return snapshot_block_header{get_u32(bytes.data()), static_cast<snapshot_block_kind>(kind),
-                               get_u64(bytes.data() + 8)};
+                               get_u64(bytes.data() + block_checksum_offset)};
 }
 
 bool verify_block(const snapshot_id& id, const snapshot_block_header& header,
@@ -111,9 +131,13 @@ void encode_store(const store_name& name, std::string& out) {
 }
 
 std::optional<store_name> decode_store(std::string_view payload) {
-  if (payload.size() < 9 || payload.size() > 64 || get_u64(payload.data()) == 0)
-    return std::nullopt;
-  return store_name{std::string{payload.substr(8)}, get_u64(payload.data())};
+  // The number, which is never 0, and then the engine's name, which is never empty.
+  constexpr std::size_t number_bytes = sizeof(std::uint64_t);
+  constexpr std::size_t payload_bytes_max = 64;
+  if (payload.size() <= number_bytes || payload.size() > payload_bytes_max) return std::nullopt;
+  const auto number = get_u64(payload.data());
+  if (number == 0) return std::nullopt;
+  return store_name{std::string{payload.substr(number_bytes)}, number};
 }
 
 void encode_footer(const snapshot_footer& footer, std::string& out) {
@@ -122,7 +146,7 @@ void encode_footer(const snapshot_footer& footer, std::string& out) {
 }
 
 std::optional<snapshot_footer> decode_footer(std::string_view payload) {
-  if (payload.size() != 16) return std::nullopt;
+  if (payload.size() != 2 * sizeof(std::uint64_t)) return std::nullopt;
   return snapshot_footer{{get_u64(payload.data())}, get_u64(payload.data() + 8)};
 }
 

@@ -48,11 +48,15 @@ class slot_tables {
   bool put(const keyed_hash& secret, std::uint64_t hash, const record_block::contents& record) {
     const auto slot = slot_of_hash(hash);
     auto& table = at(slot);
+
+    // Try the table, unless the slot has moved to a tree.
     if (!table.empty() || !trees_.contains(slot)) {
       const auto outcome = table.put(heap_, secret, hash, record);
       if (outcome != slot_table::put_result::refused)
         return outcome == slot_table::put_result::inserted;
     }
+
+    // The table has refused the record, or is out of use. All of the slot's records go to the tree.
     auto& tree = trees_[slot];
     for (auto* block : table.take_blocks()) tree.put(block);
     return tree.put(record_block::create(heap_, record));
@@ -61,6 +65,8 @@ class slot_tables {
   bool erase(const keyed_hash& secret, std::uint64_t hash, std::string_view key) {
     const auto slot = slot_of_hash(hash);
     if (auto* table = find(slot); table && !table->empty()) return table->erase(secret, hash, key);
+
+    // Once its tree is empty, the slot returns to its table.
     const auto tree = trees_.find(slot);
     if (tree == trees_.end() || !tree->second.erase(key)) return false;
     if (tree->second.size() == 0) trees_.erase(tree);
@@ -107,15 +113,20 @@ class memory_state final : public state {
     const auto hash = hash_of(key);
     const auto* table = tables_->find(slot_of_hash(hash));
     const auto* block = table ? table->find(key, hash) : nullptr;
-    if (const auto* tree = block ? nullptr : tables_->find_tree(slot_of_hash(hash)))
-      block = tree->find(key);
+    if (block == nullptr) {
+      if (const auto* tree = tables_->find_tree(slot_of_hash(hash))) block = tree->find(key);
+    }
     if (!block) return std::nullopt;
     const auto record = record_block::read(block);
     return {record.value, record_heap::owner_of(block, record.size())};
   }
   void apply(std::span<const state_change> changes, const entry_id& entry) override {
     applied_ = entry;
-    if (changes.size() == 1) return apply_change(changes[0], hash_of(changes[0].key));
+    if (changes.size() == 1) {
+      apply_change(changes[0], hash_of(changes[0].key));
+      return;
+    }
+
     hashes_.clear();
     for (const auto& change : changes) hashes_.push_back(hash_of(change.key));
     // Prefetch the memory for later changes while applying the earlier changes.
@@ -141,19 +152,27 @@ class memory_state final : public state {
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override {
     const auto bookmark = budget.take_bookmark(first_slot);
-    for (auto slot = first_slot; (slot = tables_->next_used_slot(slot)) < slot_count;) {
+    auto slot = tables_->next_used_slot(first_slot);
+    while (slot < slot_count) {
+      // Load the next two slots while this one is visited.
       if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
       if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
+
+      // The records are in the slot's tree or in its table. Only in a tree can the scan stop.
       const auto after = slot == first_slot ? bookmark : std::string_view{};
-      if (const auto* tree = tables_->find_tree(slot);
-          tree && !tree->scan(slot, after, budget, visit))
-        return slot;
-      const auto* table = tables_->find(slot++);
+      if (const auto* tree = tables_->find_tree(slot)) {
+        const bool is_complete = tree->scan(slot, after, budget, visit);
+        if (!is_complete) return slot;
+      }
+      const auto* table = tables_->find(slot);
       table->for_each([&](const record_block::contents& record) {
         if (after.empty() || record.key > after) visit(record.key, record.value);
       });
+
+      ++slot;
       budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
-      if (budget.is_exhausted()) return slot % slot_count;
+      if (budget.is_exhausted()) return slot % slot_count;  // 0 after the last slot.
+      slot = tables_->next_used_slot(slot);
     }
     return 0;
   }
@@ -167,6 +186,7 @@ class memory_state final : public state {
   static constexpr std::size_t prefetch_distance = 4;
   /// A scan pays one extra budget step per this many slots.
   static constexpr std::uint32_t slots_per_step = 16;
+  /// A clear frees up to this many records at once, and leaves more to release_cleared().
   static constexpr std::uint64_t inline_free_records_max = 1000;
 
   std::uint64_t hash_of(std::string_view key) const { return table_hash(secret_, key_hash(key)); }
@@ -178,6 +198,9 @@ class memory_state final : public state {
   template <class Visitor>
   void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
     const auto count = hashes.size();
+
+    // Each stage runs `prefetch_distance` behind the previous one. Before a stage has started, its
+    // unsigned index wraps around, and so is not below `count`.
     for (std::size_t i = 0; i < count + 4 * prefetch_distance; ++i) {
       if (i < count) tables_->prefetch(slot_of_hash(hashes[i]));
       if (const auto index = i - prefetch_distance; index < count) prefetch_buckets(hashes[index]);
@@ -197,24 +220,37 @@ class memory_state final : public state {
     if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_body(hash);
   }
   void apply_change(const state_change& change, std::uint64_t hash) {
-    if (change.kind == change_kind::cleared) return clear();
+    if (change.kind == change_kind::cleared) {
+      clear();
+      return;
+    }
+
+    // The slot knows the size of its records, so the total follows from the difference.
     bytes_ -= tables_->bytes_in_slot(hash);
-    change.kind == change_kind::put ? put(change.key, hash, change.value) : erase(change.key, hash);
+    if (change.kind == change_kind::put)
+      put(change.key, hash, change.value);
+    else
+      erase(change.key, hash);
     bytes_ += tables_->bytes_in_slot(hash);
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
     ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
+
     // The key may point into the record that the put replaces, but not if the key is new.
-    if (!tables_->put(secret_, hash, {key, value})) return;
+    const bool is_new = tables_->put(secret_, hash, {key, value});
+    if (!is_new) return;
     ++size_;
     if (is_ordered_key(key)) index(key, /*exists=*/true);
   }
   void erase(std::string_view key, std::uint64_t hash) {
+    // The index comes first, because the key may point into the erased record.
     if (is_ordered_key(key)) index(key, /*exists=*/false);
-    if (tables_->erase(secret_, hash, key)) --size_;
+    const bool was_present = tables_->erase(secret_, hash, key);
+    if (was_present) --size_;
   }
+  /// Adds a key to the index of the ordered keys, or removes it.
   void index(std::string_view key, bool exists) {
-    constexpr std::size_t node_bytes = 80;
+    constexpr std::size_t node_bytes = 80;  // The approximate overhead of an element of the set.
     auto& keys = tables_->ordered_keys;
     if (exists) {
       keys.emplace(key);
@@ -227,7 +263,8 @@ class memory_state final : public state {
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
     tables_ = std::make_unique<slot_tables>();
-    size_ = bytes_ = 0;
+    size_ = 0;
+    bytes_ = 0;
   }
 
   keyed_hash secret_;

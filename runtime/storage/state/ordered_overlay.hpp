@@ -19,8 +19,14 @@ std::vector<std::string> first_keys_of(const Sorted& all, const key_range& range
   if (range.to <= range.from) return keys;
   auto first = all.lower_bound(range.from);
   auto last = all.lower_bound(range.to);
-  while (first != last && keys.size() < count_max)
-    if (const auto* key = key_of(range.is_reverse ? *--last : *first++)) keys.push_back(*key);
+  while (first != last && keys.size() < count_max) {
+    const auto& next = range.is_reverse ? *std::prev(last) : *first;
+    if (const auto* key = key_of(next)) keys.push_back(*key);
+    if (range.is_reverse)
+      --last;
+    else
+      ++first;
+  }
   return keys;
 }
 

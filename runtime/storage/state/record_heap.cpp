@@ -13,6 +13,7 @@ namespace understudy {
 
 namespace {
 
+// Blocks up to `small_slab_block_max` come from small slabs, and up to `slab_block_max` from large.
 constexpr std::size_t small_slab_bytes = 64u << 10;
 constexpr std::size_t large_slab_bytes = 1u << 20;
 constexpr std::size_t small_slab_block_max = 4u << 10;
@@ -36,6 +37,7 @@ struct block_class {
 
 /// Rounds up to a multiple of 8 up to 128 bytes, and then to one of eight steps per power of two.
 block_class block_class_of(std::size_t bytes) {
+  // The size of a step is 2^shift. The classes below 128 bytes all have the smallest step.
   const auto shift = std::max<std::size_t>(std::bit_width(bytes - 1), 7) - 4;
   const auto steps = (bytes - 1) >> shift;
   return {8 * (shift - 3) + steps, (steps + 1) << shift,
@@ -80,21 +82,33 @@ record_heap::~record_heap() {
 
 std::byte* record_heap::allocate(std::size_t bytes) {
   if (bytes < shared_block_min) return allocate_unshared(bytes);
-  // Never destroyed, because a reply may outlive main().
-  static auto& shared = *new std::pair<std::mutex, record_heap>;
+
+  // A large block comes from the heap of the process, which is never destroyed, because a reply may
+  // outlive main().
+  struct shared_heap {
+    std::mutex mutex;
+    record_heap heap;
+  };
+  static auto& shared = *new shared_heap;
   bytes += sizeof(block_owner);
-  std::unique_lock lock{shared.first};
-  auto* start = shared.second.allocate_unshared(bytes);
+  std::unique_lock lock{shared.mutex};
+  auto* start = shared.heap.allocate_unshared(bytes);
   lock.unlock();
+
+  // The state's reference lies in front of the block. The last reference frees both.
   new (start) block_owner{start, [bytes](std::byte* unused) {
-                            const std::lock_guard freeing{shared.first};
+                            const std::lock_guard freeing{shared.mutex};
                             deallocate_unshared(unused, bytes);
                           }};
   return start + sizeof(block_owner);
 }
 
 void record_heap::deallocate(std::byte* block, std::size_t bytes) {
-  if (bytes < shared_block_min) return deallocate_unshared(block, bytes);
+  if (bytes < shared_block_min) {
+    deallocate_unshared(block, bytes);
+    return;
+  }
+
   // The reference leaves the block first, because it may be the last.
   const auto released = std::move(*(reinterpret_cast<block_owner*>(block) - 1));
 }
@@ -108,11 +122,15 @@ std::byte* record_heap::allocate_unshared(std::size_t bytes) {
   if (bytes > slab_block_max) return new std::byte[bytes];
   const auto [index, block_bytes, slab_bytes] = block_class_of(bytes);
   auto& source = available_[index] != nullptr ? *available_[index] : add_slab(index, slab_bytes);
+
+  // Prefer a freed block, whose page is resident already.
   auto* block = source.free_list;
-  if (block != nullptr)
+  if (block != nullptr) {
     std::memcpy(&source.free_list, block, sizeof source.free_list);
-  else
-    block = source.start(slab_bytes) + (source.uncarved_bytes -= block_bytes);
+  } else {
+    source.uncarved_bytes -= block_bytes;
+    block = source.start(slab_bytes) + source.uncarved_bytes;
+  }
   ++source.used_blocks;
   if (source.is_full(block_bytes)) unlink(source);
   return block;
@@ -120,14 +138,26 @@ std::byte* record_heap::allocate_unshared(std::size_t bytes) {
 
 void record_heap::deallocate_unshared(std::byte* block, std::size_t bytes) {
   allocated_record_bytes.fetch_sub(bytes, std::memory_order_relaxed);
-  if (bytes > slab_block_max) return delete[] block;
+  if (bytes > slab_block_max) {
+    delete[] block;
+    return;
+  }
+
+  // The slab's header ends at the next multiple of the slab's size.
   const auto size = block_class_of(bytes);
   auto& owner = *(reinterpret_cast<slab*>(align_upward(block + 1, size.slab_bytes)) - 1);
   auto& heap = *owner.heap;
+
+  // Put the block on the free list. A slab that was full becomes available again.
   if (owner.is_full(size.block_bytes)) heap.link(owner);
   std::memcpy(block, &owner.free_list, sizeof owner.free_list);
   owner.free_list = block;
-  if (--owner.used_blocks > 0 || (owner.previous == nullptr && owner.next == nullptr)) return;
+  --owner.used_blocks;
+
+  // Release an empty slab. The only available one stays, or a put and an erase in turn would each
+  // cost a page fault or a system call.
+  const bool is_only_available = owner.previous == nullptr && owner.next == nullptr;
+  if (owner.used_blocks > 0 || is_only_available) return;
   heap.unlink(owner);
   auto* start = owner.start(size.slab_bytes);
   heap.unused_[size.slab_bytes == large_slab_bytes].push_back(start);
@@ -146,6 +176,7 @@ record_heap::slab& record_heap::add_slab(std::size_t size_class, std::size_t sla
 std::byte* record_heap::map_slab(std::size_t slab_bytes) {
   auto& unused = unused_[slab_bytes == large_slab_bytes];
   if (unused.empty()) {
+    // One slab more is mapped, so that the slabs can be aligned to their size.
     constexpr std::size_t doublings_max = 6;
     const auto bytes = large_slab_bytes << std::min(mappings_.size(), doublings_max);
     void* mapped = ::mmap(nullptr, bytes + slab_bytes, PROT_READ | PROT_WRITE,
@@ -172,8 +203,10 @@ void record_heap::link(slab& added) {
 }
 
 void record_heap::unlink(slab& removed) {
-  (removed.previous != nullptr ? removed.previous->next : available_[removed.size_class]) =
-      removed.next;
+  if (removed.previous != nullptr)
+    removed.previous->next = removed.next;
+  else
+    available_[removed.size_class] = removed.next;
   if (removed.next != nullptr) removed.next->previous = removed.previous;
 }
 

@@ -15,13 +15,18 @@ std::vector<std::byte*> slot_table::take_blocks() {
   std::vector<std::byte*> taken(blocks(), blocks() + capacity_);
   std::erase(taken, nullptr);
   buckets_.reset();
-  bytes_ = capacity_ = count_ = 0;
+  capacity_ = 0;
+  count_ = 0;
+  bytes_ = 0;
   return taken;
 }
 
+/// Returns the bucket of `key`, or `not_found`.
 std::uint32_t slot_table::locate(std::string_view key, std::uint64_t hash) const {
   if (capacity_ == 0) return not_found;
-  for (auto bucket = home_bucket(hash); blocks()[bucket]; bucket = (bucket + 1) & (capacity_ - 1u))
+
+  // The table is never full, so an empty bucket ends each search. The tag spares most cache misses.
+  for (auto bucket = home_bucket(hash); blocks()[bucket]; bucket = next_bucket(bucket))
     if (tags()[bucket] == tag(hash) && record_block::read(blocks()[bucket]).key == key)
       return bucket;
   return not_found;
@@ -38,7 +43,7 @@ void slot_table::prefetch_buckets(std::uint64_t hash) const {
 const std::byte* slot_table::find_by_tag(std::uint64_t hash) const {
   if (capacity_ == 0) return nullptr;
   auto bucket = home_bucket(hash);
-  while (blocks()[bucket] && tags()[bucket] != tag(hash)) bucket = (bucket + 1) & (capacity_ - 1u);
+  while (blocks()[bucket] && tags()[bucket] != tag(hash)) bucket = next_bucket(bucket);
   return blocks()[bucket];
 }
 
@@ -71,32 +76,42 @@ bool slot_table::has_many_equal_tags(std::uint64_t hash) const {
   constexpr unsigned matches_max = 16;
   if (count_ < matches_max) return false;
   unsigned matches = 0;
-  for (auto bucket = home_bucket(hash); blocks()[bucket]; bucket = (bucket + 1) & (capacity_ - 1u))
-    matches += tags()[bucket] == tag(hash);
+  for (auto bucket = home_bucket(hash); blocks()[bucket]; bucket = next_bucket(bucket))
+    if (tags()[bucket] == tag(hash)) ++matches;
   return matches >= matches_max;
 }
 
 slot_table::put_result slot_table::put(record_heap& heap, const keyed_hash& secret,
                                        std::uint64_t hash, const record_block::contents& record) {
   const auto bucket = locate(record.key, hash);
-  const auto old_bytes = bucket == not_found ? 0 : record_block::read(blocks()[bucket]).size();
+  const bool is_new = bucket == not_found;
+
+  // Refuse before anything changes, because the caller then moves the records to a tree.
+  const auto old_bytes = is_new ? 0 : record_block::read(blocks()[bucket]).size();
   const auto new_total = bytes_ - old_bytes + record.size();
-  if (new_total > bytes_max ||
-      (bucket == not_found && (count_ == records_max || has_many_equal_tags(hash))))
-    return put_result::refused;
+  if (new_total > bytes_max) return put_result::refused;
+  if (is_new && (count_ == records_max || has_many_equal_tags(hash))) return put_result::refused;
   bytes_ = static_cast<std::uint32_t>(new_total);
-  if (bucket == not_found) {
-    if ((count_ + 1) * 8 > capacity_ * 7) grow(secret);
+
+  if (is_new) {
+    const bool exceeds_load_factor = (count_ + 1) * 8 > capacity_ * 7;
+    if (exceeds_load_factor) grow(secret);
     insert_block(record_block::create(heap, record), hash);
     ++count_;
     return put_result::inserted;
   }
+
+  // A value of the same size is overwritten in place, unless a reply may share the block.
   auto*& block = blocks()[bucket];
-  if (old_bytes == record.size() && record_heap::owner_of(block, old_bytes) == nullptr)
+  if (old_bytes == record.size() && record_heap::owner_of(block, old_bytes) == nullptr) {
     record.value.copy(reinterpret_cast<char*>(block + record_block::header_bytes),
                       record.value.size());
-  else  // Allocate first, because the key may point into the old block.
-    record_block::destroy(std::exchange(block, record_block::create(heap, record)));
+  } else {
+    // Allocate first, because the key may point into the old block.
+    auto* replacement = record_block::create(heap, record);
+    record_block::destroy(block);
+    block = replacement;
+  }
   return put_result::replaced;
 }
 
@@ -106,13 +121,17 @@ bool slot_table::erase(const keyed_hash& secret, std::uint64_t hash, std::string
   bytes_ -= static_cast<std::uint32_t>(record_block::read(blocks()[hole]).size());
   record_block::destroy(std::exchange(blocks()[hole], nullptr));
   --count_;
+
   // Backward-shift deletion: move displaced records into the hole, so that no probe sequence ends
   // early.
   const auto mask = capacity_ - 1u;
-  for (auto bucket = (hole + 1) & mask; blocks()[bucket]; bucket = (bucket + 1) & mask) {
-    auto preferred =
+  for (auto bucket = next_bucket(hole); blocks()[bucket]; bucket = next_bucket(bucket)) {
+    // A record must not move before its home bucket, where a lookup starts.
+    const auto home =
         home_bucket(table_hash(secret, key_hash(record_block::read(blocks()[bucket]).key)));
-    if (((bucket - preferred) & mask) < ((bucket - hole) & mask)) continue;
+    const auto distance_from_home = (bucket - home) & mask;
+    const auto distance_from_hole = (bucket - hole) & mask;
+    if (distance_from_home < distance_from_hole) continue;
     blocks()[hole] = std::exchange(blocks()[bucket], nullptr);
     tags()[hole] = tags()[bucket];
     hole = bucket;
@@ -122,7 +141,7 @@ bool slot_table::erase(const keyed_hash& secret, std::uint64_t hash, std::string
 
 void slot_table::insert_block(std::byte* block, std::uint64_t hash) {
   auto bucket = home_bucket(hash);
-  while (blocks()[bucket]) bucket = (bucket + 1) & (capacity_ - 1u);
+  while (blocks()[bucket]) bucket = next_bucket(bucket);
   blocks()[bucket] = block;
   tags()[bucket] = tag(hash);
 }
@@ -131,8 +150,12 @@ void slot_table::grow(const keyed_hash& secret) {
   const auto old_blocks = std::move(buckets_);
   const auto old_capacity = capacity_;
   capacity_ = static_cast<std::uint16_t>(old_capacity == 0 ? 4 : old_capacity * 2);
-  buckets_ = std::make_unique<std::byte*[]>(capacity_ + (capacity_ + sizeof(std::byte*) - 1) /
-                                                            sizeof(std::byte*));
+
+  // One allocation holds the pointers and the tags, which are rounded up to whole pointers.
+  const auto tag_words = (capacity_ + sizeof(std::byte*) - 1) / sizeof(std::byte*);
+  buckets_ = std::make_unique<std::byte*[]>(capacity_ + tag_words);
+
+  // The table keeps only one byte of each hash, so the keys are hashed again.
   for (std::uint32_t i = 0; i < old_capacity; ++i)
     if (old_blocks[i])
       insert_block(old_blocks[i],

@@ -89,6 +89,8 @@ class slot_table {
   bool has_many_equal_tags(std::uint64_t hash) const;
   const std::byte* find_by_tag(std::uint64_t hash) const;
   std::uint32_t home_bucket(std::uint64_t hash) const { return position(hash) & (capacity_ - 1u); }
+  /// Returns the bucket that a probe sequence visits after `bucket`.
+  std::uint32_t next_bucket(std::uint32_t bucket) const { return (bucket + 1) & (capacity_ - 1u); }
   static std::uint32_t position(std::uint64_t hash) {
     return static_cast<std::uint32_t>(hash >> 24);
   }

@@ -12,6 +12,7 @@ const std::byte* slot_tree::find(std::string_view key) const {
 }
 
 bool slot_tree::put(std::byte* block) {
+  // The map's key points into the old block, so the whole element is replaced.
   const auto record = record_block::read(block);
   const bool is_new = !erase(record.key);
   blocks_.emplace(record.key, block);
@@ -20,6 +21,7 @@ bool slot_tree::put(std::byte* block) {
 }
 
 bool slot_tree::erase(std::string_view key) {
+  // The element leaves the map before its block is freed, because its key points into the block.
   const auto removed = blocks_.extract(key);
   if (removed.empty()) return false;
   bytes_ -= record_block::read(removed.mapped()).size();
@@ -29,11 +31,14 @@ bool slot_tree::erase(std::string_view key) {
 
 bool slot_tree::scan(std::uint32_t slot, std::string_view after, scan_budget& budget,
                      const record_callback& visit) const {
-  for (auto next = after.empty() ? blocks_.begin() : blocks_.upper_bound(after);
-       next != blocks_.end();) {
-    const auto record = record_block::read((next++)->second);
+  auto next = after.empty() ? blocks_.begin() : blocks_.upper_bound(after);
+  while (next != blocks_.end()) {
+    const auto record = record_block::read(next->second);
+    ++next;
     visit(record.key, record.value);
     budget.spend(1);
+
+    // After the last record, the caller stops between two slots, which needs no bookmark.
     if (next != blocks_.end() && budget.try_stop_after(slot, record.key)) return false;
   }
   return true;

@@ -9,6 +9,8 @@ namespace understudy {
 
 namespace {
 
+/// A state in memory leaves nothing on the disk, so this engine can only create one. A snapshot
+/// that names a database means that the operator has changed the engine.
 class memory_state_engine final : public state_engine {
  public:
   std::string_view name() const override { return "memory"; }
@@ -26,6 +28,7 @@ class memory_state_engine final : public state_engine {
   }
 };
 
+/// Removes the directory of one state, which has no subdirectories.
 status remove_all(disk& storage, const std::string& directory) {
   auto files = storage.list(directory);
   if (!files) return files.error();
@@ -37,6 +40,7 @@ status remove_all(disk& storage, const std::string& directory) {
 }  // namespace
 
 engine_ptr memory_engine() {
+  // Never destroyed, so that it stays valid while the process exits.
   static const auto& engine = *new engine_ptr(std::make_shared<memory_state_engine>());
   return engine;
 }
@@ -61,6 +65,8 @@ status remove_state(const state_location& location, std::uint64_t number) {
 status remove_states_except(const state_location& location, std::uint64_t kept_number) {
   auto names = location.storage->list(location.directory);
   if (!names) return names.error();
+
+  // The other states were replaced, or a crash has interrupted their creation.
   for (const auto& name : *names) {
     const auto path = location.directory + "/" + name;
     if (kept_number != 0 && path == state_directory(location, kept_number)) continue;

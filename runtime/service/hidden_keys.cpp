@@ -73,6 +73,7 @@ std::string hidden_key::stored() const {
 }
 
 std::optional<hidden_key> hidden_key::parse(std::string_view stored_key) {
+  // A hidden key begins with the prefix of one of the two namespaces.
   const auto prefix = hidden_prefix(stored_key.starts_with(ordered_key_prefix));
   if (!stored_key.starts_with(prefix)) return std::nullopt;
 

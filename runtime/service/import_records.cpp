@@ -42,6 +42,7 @@ struct restore_marker {
   }
 };
 
+/// Reports where the partition is in the diagram, and changes nothing.
 void inspect_partition(record_view& records, const std::optional<restore_marker>& marker,
                        ImportRecords::Reply::Builder reply) {
   using state = ImportRecords::State;
@@ -66,6 +67,7 @@ void write_imported_records(record_view& records, std::string_view encoded) {
 
 /// Uses the reserves, because a full cluster is a common reason to move into a larger one.
 void set_frozen(record_view& records, const std::optional<restore_marker>& marker, bool is_frozen) {
+  // There is only one marker, and that of a restore must not be overwritten.
   if (marker && !marker->is_frozen()) throw rejected{unfinished_restore_reason};
   records.use_reserve();
   if (is_frozen)
@@ -79,6 +81,8 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
                     capnp::MessageBuilder& reply_message) {
   const auto request = body.getAs<ImportRecords>();
   const auto reply = reply_message.initRoot<ImportRecords::Reply>();
+
+  // Each run of `restore` has an attempt id, so that an interrupted run cannot disturb the next.
   const auto marker = restore_marker::decode(records.get(restore_marker_key));
   const bool is_same_attempt =
       marker && !marker->is_frozen() && marker->attempt_id == request.getAttemptId();
@@ -104,6 +108,8 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
           .store(records);
     case ImportRecords::FINISH:
       if (!marker) return;  // The step has been repeated.
+
+      // Any attempt may finish, because a sealed partition has all records of this backup.
       if (!marker->is_loaded() || marker->backup_id != request.getBackupId())
         throw rejected{superseded};
       return records.erase(restore_marker_key);

@@ -37,8 +37,8 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
       // The scan is past all of the slot's keys with the prefix.
       page.next = key_position{next + 1, {}};
     } else {
-      // These keys are still to come. The position excludes the prefix itself, which may be a key
-      // too.
+      // These keys are still to come. The position excludes the prefix itself,
+      // which may be a key too.
       page.next->key = prefix;
       if (state::slot_of(prefix) == next && records.get(prefix)) found.emplace_back(next, prefix);
     }

@@ -247,8 +247,8 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   // After a restore of all directories, no replica is initialized, although the logs have data.
   // In a forced recovery, the operator has accepted that the survivors may have none.
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
-  // A directory that has served before is not missing, even if a power failure has taken all
-  // entries.
+  // A directory that has served before is not missing, even if a power
+  // failure has taken all entries.
   const bool is_new = !log.was_initialized() && log.last_index().is_none();
   const bool lacks_data = group_.existing && !is_recovered && is_new;
 
@@ -340,8 +340,8 @@ void replica_core::tick() {
   const auto& log = open_->data->log();
   open_->replication.tick();
 
-  // Snapshots: fetch one if the peers' logs do not suffice, serve those of others, and write our
-  // own.
+  // Snapshots: fetch one if the peers' logs do not suffice, serve those of
+  // others, and write our own.
   if (log.is_installing()) peers.clear_snapshot_offers();
   if (role() == replica_role::joining && self_.node().view()->are_moves_paused)
     open_->fetcher.pause();
@@ -572,8 +572,8 @@ void replica_core::write_snapshot() {
   if (is_disk_busy) {
     pause = self_.node().timing.leader_heartbeat;
   } else if (!log.is_full()) {
-    // Pause for as long as the chunk takes at the configured rate. A full disk keeps the whole
-    // second.
+    // Pause for as long as the chunk takes at the configured rate. A full disk
+    // keeps the whole second.
     pause *= static_cast<double>(compactor.append_chunk()) /
              static_cast<double>(group_.limits.snapshot_rate.get());
     open_->last_chunk = log.last_index();

@@ -42,6 +42,7 @@ struct lag_gauges {
   metrics::gauge seconds;
 };
 
+/// Returns the gauges of one peer, and registers them on the first call.
 lag_gauges lag_gauges_of(const node_context& node, const group& replica_group, node_id peer) {
   const auto labels = replica_group.labels({{"peer", node.name_of(peer)}});
   const auto gauge = [&](const char* metric_name, const char* help) {
@@ -53,6 +54,7 @@ lag_gauges lag_gauges_of(const node_context& node, const group& replica_group, n
                 "Seconds since the peer last had all entries of this replica")};
 }
 
+/// Sets the gauges of `peer`, and logs an event when its lag crosses the threshold either way.
 void update_lag_metrics(const node_context& node, const group& replica_group,
                         const store& local_store, const peer_table& peers, const peer_state& peer) {
   const auto name = node.name_of(peer.id);
@@ -145,6 +147,8 @@ void update_metrics(const node_context& node, const group& replica_group, store&
                   replica_group.labels())
       .set(static_cast<double>(unresolved));
   update_loss_metrics(metrics, replica_group.labels(), local_store.losses());
+
+  // A joining or retiring node is expected to lag, so it has no gauges.
   for (const auto& peer : peers.all())
     if (peer.role == replica_role::replica)
       update_lag_metrics(node, replica_group, local_store, peers, peer);
@@ -164,6 +168,8 @@ void count_conflict(const node_context& node, const group& replica_group,
                      replica_group.labels({{"kind", kind}}))
       .add();
   node.telemetry->record_conflict(replica_group.service.name());
+
+  // Conflicts are normal with several writers, so each one is logged only for debugging.
   node.ports.log->write(severity::debug, "conflict",
                         {{"service", replica_group.name()},
                          {"kind", kind},

@@ -40,6 +40,7 @@ void merge_carried_sum(contribution& target, const carried_sum& offered) {
   if (target.carried.number <= target.reset_until) target.carried = {};
 }
 
+/// Advances the writer's contribution to `target`, and begins one if there is none.
 void add_increment(cell& target, const cell_change::counter_increment& increment,
                    const entry& writer_entry, std::uint64_t tag,
                    const cell_map::tag_resolver& dot_of) {
@@ -222,6 +223,7 @@ void reset_contribution(cell& target, const dot& until, std::int64_t total,
 }
 
 const cell* cell_map::find(std::string_view id) const {
+  // The cells are sorted by id.
   const auto it = std::ranges::lower_bound(cells_, id, {}, &cell::id);
   return it != cells_.end() && it->id == id ? &*it : nullptr;
 }
@@ -252,6 +254,7 @@ void cell_map::drop_empty() {
 
 void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::uint64_t tag,
                      const tag_resolver& dot_of) {
+  // A reset of the whole record also affects the cells that the delta does not list.
   if (delta.resets_all)
     for (auto& each : cells_) remove_observed_siblings(each, writer_entry, dot_of);
 
@@ -278,6 +281,9 @@ std::vector<observed_total> observed_totals_of(const cell& observed,
 cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
   cell_delta delta{true, {}};
   for (const auto& each : cells_)
+
+    // `resets_all` removes the versions. Only counters need a change of their own, with their
+    // totals.
     if (!each.contributions.empty())
       delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
   return delta;

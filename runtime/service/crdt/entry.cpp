@@ -42,7 +42,7 @@ constexpr unsigned char kind_bits = 0x0f;
 constexpr unsigned char base_bits = 0x30;
 constexpr unsigned char resolves_bit = 0x40;
 
-base_encoding encoding_of(const dot& base, const dot& entry_id) {
+base_encoding base_encoding_of(const dot& base, const dot& entry_id) {
   if (base.none()) return no_base;
   return base.origin == entry_id.origin ? same_origin_base : other_origin_base;
 }
@@ -137,7 +137,7 @@ void entry_batch_writer::put_context(std::size_t origin_index, const entry& sour
 }
 
 void entry_batch_writer::put_change(const change& record_change, const dot& entry_id) {
-  const auto form = encoding_of(record_change.base, entry_id);
+  const auto form = base_encoding_of(record_change.base, entry_id);
   out_.byte(static_cast<unsigned char>(static_cast<unsigned char>(record_change.kind) | form |
                                        (record_change.resolves_siblings ? resolves_bit : 0)));
   if (has_key(record_change.kind)) out_.text(record_change.key);

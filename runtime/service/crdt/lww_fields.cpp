@@ -19,6 +19,7 @@ namespace {
 using field = capnp::StructSchema::Field;
 constexpr std::uint64_t union_field_number = 0xffff;  // No real field has this index.
 
+/// Returns the number under which the cell stores the field's timestamp.
 std::uint64_t field_number(field schema_field) {
   return is_in_union(schema_field) ? union_field_number : schema_field.getIndex();
 }

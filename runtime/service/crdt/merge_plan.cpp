@@ -11,6 +11,7 @@ namespace {
 
 using field = capnp::StructSchema::Field;
 
+/// Returns true for the types that crdt_codec.cpp can encode in the id of a cell.
 bool can_be_key(capnp::Type type) {
   return type.isText() || type.isData() || type.isInt64() || type.isInt32() || type.isInt16() ||
          type.isInt8() || type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
@@ -163,6 +164,8 @@ result<merge_plan::merged_field> plan_merged_field(field annotated,
 /// invalid.
 status add_field(field schema_field, merge_plan& plan) {
   const auto annotations = merge_annotations_of(schema_field);
+
+  // A field without an annotation merges as a whole, so nothing inside it may have one.
   if (annotations.empty()) {
     plan.lww_fields.push_back(schema_field);
     return nested_annotation_search{}.check(schema_field.getType(), path_of(schema_field));

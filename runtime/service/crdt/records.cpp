@@ -291,8 +291,8 @@ void record_store::change_value(const entry& writer_entry, const change& record_
   if (superseded_any || record_change.kind == change_kind::put)
     siblings_.write(record_change.key, scratch_siblings_);
 
-  // A put whose base is gone conflicts with the erase that removed it. Two concurrent erases do not
-  // conflict.
+  // A put whose base is gone conflicts with the erase that removed it. Two
+  // concurrent erases do not conflict.
   const bool conflict_free =
       concurrent.none() && (has_base || record_change.kind != change_kind::put);
   if (conflicts == nullptr || !is_consistent() || conflict_free) return;
@@ -618,8 +618,8 @@ void record_store::merge_cell(std::string_view key, cell& local, const cell& rem
   for (const auto& each : remote.siblings)
     if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
 
-  // Contributions follow the same rule, but are matched by origin, and merged if both sides have
-  // one.
+  // Contributions follow the same rule, but are matched by origin, and
+  // merged if both sides have one.
   const auto origin = [this](const contribution& contributed) {
     return siblings_.dot_of(contributed.tag).origin;
   };

@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t writers_max = 0xfff0;
 constexpr std::size_t word_bytes = sizeof(std::uint64_t);
 
+/// Returns the 8-byte word number `index` of `bytes`.
 std::uint64_t word_at(std::string_view bytes, std::size_t index) {
   std::uint64_t decoded;
   std::memcpy(&decoded, bytes.data() + index * word_bytes, word_bytes);
@@ -83,6 +84,8 @@ std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::s
 void sibling_store::begin_chunk(std::uint32_t first_slot) {
   if (first_slot != 0) return;
   scanned_to_ = 0;
+
+  // Mark: the scan sets the flag again for each writer that it finds in a record.
   for (auto& each : writers_) each.referenced = false;
 }
 
@@ -107,6 +110,8 @@ void sibling_store::end_chunk(std::uint32_t first_slot, std::uint32_t next_slot)
 void sibling_store::sort_newest_first(std::vector<sibling>& siblings) const {
   std::ranges::sort(siblings, [this](const sibling& a, const sibling& b) {
     if (a.timestamp != b.timestamp) return a.timestamp > b.timestamp;
+
+    // Indexes of writers differ between replicas, so ties are broken by what they stand for.
     const auto& writer_a = writer_of(a.tag);
     const auto& writer_b = writer_of(b.tag);
     return std::tie(writer_a.node, writer_a.origin) > std::tie(writer_b.node, writer_b.origin);
@@ -157,6 +162,8 @@ cell_map sibling_store::read_cells(std::string_view key) const {
   const auto bytes = state_->get(key);
   cell_map record_cells;
   if (!bytes) return record_cells;
+
+  // Whole versions appear as the siblings of the cell with the empty id.
   if (word_at(*bytes, 1) != cells_tag) {
     decode_siblings(*bytes, record_cells.get_or_insert({}).siblings);
     return record_cells;

@@ -103,8 +103,8 @@ void single_value_record::load_versions() {
 
   for (const auto& each : values->siblings) {
     const auto writer = records_.info_of(each.tag);
-    // A renewal overrides the version's own expiry time. Of concurrent renewals, the latest time
-    // wins.
+    // A renewal overrides the version's own expiry time. Of concurrent
+    // renewals, the latest time wins.
     std::optional<std::int64_t> deadline_ms;
     for (const auto& renewed : renewals_)
       if (std::ranges::count(renewed.versions, writer.id) > 0)
@@ -206,8 +206,8 @@ bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> pee
     for (const auto& contributed : each.contributions)
       if (records_.info_of(contributed.tag).is_stable) created_ms = 0;
 
-  // A peer may have renewed the record if it had it, and has not been heard since before the
-  // expiry.
+  // A peer may have renewed the record if it had it, and has not been heard
+  // since before the expiry.
   return std::ranges::any_of(peers, [&](const peer_horizon& peer) {
     return peer.synchronized_ms < deadline_ms_ && created_ms <= peer.shared_until_ms;
   });

@@ -37,6 +37,7 @@ void entry_cache::clear() {
 }
 
 void entry_cache::trim(log_index durable) {
+  // An entry that is not durable exists nowhere else, so it stays even above the limit.
   while (bytes_ > bytes_max_ && !entries_.empty() && entries_.front().index <= durable) {
     bytes_ -= entry_cost(entries_.front());
     entries_.pop_front();

@@ -29,6 +29,8 @@ void entry_epochs::reset(log_index base_index, understudy::epoch epoch) {
 void entry_epochs::push(understudy::epoch epoch) {
   ensure(epoch >= last_epoch(), epoch.value, last_epoch().value);
   last_ = last_.next();
+
+  // Epochs change rarely, so only the first entry of each is stored.
   if (runs_.empty() || runs_.back().epoch != epoch) runs_.push_back({last_, epoch});
 }
 
@@ -74,6 +76,7 @@ void entry_locations::reset(log_index base_index) {
 }
 
 void entry_locations::push(const entry_location& location) {
+  // The segment is stored once for each run. Counting aligned units lets 32 bits address 32 GiB.
   if (runs_.empty() || runs_.back().segment != location.segment)
     runs_.push_back({last().next(), location.segment});
   offsets_.push_back(static_cast<std::uint32_t>(location.offset / record_alignment));

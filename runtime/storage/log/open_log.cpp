@@ -35,12 +35,15 @@ result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail
     if (found && found->damage && policy == on_damage::fail) return *found->damage;
     return found;
   };
+
+  // A log without any flaw needs only one scan.
   auto recovered = scan();
   if (!recovered) return recovered;
   const bool may_lose_records = tail_state == unsynced_tail::lost || recovered->has_torn_tail ||
                                 recovered->damage || recovered->trust != log_trust::intact;
   if (!may_lose_records) return recovered;
 
+  // If the two scans disagree, the fault is in the reads, and the files must not be repaired.
   auto rescanned = scan();
   if (rescanned && !same_content(*recovered, *rescanned))
     return inconsistent_reads_error(files.directory);

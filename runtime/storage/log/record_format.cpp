@@ -87,6 +87,8 @@ void encode_record(const log_record& record, const log_record_location& location
   const auto length = record.payload.size();
   auto* payload = out + record_header_bytes;
   if (length != 0) std::memcpy(payload, record.payload.data(), length);
+
+  // The hash covers the padding, and the buffer may hold the bytes of an earlier record.
   std::memset(payload + length, 0, log_record_bytes(length) - record_header_bytes - length);
   write_header(record, location, payload_hash(payload, length), out);
 }
@@ -99,8 +101,8 @@ std::optional<record_header> decode_header(std::span<const std::byte> bytes, std
                                            std::uint64_t offset) {
   if (bytes.size() < record_header_bytes) return std::nullopt;
 
-  // The cheap checks come before the checksum, because recovery tries many offsets without a
-  // record.
+  // The cheap checks come before the checksum, because recovery tries many
+  // offsets without a record.
   const auto* data = bytes.data();
   auto kind = load_le<std::uint32_t>(data + record_field::kind);
   if (kind > 0xff || !is_known_kind(static_cast<std::uint8_t>(kind))) return std::nullopt;
@@ -124,6 +126,8 @@ std::optional<record_header> decode_record(std::span<const std::byte> bytes, std
                                            std::uint64_t offset) {
   auto header = decode_header(bytes, seed, offset);
   if (!header || header->total_bytes() > bytes.size()) return std::nullopt;
+
+  // A valid header vouches for the length and the hash, and the hash for the payload.
   const auto* payload = bytes.data() + record_header_bytes;
   const bool intact = payload_hash(payload, header->length) == header->hash;
   if (!intact) return std::nullopt;

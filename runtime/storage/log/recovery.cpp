@@ -13,8 +13,8 @@ namespace {
 status check_chain(const recovered_log& log, const std::string& directory,
                    const segment_header& next) {
   if (log.segments.empty()) {
-    // Compaction deletes whole files, so a lower-numbered segment without a valid header must be
-    // corrupted.
+    // Compaction deletes whole files, so a lower-numbered segment without a valid
+    // header must be corrupted.
     if (log.unused_segments.empty() || log.unused_segments.front().number == next.number)
       return done{};
     return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +

@@ -87,8 +87,8 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
       visit.on_damage(
           corrupted_at(path, scanned.end, "a damaged record is followed by valid records"));
 
-      // Damage makes the visitor doubt the vote, so repeat a vote that the damage cannot have
-      // changed.
+      // Damage makes the visitor doubt the vote, so repeat a vote that the
+      // damage cannot have changed.
       if (!is_one_entry(bytes, seed, scanned.end, *resumed)) last_vote.reset();
       if (last_vote) (void)visit.on_record(*last_vote, scanned.end);
 

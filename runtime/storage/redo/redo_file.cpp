@@ -100,6 +100,8 @@ status redo_file::append(std::string_view batch) {
 
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
   end_ += redo_record_stride(batch.size());
+
+  // The watermark follows the sync, so that it never names a batch that could still be torn.
   auto synced = file_.handle->sync();
   if (synced) marks_->advance(mark_at(end_));
   return synced;

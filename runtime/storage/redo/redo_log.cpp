@@ -117,8 +117,8 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
 
 /// Performs `items` without syncing their segments, and makes the writes durable in `target`.
 void redo_log::append(half& target, const std::vector<group_write*>& items) {
-  // Write the segments, and remember them for the checkpoint. A failed write stays out of the
-  // batch.
+  // Write the segments, and remember them for the checkpoint. A failed write
+  // stays out of the batch.
   payload_.clear();
   for (auto* item : items) {
     const auto data = item->run_without_sync();
@@ -186,8 +186,8 @@ void redo_log::create_files() {
 
   // The files are created without write_mutex_, so that the logs keep writing meanwhile.
   auto created = create_halves();
-  // Free the space of an incomplete redo log. If the removal fails, the next start removes the
-  // files.
+  // Free the space of an incomplete redo log. If the removal fails, the next
+  // start removes the files.
   if (!created) (void)replay_redo_files(*disk_);
 
   const std::lock_guard lock{write_mutex_};

@@ -39,6 +39,7 @@ bool has_line(const std::string& file, const std::string& wanted) {
 }  // namespace
 
 void encode_key(std::string& out, std::uint32_t slot, std::string_view key) {
+  // Big endian, so that RocksDB's byte order is the order of the slots.
   out.resize(slot_bytes);
   out[0] = static_cast<char>(slot >> 8);
   out[1] = static_cast<char>(slot);
@@ -66,6 +67,7 @@ failure to_failure(const rocksdb::Status& rocks_status, const std::string& path)
 }
 
 void flush_listener::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) {
+  // RocksDB knows how much it has written to the MANIFEST. Compare that with the file.
   std::vector<std::string> names;
   std::uint64_t written = 0;
   if (!db->GetLiveFiles(names, &written, /*flush_memtable=*/false).ok()) return;
@@ -90,6 +92,8 @@ void flush_listener::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&
 
 void flush_listener::OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) {
   std::lock_guard lock{mutex_};
+
+  // Keep the first error, because later ones tend to be its consequences.
   if (!error_) error_ = *error;
   state_changed_.notify_all();
 }

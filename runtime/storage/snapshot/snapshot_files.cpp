@@ -11,6 +11,7 @@ namespace understudy {
 
 namespace {
 
+/// In the order of the enum `snapshot_kind`.
 constexpr std::array<std::string_view, 4> suffixes{".snapshot", ".installed", ".partial",
                                                    ".incoming"};
 constexpr std::size_t snapshot_digits = 16;
@@ -52,6 +53,8 @@ class block_reader {
 
     // The length is checked against the file before it decides the size of a buffer.
     const auto header = decode_block_header(*bytes);
+
+    // The length is not verified yet, so check it before it decides the size of a buffer.
     if (!header || offset_ + snapshot_block_header_bytes + header->length > size_)
       return corrupted_at(path_, offset_);
 
@@ -93,6 +96,7 @@ std::string snapshot_name::text() const {
 }
 
 std::optional<snapshot_name> snapshot_name::parse(std::string_view text) {
+  // The index, a dash and the salt have a fixed length, and the suffix follows.
   constexpr auto stem = 2 * snapshot_digits + 1;
   if (text.size() <= stem) return std::nullopt;
   const auto suffix = std::find(suffixes.begin(), suffixes.end(), text.substr(stem));
@@ -174,6 +178,7 @@ struct snapshot_reader::impl {
   }
 
   result<snapshot_info> handle_end(std::string_view payload, std::uint64_t offset) {
+    // The footer must agree with the blocks before it, and must end the file.
     const auto footer = decode_footer(payload);
     if (!footer || footer->records != records || footer->consistent_index < id->index)
       return corruption_error(offset);

@@ -51,6 +51,8 @@ void encode_snapshot_header(const snapshot_id& id, std::string& out, snapshot_re
   put_u64(out, id.index.value);
   put_u64(out, id.epoch.value);
   put_u64(out, id.salt);
+
+  // The checksum covers the fields above. Zeros fill the rest of the header.
   put_u64(out, XXH3_64bits(out.data() + start, checksummed_bytes));
   out.resize(start + snapshot_header_bytes, '\0');
 }
@@ -89,6 +91,7 @@ std::size_t begin_block(std::string& out) {
 
 void end_block(const snapshot_id& id, snapshot_block_kind kind, std::string& out, std::size_t start,
                std::uint64_t offset) {
+  // The payload is everything that the caller has appended since begin_block().
   const auto payload = std::string_view{out}.substr(start + snapshot_block_header_bytes);
   auto* header = out.data() + start;
   store_number(header, static_cast<std::uint32_t>(payload.size()));
@@ -106,6 +109,8 @@ void append_block(const snapshot_id& id, snapshot_block_kind kind, std::string_v
 std::optional<snapshot_block_header> decode_block_header(std::string_view bytes) {
   if (bytes.size() < snapshot_block_header_bytes) return std::nullopt;
   const auto kind = get_u32(bytes.data() + block_kind_offset);
+
+  // The kinds are numbered from 1, so a header of zeros is invalid too.
   if (kind < 1 || kind > static_cast<std::uint32_t>(snapshot_block_kind::log_records))
     return std::nullopt;
   return snapshot_block_header{get_u32(bytes.data()), static_cast<snapshot_block_kind>(kind),

@@ -72,6 +72,8 @@ status remove_states_except(const state_location& location, std::uint64_t kept_n
     if (kept_number != 0 && path == state_directory(location, kept_number)) continue;
     if (auto removed = remove_all(*location.storage, path); !removed) return removed;
   }
+
+  // One sync makes all removals durable. An empty directory may not even exist.
   return names->empty() ? status{done{}} : location.storage->sync_directory(location.directory);
 }
 

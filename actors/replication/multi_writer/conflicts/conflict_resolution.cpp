@@ -1,5 +1,6 @@
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
 
+#include "runtime/core/ensure.hpp"
 #include "runtime/service/crdt/cells.hpp"
 
 #include <algorithm>
@@ -192,6 +193,7 @@ std::size_t count_stable(const std::vector<concurrent_write>& writes,
 }
 
 conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, std::size_t count) {
+  ensure(count > 0 && count <= writes.size(), count, writes.size());
   const causal_history before{writes, count};
 
   // The winner is the newest sibling, except that any put beats a concurrent delete.

@@ -126,8 +126,8 @@ void anti_entropy::tick() {
   gate_.expect_next_check(interval);
   peers_.expect_next_tick(interval);
 
-  // A peer gets a status if there is news, and otherwise often enough to keep this replica
-  // reachable.
+  // A peer gets a status if there is news, and otherwise often enough to
+  // keep this replica reachable.
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
     if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);

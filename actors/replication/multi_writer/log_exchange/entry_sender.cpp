@@ -154,8 +154,8 @@ void entry_sender::send_missing(stream& flow) {
 bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candidates) {
   ++flow.attempts;
 
-  // Choose the batches up to the first one that must wait, because the stream keeps the log's
-  // order.
+  // Choose the batches up to the first one that must wait, because the
+  // stream keeps the log's order.
   const auto last = send_limit(flow);
   std::vector<const log_entry*> chosen;
   std::size_t bytes = 0;
@@ -245,9 +245,10 @@ void entry_sender::retransmit_if_due(stream& flow) {
 
   // Allow for a slow disk at the peer, and back off with each retry.
   const std::chrono::microseconds write_time{flow.inflight_bytes / slow_disk_bytes_per_us};
-  const duration first =
+  const duration first_timeout =
       retransmit_after_heartbeats * self_.node().timing.leader_heartbeat + write_time;
-  const auto timeout = backoff{first, backoff_factor_max * first}.delay(flow.retries);
+  const auto timeout =
+      backoff{first_timeout, backoff_factor_max * first_timeout}.delay(flow.retries);
   if (self_.now() - flow.last_progress_at < timeout) return;
 
   ++flow.retries;

@@ -42,10 +42,12 @@ constexpr duration lost_writes_wait_max = std::chrono::seconds{5};
 /// A client retries a request after at most six election timeouts (attempt_history.hpp).
 constexpr int retry_window_election_timeouts = 8;
 
+/// Returns the report of a step that is not complete. tick() adds the partition.
 move_report waiting(std::string reason, std::uint8_t percent = 100) {
   return {.group = {}, .percent = percent, .detail = std::move(reason)};
 }
 
+/// Returns the report of a complete step. Only the copy names a directory.
 move_report completed(std::uint64_t directory_id = 0) {
   return {.group = {}, .is_done = true, .disk_id = directory_id, .percent = 100};
 }
@@ -67,6 +69,7 @@ void move_participant::tick(std::uint64_t snapshot_bytes) {
   if (!is_news && self_.now() < step_.next_report_at) return;
   step_.next_report_at = self_.now() + self_.node().timing.heartbeat;
 
+  // The version lets the controller ignore a report about an earlier step.
   next->group = group_.service.name();
   next->partition = group_.partition.index;
   next->assignment_version = group_.assignment.version;
@@ -116,6 +119,8 @@ move_report move_participant::copy_records() {
     return waiting(waiting_for(group_.replicas()), percent);
   if (log.is_full() || self_.node().disk_space->is_exhausted())
     return waiting("the disk of " + self_.node().name + " is full", percent);
+
+  // A busy partition never stands still, so the tracker decides when the copy is close enough.
   step_.copy.update(wanted, self_.now(), [&](const crdt::version_vector& target) {
     return log.durable_vector().covers(target);
   });
@@ -146,6 +151,7 @@ bool move_participant::has_merged() const {
 }
 
 move_report move_participant::merge_with_previous() const {
+  // The replica writes this mark once has_merged() is true (replica_core::try_start_serving()).
   if (store_.log().is_durably_initialized()) return completed();
   return waiting(waiting_for(group_.assignment.previous));
 }

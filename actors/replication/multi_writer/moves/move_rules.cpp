@@ -18,6 +18,7 @@ std::size_t count_among(const std::vector<node_id>& nodes, std::span<const repli
 }  // namespace
 
 replica_role role_in(const assignment& nodes, node_id node) {
+  // After the switch, the new node is still listed as joining, but is already a replica.
   if (nodes.has_replica(node)) return replica_role::replica;
   if (std::ranges::count(nodes.joining, node) > 0) return replica_role::joining;
   return nodes.involves(node) ? replica_role::retiring : replica_role::none;
@@ -29,6 +30,7 @@ bool is_source(const assignment& nodes, node_id node) {
 
 bool has_merged_with_previous(const assignment& nodes, const crdt::version_vector& durable,
                               std::span<const replica_entries> known) {
+  // A previous replica counts once everything that it had at the adoption is durable here.
   const auto merged = count_among(nodes.previous, known, [&](const replica_entries& each) {
     return durable.covers(each.at_adoption);
   });
@@ -37,6 +39,7 @@ bool has_merged_with_previous(const assignment& nodes, const crdt::version_vecto
 
 bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries,
                     std::span<const replica_entries> known) {
+  // Joining and retiring nodes may have the entries too, but are part of no quorum.
   const auto copies = count_among(nodes.replicas, known, [&](const replica_entries& each) {
     return each.durable.covers(entries);
   });

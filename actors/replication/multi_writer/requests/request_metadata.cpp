@@ -50,6 +50,8 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
 [[gnu::flatten]] void encode(const request_metadata& metadata,
                              const std::vector<crdt::change>& changes, std::string& into) {
   into.clear();
+
+  // The body of a typical write ends with the value, which the entry holds anyway.
   const auto omitted =
       changes.empty() ? 0 : common_suffix_bytes(metadata.body, changes.front().value);
 
@@ -59,6 +61,8 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
   out.fixed64(metadata.type);
   out.text(metadata.body.substr(0, metadata.body.size() - omitted));
   out.varint(omitted);
+
+  // Only a keyed request can be retried at another replica, which then needs the reply.
   if (metadata.idempotency_key != 0) {
     out.fixed64(metadata.idempotency_key);
     out.fixed64(metadata.fingerprint);

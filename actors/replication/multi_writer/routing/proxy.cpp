@@ -59,6 +59,7 @@ class proxy_actor final : public node_actor {
 
  private:
   void adopt(assignment next) {
+    // Most new views concern other partitions.
     if (next == group_.assignment) return;
     group_.assignment = std::move(next);
     router_->on_assignment_changed();
@@ -66,6 +67,7 @@ class proxy_actor final : public node_actor {
 
   /// Reports whether the node's requests can succeed, as far as the router knows the replicas.
   void send_status(const understudy::sender& to) {
+    // A request with the default levels needs the larger of the two quorums.
     const auto reads = group_.required_acks(settings_.reads);
     const auto writes = group_.required_acks(settings_.writes);
     const auto needed = std::max(reads, writes);

@@ -355,6 +355,7 @@ status store::merge_snapshot_record(entry_bytes record) {
 }
 
 status store::end_merge(status outcome) {
+  ensure(is_merging());
   if (outcome && !records_.is_consistent())
     outcome = failure{errc::corrupted, "the peer's snapshot is incomplete"};
 

@@ -538,7 +538,7 @@ std::vector<stop_turn> stop_turns(const cluster_view& view, const std::vector<no
 }  // namespace
 
 std::size_t service_layout::quorum_of(std::size_t voters) const {
-  const bool is_elected = type == kind::leader_follower || (has_holder() && uses_lease);
+  const bool is_elected = has_total_order() || (has_holder() && uses_lease);
   return size_of(is_elected ? quorum::majority : needs, voters);
 }
 

@@ -231,7 +231,7 @@ class founder final : public node_actor {
       });
     };
     if (!allowed) return reply(allowed, proposed_id);
-    if (wanted.is_none() || wanted == proposed_id) return reply(done{}, proposed_id);
+    if (wanted.is_none() || wanted == proposed_id) return reply(understudy::done{}, proposed_id);
     if (std::exchange(is_storing_, true)) return;
     // The view agent stores the first view in the same lane, and so reads the final proposal.
     run_on_lane(
@@ -279,7 +279,7 @@ class founder final : public node_actor {
                          "; list these nodes in its file again, or empty its data directory"};
     if (!auto_init_ && !request.getIsRequested())
       return failure{errc::invalid_config, "auto_init is off on " + node().name};
-    return done{};
+    return understudy::done{};
   }
 
   std::string describe_member() const {

@@ -94,16 +94,21 @@ class curl_transfer {
   }
 
   http::response run(const std::stop_token& stop) {
+    // A stop request interrupts the wait for the socket, so that the loop below sees it at once.
     const auto wake = [this] { curl_.multi_wakeup(multi_); };
     const std::stop_callback on_stop{stop, wake};
     const std::stop_callback on_exit{curl_.exiting.get_token(), wake};
+
+    // Let libcurl work whenever the socket is ready, until the transfer has ended.
+    constexpr int poll_timeout_ms = 1000;
     check(curl_.multi_add_handle(multi_, easy_.get()));
-    for (int running = 0;;) {
+    for (;;) {
       if (stop.stop_requested() || curl_.exiting.stop_requested())
         throw std::runtime_error{"the effect was stopped"};
+      int running = 0;
       check(curl_.multi_perform(multi_, &running));
       if (running == 0) return take_response();
-      check(curl_.multi_poll(multi_, nullptr, 0, 1000, nullptr));
+      check(curl_.multi_poll(multi_, nullptr, 0, poll_timeout_ms, nullptr));
     }
   }
 
@@ -126,6 +131,7 @@ class curl_transfer {
   void add_header(const std::string& line) {
     auto* const longer = curl_.slist_append(headers_.get(), line.c_str());
     if (longer == nullptr) throw std::bad_alloc{};
+    // libcurl returns the head of the list, which is new only for the first header.
     if (!headers_) headers_.reset(longer);
   }
 
@@ -139,6 +145,7 @@ class curl_transfer {
       set(CURLOPT_POSTFIELDS, request_.body.data());
     }
     set(CURLOPT_USERAGENT, "understudy");
+
     // "NAME:" removes a default header of libcurl, and "NAME;" sends an empty header.
     for (const auto& [name, value] : request_.headers)
       add_header(name + (value.empty() ? ";" : ": " + value));
@@ -155,15 +162,18 @@ class curl_transfer {
     set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
     set(CURLOPT_PREREQFUNCTION, &before_sending);
     set(CURLOPT_PREREQDATA, this);
+
     // A changed DNS record takes effect within a minute, as with libcurl's own cache of names.
     set(CURLOPT_MAXLIFETIME_CONN, 60L);
     set(CURLOPT_DNS_CACHE_TIMEOUT, 0L);
     set(CURLOPT_QUICK_EXIT, 1L);  // Do not wait for a name lookup after a timeout or a stop.
+
     set(CURLOPT_ERRORBUFFER, error_.data());
     set(CURLOPT_WRITEFUNCTION, &on_body);
     set(CURLOPT_WRITEDATA, this);
     set(CURLOPT_HEADERFUNCTION, &on_header);
     set(CURLOPT_HEADERDATA, this);
+
     // Parsing the bundle of all roots is slow. From a directory, OpenSSL reads only one root.
     const char* directory = nullptr;
     if (curl_.easy_getinfo(easy_.get(), CURLINFO_CAPATH, &directory) == CURLE_OK &&
@@ -181,8 +191,8 @@ class curl_transfer {
   static int before_sending(void* self, char*, char*, int, int) {
     auto& transfer = *static_cast<curl_transfer*>(self);
     const bool is_resent = std::exchange(transfer.is_sent_, true);
-    return is_resent && transfer.connection_.socket >= 0 ? CURL_PREREQFUNC_ABORT
-                                                         : CURL_PREREQFUNC_OK;
+    const bool is_reused_connection = transfer.connection_.socket >= 0;
+    return is_resent && is_reused_connection ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
   }
 
   /// Ends the transfer once the body exceeds its limit.
@@ -197,26 +207,38 @@ class curl_transfer {
   /// Ends the transfer once the headers exceed their limit, because libcurl keeps all of them.
   static std::size_t on_header(char*, std::size_t, std::size_t size, void* self) {
     constexpr std::size_t header_bytes_max = 64u << 10;
-    return (static_cast<curl_transfer*>(self)->header_bytes_ += size) > header_bytes_max ? 0 : size;
+    auto& transfer = *static_cast<curl_transfer*>(self);
+    transfer.header_bytes_ += size;
+    return transfer.header_bytes_ > header_bytes_max ? 0 : size;
   }
 
   bool is_too_large() const { return body_.size() > request_.response_bytes_max; }
 
+  /// Returns the response of the transfer that has ended, or throws the cause of its failure.
   http::response take_response() {
     int remaining = 0;
     const auto* ended = curl_.multi_info_read(multi_, &remaining);
     const auto code = ended != nullptr ? ended->data.result : CURLE_FAILED_INIT;
     const std::string cause = error_[0] != 0 ? error_.data() : curl_.easy_strerror(code);
     if (code == CURLE_URL_MALFORMAT) throw rejected{"invalid HTTP request: " + cause};
+    // Only before_sending() aborts a transfer in this way.
     if (code == CURLE_ABORTED_BY_CALLBACK)
       throw std::runtime_error{"the server closed the connection without a response"};
+    // A body that exceeds its limit is returned as it is, so the caller can tell by its size.
     if (code != CURLE_OK && !is_too_large()) throw std::runtime_error{cause};
+
+    // Remember whether the connection has stayed open, so that a later request can reuse it.
     curl_.easy_getinfo(easy_.get(), CURLINFO_ACTIVESOCKET, &connection_.socket);
+
     long status = 0;
     curl_.easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
     http::response received{static_cast<int>(status), std::move(body_)};
-    for (curl_header* each = nullptr;
-         (each = curl_.easy_nextheader(easy_.get(), CURLH_HEADER, -1, each));) {
+
+    // Join the values of a repeated header with commas (RFC 9110, 5.3).
+    const auto header_after = [this](curl_header* previous) {
+      return curl_.easy_nextheader(easy_.get(), CURLH_HEADER, /*request=*/-1, previous);
+    };
+    for (auto* each = header_after(nullptr); each != nullptr; each = header_after(each)) {
       auto& joined = received.headers[each->name];
       joined.append(joined.empty() ? "" : ", ").append(each->value);
     }
@@ -243,7 +265,9 @@ curl_transport::~curl_transport() {
   if (idle_.empty()) return;
   auto& curl = curl_library::instance();
   const std::shared_lock lock{curl.in_use};
-  if (curl.exiting.stop_requested())  // OpenSSL may be gone.
+  // Once the process is exiting, OpenSSL may be gone, so leak the connections instead of closing
+  // them.
+  if (curl.exiting.stop_requested())
     for (auto& each : idle_) (void)each.multi.release();
   idle_.clear();
 }
@@ -253,6 +277,8 @@ curl_connection curl_transport::take_connection(const std::string& origin) {
   // A server sends something on an idle connection to close it. libcurl 7.88 makes this check too,
   // but mistakes TLS's close_notify for a sign of life.
   std::erase_if(idle_, [](const auto& each) { return is_readable_within({}, each.socket); });
+
+  // Search from the back, because the newest connection is the least likely to time out.
   const auto found =
       std::ranges::find(idle_.rbegin(), idle_.rend(), origin, &curl_connection::origin);
   const auto& curl = curl_library::instance();
@@ -263,12 +289,17 @@ curl_connection curl_transport::take_connection(const std::string& origin) {
 }
 
 http::response curl_transport::exchange(const http::request& request, std::stop_token stop) {
+  // The shared lock makes the exit handler wait for this transfer.
   auto& curl = curl_library::instance();
   const std::shared_lock lock{curl.in_use};
   if (curl.exiting.stop_requested()) throw std::runtime_error{"the process is exiting"};
+
   const auto& url = request.url;
-  auto connection = take_connection(url.substr(0, url.find_first_of("/?#", url.find("//") + 2)));
+  const auto path_start = url.find_first_of("/?#", url.find("//") + 2);
+  auto connection = take_connection(url.substr(0, path_start));
   auto response = curl_transfer{curl, request, connection}.run(stop);
+
+  // Keep the connection for the next request. Beyond the budget, close the oldest one.
   const std::lock_guard keeping{mutex_};
   if (connection.socket >= 0) idle_.push_back(std::move(connection));
   if (idle_.size() > process_descriptor_budget().idle_outgoing_connections)

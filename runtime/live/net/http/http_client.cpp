@@ -18,6 +18,7 @@ result<http_response> http_call(const endpoint& address, http_request request,
   if (const auto& login = credentials.authorization(); !login.empty())
     request.headers["Authorization"] = login;
   return run_with_io_loop([&](io_loop& io) -> result<http_response> {
+    // Start the timer before the dial, because the timeout limits the whole call.
     auto expired = io.after(timeout);
     auto dialed = io.wait(connect_to(io, address, {.timeout = timeout}));
     if (!dialed.socket)
@@ -25,11 +26,15 @@ result<http_response> http_call(const endpoint& address, http_request request,
                      dialed.refused ? "nothing listens at " + host : dialed.error};
     const int on = 1;
     (void)::setsockopt(dialed.socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+
+    // From here on, any wait may throw. `error` says what a failure means at the current step.
     io.interrupt_at(kj::mv(expired), "timeout");
     failure error{errc::unreachable, "the TLS handshake with " + host + " did not finish"};
     try {
       auto stream = io.wait(credentials.secure(io.stream_of(std::move(dialed.socket)),
                                                server_name.empty() ? address.host : server_name));
+
+      // After the handshake, the request may reach the server, so its outcome is unknown.
       error = {errc::io_failed, "timed out waiting for a response from " + host};
       auto client = kj::newHttpClient(kj_header_table(), *stream);
       kj::Own<kj::AsyncInputStream> body;

@@ -9,6 +9,14 @@
 
 namespace understudy {
 
+/// Returns the memory of one connection that holds no input and no output.
+static std::size_t idle_http_connection_bytes(const node_context* node) {
+  constexpr std::size_t cleartext_bytes = 32u << 10;
+  constexpr std::size_t tls_stream_bytes = 16u << 10;
+  const bool uses_tls = node != nullptr && node->access.uses_tls();
+  return cleartext_bytes + (uses_tls ? tls_stream_bytes + tls_connection_bytes : 0);
+}
+
 /// Returns true if `request` may use what is reserved for operators.
 static bool may_use_reserve(const http_request& request) {
   return request.port == http_port::admin && !is_service_request(request);
@@ -30,9 +38,7 @@ void log_eviction(const node_context* node, log_limiter& logged, const std::stri
 
 http_connection_table::http_connection_table(const node_context* node)
     : node_(node),
-      idle_bytes_((32u << 10) + (node != nullptr && node->access.uses_tls()
-                                     ? (16u << 10) + tls_connection_bytes
-                                     : 0)),
+      idle_bytes_(idle_http_connection_bytes(node)),
       connections_max_(process_descriptor_budget().http_connections),
       streams_max_(std::min(process_descriptor_budget().http_streams,
                             account_->bound(memory_use::connections) / idle_bytes_)) {}
@@ -42,6 +48,8 @@ http_connection_table::handle http_connection_table::add(std::function<void()> c
   const std::lock_guard lock{mutex_};
   // Without users, no share bounds the connections, so a new one displaces an idle one.
   if (state == reading && entries_[reading].size() > share_max()) close_reading(1);
+
+  // Insert the entry anywhere, and then move it, which does the accounting and applies the limits.
   const auto added = entries_[reading].insert(entries_[reading].end(), {std::move(closer)});
   move_and_shed(added, state, 0);
   grow_before_login(added, 0);
@@ -84,21 +92,31 @@ std::optional<http_response> http_connection_table::admit_body(handle connection
   const std::lock_guard lock{mutex_};
   connection->request_started_at = started_at;
   move(connection, state, request.body.size());
+
+  // A small body always fits, so that uploads cannot lock out ordinary requests.
   if (request.body.size() <= small_body_bytes_max || connection->state == closed)
     return std::nullopt;
+
+  // The memory already includes this body. Adding it again keeps as much free as the body takes.
   const auto limit = body_limit(request);
   const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
-  for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
-    if (const auto other = at++;
-        other != connection && other->bytes > 0 && other->request_started_at < stale_at)
-      close(other);
-  while (!fits())
+
+  // First make room at the cost of uploads that take too long.
+  for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();) {
+    const auto other = at++;  // close() moves the entry to another list.
+    const bool is_stale_upload = other->bytes > 0 && other->request_started_at < stale_at;
+    if (other != connection && is_stale_upload) close(other);
+  }
+
+  // Then take the room from users who hold more. If there are none, reject this body.
+  while (!fits()) {
     if (!evict_upload_of_other_user(connection, limit)) {
       move(connection, connection->state, 0);
       return overloaded_response("the request bodies at this node have reached their limit of " +
                                  std::to_string(limit >> 20) +
                                  " MiB; retry later, or raise memory_max");
     }
+  }
   return std::nullopt;
 }
 
@@ -109,14 +127,20 @@ std::optional<http_response> http_connection_table::admit_request(handle connect
   // The client would never learn the outcome of a request that ran now.
   if (connection->state == closed)
     return overloaded_response("this node is closing the connection; retry on a new connection");
+
+  // Operators may use the whole reserve, probes half of it, and other requests none.
   const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
   auto limit = connections_max_;
-  if (!may_use_reserve(request))
-    limit =
-        is_open_to_all(request) ? limit - reserve / 2 : fit_to_account(connection, limit - reserve);
+  if (!may_use_reserve(request)) {
+    if (is_open_to_all(request))
+      limit -= reserve / 2;
+    else
+      limit = fit_to_account(connection, limit - reserve);
+  }
   if (entries_[waiting].size() >= limit)
     return overloaded_response("this node has reached its limit of " + std::to_string(limit) +
                                " pending requests; retry later");
+
   move_and_shed(connection, state, request.body.size());
   return std::nullopt;
 }
@@ -132,9 +156,12 @@ std::optional<http_response> http_connection_table::admit_stream(handle connecti
       entries_[streaming].size() >= limit)
     return http_error(503,
                       "this node has reached its limit of " + std::to_string(limit) + " watches");
+
+  // Exchange the user's ticket for a connection for a ticket for a stream.
   if (const auto user = connection->share)
     if (auto refusal = take_share(stream_shares_, connection, *user, connection->role))
       return refusal;
+
   move_and_shed(connection, streaming, 0);
   return std::nullopt;
 }
@@ -183,32 +210,55 @@ void http_connection_table::grow_before_login(handle connection, std::size_t byt
   if (connection->state != unauthenticated) return;
   // The parser holds the headers, of at most 16 KiB, in a buffer that doubles, and then in a map.
   auto& held = connection->bytes_before_login;
-  const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
-  login_memory_.add(grown - std::exchange(held, grown));
-  for (const auto limit = login_memory_.limit(); login_memory_.bytes() > limit;)
+  constexpr std::size_t memory_per_input_byte = 4;
+  constexpr std::size_t parser_bytes_max = 64u << 10;
+  const auto grown = std::min(std::max(held, idle_bytes_) + memory_per_input_byte * bytes,
+                              idle_bytes_ + parser_bytes_max);
+  login_memory_.add(grown - held);
+  held = grown;
+
+  // Beyond the budget, the least recently active connections go first.
+  const auto limit = login_memory_.limit();
+  while (login_memory_.bytes() > limit)
     evict(entries_[unauthenticated].begin(), "the connections without a login", limit);
 }
 
 void http_connection_table::move(handle connection, phase state, std::size_t bytes) {
+  // Another thread may have closed the connection, and its own thread has not noticed yet.
   if (connection->state == closed) return;
-  if (state != unauthenticated)
-    login_memory_.remove(std::exchange(connection->bytes_before_login, 0));
-  body_memory_.set(body_memory_.bytes() - std::exchange(connection->bytes, bytes) + bytes);
-  auto& previous = entries_[std::exchange(connection->state, state)];
-  entries_[state].splice(entries_[state].end(), previous, connection);
-  idle_memory_.set((size() - entries_[unauthenticated].size() + entries_[streaming].size()) *
-                   idle_bytes_);
+
+  // After a login, the connection no longer counts against the budget for logins.
+  if (state != unauthenticated) {
+    login_memory_.remove(connection->bytes_before_login);
+    connection->bytes_before_login = 0;
+  }
+  body_memory_.set(body_memory_.bytes() - connection->bytes + bytes);
+  connection->bytes = bytes;
+
+  // Appending keeps each list in the order of activity, and splicing keeps the handle valid.
+  entries_[state].splice(entries_[state].end(), entries_[connection->state], connection);
+  connection->state = state;
+
+  const auto logged_in = size() - entries_[unauthenticated].size() + entries_[streaming].size();
+  idle_memory_.set(logged_in * idle_bytes_);
 }
 
 void http_connection_table::move_and_shed(handle connection, phase state, std::size_t bytes) {
   move(connection, state, bytes);
+
+  // Connections without a login may displace others only up to a quarter of the limit.
   if (size() > connections_max_ && entries_[unauthenticated].size() > connections_max_ / 4)
     close(entries_[unauthenticated].begin());
-  for (const auto candidates : {reading, unauthenticated, responding})
+
+  // Close the connections that lose the least: idle ones first, and responses last. A connection
+  // that waits for a handler stays, because its client would never learn the outcome.
+  for (const auto candidates : {reading, unauthenticated, responding}) {
     for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
       if (size() <= connections_max_) return;
-      if (const auto oldest = at++; oldest != connection) close(oldest);
+      const auto oldest = at++;  // close() moves the entry to another list.
+      if (oldest != connection) close(oldest);
     }
+  }
 }
 
 void http_connection_table::close(handle connection) {
@@ -227,12 +277,15 @@ void http_connection_table::evict(handle connection, const char* holders, std::s
 }
 
 bool http_connection_table::evict_upload_of_other_user(handle connection, std::size_t limit) {
+  // Find the user whose uploads hold the most memory.
   std::map<std::string_view, std::size_t> totals;
   for (const auto& each : entries_[reading]) totals[user_of(each)] += each.bytes;
   const auto own = totals[user_of(*connection)];
   const auto [user, bytes] =
       *std::ranges::max_element(totals, {}, [](const auto& each) { return each.second; });
   if (bytes <= 2 * own) return false;
+
+  // Close that user's largest upload.
   const auto upload_size = [name = user](const entry& each) {
     return user_of(each) == name ? each.bytes : 0;
   };

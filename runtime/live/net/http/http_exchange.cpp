@@ -14,6 +14,7 @@ void http_mailbox::post(item next) {
   std::unique_lock lock{mutex_};
   if (closed_) return;
   socket_items_.push_back(std::move(next));
+  // The first job has already caused a wake-up, and run_posted() takes all jobs at once.
   if (socket_items_.size() > 1) return;
   lock.unlock();
   (void)::eventfd_write(wakeup_.get(), 1);
@@ -21,6 +22,7 @@ void http_mailbox::post(item next) {
 
 void http_mailbox::run_posted() {
   socket_thread_ = std::this_thread::get_id();
+  // Run the jobs without the lock, because a job may post further jobs.
   std::unique_lock lock{mutex_};
   const auto items = std::exchange(socket_items_, {});
   lock.unlock();
@@ -49,11 +51,15 @@ void http_mailbox::run_worker() {
     worker_has_items_.wait(
         lock, [this] { return closed_ || !worker_items_.empty() || !conversions_.empty(); });
     if (closed_) return;
+
+    // A conversion runs only when no other job waits. The one with the earliest virtual end goes
+    // first, and its share of the work advances the virtual clock.
     if (worker_items_.empty()) {
       auto [bytes, conversion] = std::move(conversions_.extract(conversions_.begin()).mapped());
       converted_bytes_ += bytes / (conversions_.size() + 1);
       worker_items_.push_back(std::move(conversion));
     }
+
     const auto next = std::move(worker_items_.front());
     worker_items_.pop_front();
     lock.unlock();
@@ -79,6 +85,7 @@ void http_mailbox::close() {
 struct http_reply::state {
   using phase = http_exchange::phase;
 
+  /// Ends an exchange that the handler has dropped, so that the client does not wait forever.
   ~state() {
     advance(phase::waiting, phase::responded, [] {});
     advance(phase::streaming, phase::aborted, [] {});
@@ -93,10 +100,15 @@ struct http_reply::state {
     exchange->state = to;
     update();
     lock.unlock();
+
+    // Only the socket thread may touch `on_change`.
     const auto notify = [changed = exchange] {
       if (changed->on_change) changed->on_change();
     };
-    mailbox->is_socket_thread() ? notify() : mailbox->post(notify);
+    if (mailbox->is_socket_thread())
+      notify();
+    else
+      mailbox->post(notify);
     return true;
   }
 
@@ -129,6 +141,7 @@ void http_reply::send(http_response response) const {
 }
 
 void http_reply::set_fallback(std::chrono::milliseconds timeout, http_response fallback) const {
+  // The phase stays the same, but the wake-up makes the driver start the timer.
   state_->advance(state::phase::waiting, state::phase::waiting, [&] {
     state_->exchange->response = std::move(fallback);
     state_->exchange->fallback_timeout = timeout;
@@ -159,12 +172,16 @@ bool http_reply::start_stream(http_response head, stream_callback on_state) cons
 }
 
 http_stream_state http_reply::write(std::string_view chunk) const {
+  // The update runs only while the exchange is streaming. Otherwise, the stream has ended.
   auto outcome = http_stream_state::closed;
   state_->advance(state::phase::streaming, state::phase::streaming, [&] {
     auto& chunks = state_->exchange->chunks;
-    outcome =
-        chunks.size() < stream_buffer_bytes ? http_stream_state::open : http_stream_state::full;
-    if (outcome == http_stream_state::open) chunks += chunk;
+    if (chunks.size() < stream_buffer_bytes) {
+      chunks += chunk;
+      outcome = http_stream_state::open;
+    } else {
+      outcome = http_stream_state::full;
+    }
   });
   return outcome;
 }
@@ -200,6 +217,8 @@ void unsent_output_account::set(holder& client, std::size_t bytes) {
   // One response or event of any size fits, because the handler has already allocated the memory.
   record(client, client.is_evicted ? 0 : std::min(bytes, limit / 4 * 3));
   if (memory_.bytes() <= limit) return;
+
+  // Evict the largest holders. Work on a copy, because record() removes a victim from the set.
   const std::vector<holder*> candidates{holders_.begin(), holders_.end()};
   std::vector<memory_holder> sizes;
   for (const auto* each : candidates) sizes.push_back({each->user, each->bytes});
@@ -213,8 +232,12 @@ void unsent_output_account::set(holder& client, std::size_t bytes) {
 }
 
 void unsent_output_account::record(holder& client, std::size_t bytes) {
-  memory_.set(memory_.bytes() - std::exchange(client.bytes, bytes) + bytes);
-  bytes > 0 ? void(holders_.insert(&client)) : void(holders_.erase(&client));
+  memory_.set(memory_.bytes() - client.bytes + bytes);
+  client.bytes = bytes;
+  if (bytes > 0)
+    holders_.insert(&client);
+  else
+    holders_.erase(&client);
 }
 
 exchange_driver::exchange_driver(exchange_transport& transport, unsent_output_account& outputs,
@@ -233,24 +256,33 @@ void exchange_driver::start(const http_server::handler& on_request, http_request
                             std::shared_ptr<http_mailbox> mailbox) {
   const http_reply reply{std::move(mailbox), exchange_};
   reply.run([&] { on_request(std::move(request), reply); });
+  // What the handler has changed so far needs no wake-up, because the caller advances next.
   exchange_->on_change = [this] { transport_.wake(); };
 }
 
 void exchange_driver::advance(time_point now, bool has_input_ended) {
   if (stage_ == stage::waiting) await_response(now, has_input_ended);
   const auto held_back = is_streaming() ? forward_chunks(has_input_ended) : 0;
+
   // Most responses leave at once, and so never take the account's lock.
-  if (const auto bytes = held_back + transport_.unsent_bytes(); bytes > 0 || counted_bytes_ > 0)
-    outputs_.set(client_, counted_bytes_ = bytes);
+  const auto bytes = held_back + transport_.unsent_bytes();
+  if (bytes > 0 || counted_bytes_ > 0) {
+    counted_bytes_ = bytes;
+    outputs_.set(client_, bytes);
+  }
 }
 
 void exchange_driver::cut_short(http_response rejection) {
   abandon();
+
+  // Respond in place of the handler: with its fallback, or else with the rejection.
   std::unique_lock lock{exchange_->mutex};
-  if (exchange_->state == phase::waiting && !exchange_->response)
-    exchange_->response = std::move(rejection);
-  if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
+  if (exchange_->state == phase::waiting) {
+    if (!exchange_->response) exchange_->response = std::move(rejection);
+    exchange_->state = phase::responded;
+  }
   lock.unlock();
+
   advance({}, /*has_input_ended=*/true);
 }
 
@@ -259,20 +291,36 @@ void exchange_driver::await_response(time_point now, bool has_input_ended) {
   // request therefore counts as abandoned only once it has waited unusually long.
   constexpr std::chrono::milliseconds grace{100};
   const bool may_abandon = has_input_ended && exchange_->on_disconnect;
+
+  // The handler has no clock, so the timers of a new fallback start here.
   std::unique_lock lock{exchange_->mutex};
   if (const auto timeout = std::exchange(exchange_->fallback_timeout, std::nullopt)) {
     fallback_at_ = now + *timeout;
     abandon_at_ = now + grace;
   }
-  if (exchange_->state == phase::waiting &&
-      (now >= fallback_at_ || (std::exchange(exchange_->is_long_poll, false) &&
-                               transport_.admit_long_lived(/*is_stream=*/false))))
-    exchange_->state = phase::responded;
+
+  // Send the fallback once it is due, or at once if a new long poll finds no room.
+  if (exchange_->state == phase::waiting) {
+    if (now >= fallback_at_) {
+      exchange_->state = phase::responded;
+    } else if (exchange_->is_long_poll) {
+      exchange_->is_long_poll = false;
+      const auto refusal = transport_.admit_long_lived(/*is_stream=*/false);
+      if (refusal) exchange_->state = phase::responded;
+    }
+  }
   const auto state = exchange_->state;
   lock.unlock();
+
+  // While the handler is at work, wait for the fallback or for the end of the grace period.
   due_at_ = may_abandon && now < abandon_at_ ? std::min(fallback_at_, abandon_at_) : fallback_at_;
-  if (state == phase::waiting) return may_abandon && now >= abandon_at_ ? abandon() : void();
-  auto& response = exchange_->response;  // The handler can no longer change it.
+  if (state == phase::waiting) {
+    if (may_abandon && now >= abandon_at_) abandon();
+    return;
+  }
+
+  // The handler can no longer change the response. Send it, or start the stream if there is room.
+  auto& response = exchange_->response;
   if (state == phase::responded)
     transport_.send_response(response ? std::move(*response) : http_error(500, "internal error"));
   else if (auto refusal = transport_.admit_long_lived(/*is_stream=*/true))
@@ -289,13 +337,17 @@ std::size_t exchange_driver::forward_chunks(bool is_cut_short) {
   std::unique_lock lock{exchange_->mutex};
   auto state = exchange_->state;
   if (state == phase::streaming && is_cut_short) state = phase::aborted;
+  // Only a stream that goes on holds chunks back. The last chunks leave regardless of the room.
   if (state == phase::streaming && (!has_room || exchange_->chunks.empty()))
     return exchange_->chunks.size();
   auto chunks = std::exchange(exchange_->chunks, {});
   lock.unlock();
+
   const bool was_full = chunks.size() >= http_reply::stream_buffer_bytes;
   transport_.send_chunks(std::move(chunks), state);
-  // The callback is set before the stream starts, and is reset only on this thread.
+
+  // Let a handler that has seen `full` write again. The callback needs no lock: it is set before
+  // the stream starts, and is reset only on this thread.
   if (state != phase::streaming)
     end();
   else if (was_full && exchange_->on_stream_state)
@@ -308,17 +360,22 @@ void exchange_driver::abandon() {
   exchange_->is_abandoned = true;
   const bool is_waiting = exchange_->state == phase::waiting;
   lock.unlock();
-  if (const auto callback = std::exchange(exchange_->on_disconnect, nullptr);
-      callback && is_waiting)
-    callback();
+
+  // Taking the callback ensures that it runs at most once.
+  const auto callback = std::exchange(exchange_->on_disconnect, nullptr);
+  if (callback && is_waiting) callback();
 }
 
 void exchange_driver::end() {
   stage_ = stage::ended;
+  // The exchange may outlive this driver, so it must not call back.
   exchange_->on_change = nullptr;
   abandon();
+
+  // Reject further output, and tell a handler whose stream is unfinished.
   std::unique_lock lock{exchange_->mutex};
-  const bool was_streaming = std::exchange(exchange_->state, phase::closed) == phase::streaming;
+  const bool was_streaming = exchange_->state == phase::streaming;
+  exchange_->state = phase::closed;
   const auto callback = std::exchange(exchange_->on_stream_state, nullptr);
   lock.unlock();
   if (was_streaming && callback) callback(http_stream_state::closed);

@@ -40,18 +40,23 @@ struct http_shared_state {
   std::optional<http_connection_table> table;
   std::optional<unsent_output_account> outputs;
 
+  /// Returns the kind of the port at which `client` has connected.
   http_port port_of(const owned_socket& client) const {
     const bool is_admin = admin_port != 0 && bound_port(client) == admin_port;
     return is_admin ? http_port::admin : http_port::application;
   }
+  /// Returns the node's users, or null if clients need no login.
   const user_directory* users() const {
     return node && node->access.users->current() ? node->access.users.get() : nullptr;
   }
   /// Checks that the Host header of `request` names this server.
   status check_name(const http_request& request) const {
     if (uses_tls() || is_open_to_all(request)) return done{};
+
+    // Try the server's own names, and then those of the settings, which may change at run time.
     auto known = check_host(request.headers, names);
-    if (known || !node || !node->access.settings) return known;
+    const bool has_settings = node && node->access.settings;
+    if (known || !has_settings) return known;
     return check_host(request.headers, node->access.settings->current()->parsed.http_hosts);
   }
   bool uses_tls() const { return node && node->access.uses_tls(); }
@@ -62,6 +67,7 @@ struct http_shared_state {
   }
 };
 
+/// The KJ event loop that the sockets of one thread share.
 struct socket_events {
   kj::AsyncIoContext io = start_kj_event_loop();
   std::uint64_t arrivals = 0;  ///< How often a socket has become readable.
@@ -85,9 +91,15 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
         progress_(progress),
         on_turn_(std::move(on_turn)) {
     tasks_.add(watch_input(events));
-    // After shut_down(), the input must be read to its end.
-    tasks_.add(
-        observer_.whenWriteDisconnected().then([this] { is_shut_down_ ? wake() : close(); }));
+    tasks_.add(observer_.whenWriteDisconnected().then([this] {
+      // After shut_down(), the input must be read to its end.
+      if (is_shut_down_)
+        wake();
+      else
+        close();
+    }));
+
+    // The TLS handshake may have left input behind, for which no event will come.
     wake();
   }
 
@@ -101,7 +113,10 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
       const auto close = [closed] {
         if (const auto alive = closed.lock()) alive->fulfiller->fulfill();
       };
-      mailbox->is_socket_thread() ? close() : mailbox->post(close);
+      if (mailbox->is_socket_thread())
+        close();
+      else
+        mailbox->post(close);
     };
   }
 
@@ -126,6 +141,7 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     alarm_ = delay.then([this] { ring(); }).eagerlyEvaluate(nullptr);
   }
 
+  /// Queues `bytes` for the client, and sends as much as one piece at once.
   void send(std::string bytes) {
     output_ = output_.empty() ? std::move(bytes) : std::move(output_) + bytes;
     flush();
@@ -134,8 +150,10 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   std::size_t unsent_bytes() const { return output_.size() + piece_.size(); }
   /// Ends the output, which must have been sent. TLS's last record leaves only if there is room.
   void shut_down() {
-    if (tls_) tls_->close(piece_);
-    if (tls_) (void)::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    if (tls_) {
+      tls_->close(piece_);
+      (void)::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    }
     piece_.clear();
     (void)::shutdown(socket_.get(), SHUT_WR);
     is_shut_down_ = true;
@@ -175,51 +193,97 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   }
 
   void turn() {
+    // Each of these steps may close the socket.
     if (can_receive()) receive();
     if (is_open()) flush();
     if (is_open()) on_turn_();
     if (!is_open()) return;
+
+    // An idle connection holds no buffer.
     if (input.empty()) std::string{}.swap(input);
-    if (can_receive() || (is_writable_ && unsent_bytes() > 0)) wake();
-    if (piece_due_at_) now() < *piece_due_at_ ? wake_by(*piece_due_at_) : close();
+
+    // The events are edge-triggered, so none comes for the work that this turn has left.
+    const bool can_send = is_writable_ && unsent_bytes() > 0;
+    if (can_receive() || can_send) wake();
+
+    // Drop a client that does not take the current piece in time.
+    if (!piece_due_at_) return;
+    if (now() < *piece_due_at_)
+      wake_by(*piece_due_at_);
+    else
+      close();
   }
 
+  /// Reads once from the socket, and appends the plaintext to `input`.
   void receive() {
     std::array<char, read_bytes_max> buffer;
     const auto size = buffer.size() - input.size();
     const auto count = ::recv(socket_.get(), buffer.data(), size, 0);
-    if (count < 0) return errno == EAGAIN ? void(is_readable_ = false) : close();
+    if (count < 0) {
+      if (errno == EAGAIN)
+        is_readable_ = false;
+      else
+        close();
+      return;
+    }
+
     const std::string_view bytes{buffer.data(), static_cast<std::size_t>(count)};
     // A short read has emptied the socket, which saves the read that would fail with EAGAIN.
     is_readable_ = bytes.size() == size || observer_.atEndHint().orDefault(true);
     has_input_ended = bytes.empty();
-    if (!tls_) return void(input += bytes);
-    has_input_ended |= tls_->receive(bytes, input, piece_) == tls_state::closed;
+
+    // TLS may reply by itself, for example with an alert, which goes out with the current piece.
+    if (!tls_)
+      input += bytes;
+    else if (tls_->receive(bytes, input, piece_) == tls_state::closed)
+      has_input_ended = true;
+  }
+
+  /// Moves the next piece of `output_` to `piece_`, and frees `output_` after its last piece.
+  void take_next_piece() {
+    const auto next = std::string_view{output_}.substr(output_taken_, piece_bytes_max);
+    if (tls_)
+      tls_->seal(next, piece_);
+    else
+      piece_ = next;
+    output_taken_ += next.size();
+    if (output_taken_ == output_.size()) {
+      std::string{}.swap(output_);
+      output_taken_ = 0;
+    }
   }
 
   /// Sends the next piece of the output, as far as the socket accepts it.
   void flush() {
-    if (piece_.empty() && !output_.empty()) {
-      const auto next = std::string_view{output_}.substr(output_taken_, piece_bytes_max);
-      tls_ ? tls_->seal(next, piece_) : void(piece_ = next);
-      if ((output_taken_ += next.size()) == output_.size()) {
-        std::string{}.swap(output_);
-        output_taken_ = 0;
-      }
-    }
+    if (piece_.empty() && !output_.empty()) take_next_piece();
+
+    // After a TLS error, send only what the piece holds, such as the alert.
     if (tls_ && tls_->state() == tls_state::failed) {
       shut_down();
-      return close();
+      close();
+      return;
     }
+
     if (piece_.empty() || !is_writable_) return;
     const auto count = ::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
-    if (count < 0 && errno != EAGAIN) return close();
+    if (count < 0 && errno != EAGAIN) {
+      close();
+      return;
+    }
     if (std::cmp_equal(count, piece_.size())) {
       std::string{}.swap(piece_);
-      return piece_due_at_.reset();
+      piece_due_at_.reset();
+      return;
     }
+
+    // The deadline is for the whole piece, so a client cannot extend it by taking single bytes.
     if (!piece_due_at_) piece_due_at_ = now() + progress_;
-    if (count >= 0) return void(piece_.erase(0, static_cast<std::size_t>(count)));
+    if (count >= 0) {
+      piece_.erase(0, static_cast<std::size_t>(count));
+      return;
+    }
+
+    // The socket is full, so go on once it has room again.
     is_writable_ = false;
     tasks_.add(observer_.whenBecomesWritable().then([this] {
       is_writable_ = true;
@@ -259,9 +323,10 @@ std::optional<login> login_of(const user_table& table, const http_request& reque
 /// without a preflight. A page of another origin therefore counts only with its own bearer token.
 void drop_ambient_login(http_request& request) {
   request.client = {};
-  if (const auto header = request.headers.find("Authorization");
-      header != request.headers.end() &&
-      !equals_ignoring_case(header->second.substr(0, 7), "Bearer "))
+  constexpr std::string_view bearer = "Bearer ";
+  const auto header = request.headers.find("Authorization");
+  if (header == request.headers.end()) return;
+  if (!equals_ignoring_case(header->second.substr(0, bearer.size()), bearer))
     request.headers.erase(header);
 }
 
@@ -276,9 +341,13 @@ std::optional<http_response> authenticate(const node_context& node, http_request
     request.client = *client;
     return std::nullopt;
   }
+
+  // The login may be valid once the node has received the cluster's users, so allow a retry.
   if (table->is_pending())
     return http_failure(503, "rejected", "stopping", std::string{users_pending_text},
                         users_pending_code);
+
+  // A client with an entry but no role must log in. Without an entry, its credentials are wrong.
   users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
                request.peer);
   std::string text =
@@ -330,11 +399,14 @@ class http_connection final : private exchange_transport {
     lingering
   };
 
+  /// Advances through as many stages as the input and the output allow.
   void take_turn() {
     if (stage_ == stage::fresh || stage_ == stage::idle) await_request();
     if (stage_ == stage::reading) read_request();
     if (stage_ == stage::responding) respond();
     if (stage_ == stage::lingering && has_waited_enough()) socket_.close();
+
+    // The last request has no successor, so discard what the client still sends.
     if (stage_ >= stage::responding && is_last_) socket_.input.clear();
     socket_.wake_by(deadline_);
   }
@@ -344,7 +416,13 @@ class http_connection final : private exchange_transport {
   // -- Reading a request
 
   void await_request() {
-    if (socket_.input.empty()) return has_waited_enough() ? shut_down() : void();
+    if (socket_.input.empty()) {
+      if (has_waited_enough()) shut_down();
+      return;
+    }
+
+    // The first byte starts the timeout of the head. It cannot extend the deadline of a new
+    // connection, so that a client without a request holds its place only briefly.
     const auto head_due_at = socket_.now() + server_.timeouts.header;
     deadline_ = stage_ == stage::fresh ? std::min(deadline_, head_due_at) : head_due_at;
     parser_ = request_parser::create();
@@ -356,19 +434,42 @@ class http_connection final : private exchange_transport {
     auto& parsed = *parser_;
     const bool has_input = !rest.empty();
     if (has_input && !has_logged_in()) table_.count_input(entry_, rest.size());
-    if (!parsed.has_head && parsed.parse_head(rest))
-      if (auto refusal = admit_head(parsed)) return refuse(std::move(*refusal));
+
+    // Check the client as soon as the head is complete, so that a stranger can upload nothing.
+    if (!parsed.has_head && parsed.parse_head(rest)) {
+      if (auto refusal = admit_head(parsed)) {
+        refuse(std::move(*refusal));
+        return;
+      }
+    }
+
+    // Input beyond the end of this request stays in the socket's buffer (pipelining).
     const bool is_complete = parsed.parse_body(rest);
     socket_.input.erase(0, socket_.input.size() - rest.size());
-    if (parsed.rejection) return refuse(std::move(*parsed.rejection));
+    if (parsed.rejection) {
+      refuse(std::move(*parsed.rejection));
+      return;
+    }
+
+    // Each part of the body needs room, and extends the deadline.
     if (has_input && parsed.has_head) {
       count_body(parsed);
-      if (is_complete) return call_handler();
-      if (std::exchange(parsed.awaits_continue, false))
+      if (is_complete) {
+        call_handler();
+        return;
+      }
+      if (parsed.awaits_continue) {
+        parsed.awaits_continue = false;
         socket_.send("HTTP/1.1 100 Continue\r\n\r\n");
+      }
       deadline_ = socket_.now() + server_.timeouts.progress;
     }
-    if (socket_.has_input_ended) return socket_.close();
+
+    // The request is incomplete. Give up if the rest cannot come any more, or takes too long.
+    if (socket_.has_input_ended) {
+      socket_.close();
+      return;
+    }
     if (socket_.now() >= deadline_) refuse(http_error(408, "timed out waiting for the request"));
   }
 
@@ -379,6 +480,8 @@ class http_connection final : private exchange_transport {
     cors_ = std::move(origin.cors);
     // A preflight has no login, and so must not keep its connection.
     if (request.method == "OPTIONS") return origin.response;
+
+    // Identify the client. The handler gets the login, but never the secret.
     request.peer = peer_;
     request.port = port_;
     request.client = certificate_;
@@ -387,9 +490,12 @@ class http_connection final : private exchange_transport {
       if (auto refusal = log_in(*users, request))
         return for_browser(std::move(*refusal), cors_, parsed.is_watch);
     request.headers.erase("Authorization");
+
+    // These refusals wait for the end of the body, so that the connection stays usable.
     refusal_ = std::move(origin.response);
     if (const auto known = server_.check_name(request); !refusal_ && !known)
       refusal_ = http_error(403, known.error().text);
+
     is_last_ = !parsed.allows_keep_alive || !has_logged_in();
     body_started_at_ = socket_.now();
     return std::nullopt;
@@ -403,10 +509,13 @@ class http_connection final : private exchange_transport {
       return std::nullopt;
     }
     if (auto refusal = authenticate(*server_.node, request)) return refusal;
+
+    // A connection keeps its share until another user sends a request on it, as behind a proxy.
     if (!has_share_ || output_.user != request.client.user) {
       const auto table = users.current();
       const auto* rights = table->find(request.client);
       auto role = rights != nullptr ? rights->role : user_role::none;
+      // An operator gets no more than a writer at the application's port.
       if (port_ == http_port::application) role = std::min(role, user_role::write);
       if (auto refusal = table_.claim_share(entry_, request.client.user, role)) return refusal;
       output_.user = request.client.user;
@@ -439,6 +548,8 @@ class http_connection final : private exchange_transport {
     is_last_ = true;
     stage_ = stage::responding;
     table_.update(entry_, reading_);
+
+    // The response to HEAD has the headers of the full response, but no body.
     auto bytes = serialize_http(response);
     if (parser_ && parser_->is_head) bytes.resize(bytes.size() - response.body.size());
     parser_.reset();
@@ -450,8 +561,14 @@ class http_connection final : private exchange_transport {
     const auto parsed = std::move(parser_);
     auto& request = parsed->request;
     form_ = {parsed->is_head, parsed->is_watch, parsed->is_http_1_0};
+
+    // A refusal of the head or the body has waited until now, and precedes the limit on requests.
     if (!refusal_) refusal_ = table_.admit_request(entry_, request, phase_for(table_.waiting));
-    if (refusal_) return send_response(*std::exchange(refusal_, std::nullopt));
+    if (refusal_) {
+      send_response(*std::exchange(refusal_, std::nullopt));
+      return;
+    }
+
     driver_.emplace(static_cast<exchange_transport&>(*this), *server_.outputs, output_);
     driver_->start(server_.on_request, std::move(request), mailbox_);
   }
@@ -459,15 +576,24 @@ class http_connection final : private exchange_transport {
   // -- Sending the response
 
   void respond() {
+    // A client that has pipelined another request still waits, even if its input has ended.
     const bool has_next_request = !is_last_ && !socket_.input.empty();
     if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended && !has_next_request);
     deadline_ = driver_ ? driver_->due_at() : time_point::max();
-    if ((driver_ && !driver_->has_ended()) || socket_.unsent_bytes() > 0) return;
+    const bool is_driver_at_work = driver_ && !driver_->has_ended();
+    if (is_driver_at_work || socket_.unsent_bytes() > 0) return;
+
+    // The whole response has left, so end the connection or wait for the next request.
     driver_.reset();
     table_.update(entry_, reading_);
-    if (is_last_) return shut_down();
+    if (is_last_) {
+      shut_down();
+      return;
+    }
     stage_ = stage::idle;
     deadline_ = socket_.now() + server_.timeouts.idle;
+
+    // No event will come for input that has arrived while the response was in progress.
     if (!socket_.input.empty() || socket_.has_input_ended) socket_.wake();
   }
 
@@ -482,21 +608,30 @@ class http_connection final : private exchange_transport {
   std::size_t unsent_bytes() const override { return socket_.unsent_bytes(); }
 
   std::optional<http_response> admit_long_lived(bool is_stream) override {
+    // A long poll counts as an ordinary request as long as few requests wait.
     if (!is_stream && !table_.is_crowding_out_requests(entry_)) return std::nullopt;
+
+    // The table counts a stream until its connection ends, so the connection is not reused.
     auto refusal = is_stream_ ? std::nullopt : table_.admit_stream(entry_);
     is_stream_ = !refusal;
-    is_last_ |= is_stream || is_stream_;
+    if (is_stream || is_stream_) is_last_ = true;
     return refusal;
   }
 
   void send_response(http_response response) override {
     response = for_browser(std::move(response), cors_, form_.is_watch);
-    is_last_ |= server_.stopping || (server_.node && server_.node->departure->has_begun());
+
+    // A node that is about to stop makes its clients connect anew, so that they find another node.
+    const bool is_departing = server_.node && server_.node->departure->has_begun();
+    if (server_.stopping || is_departing) is_last_ = true;
+
     auto bytes = serialize_http_head(
         response, fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "",
                               response.body.size()));
     if (!form_.is_head) bytes += response.body;
     socket_.send(std::move(bytes));
+
+    // Only a response that the socket has not taken at once needs a phase of its own.
     if (!is_stream_ && unsent_bytes() > 0) table_.update(entry_, phase_for(table_.responding));
   }
 
@@ -510,7 +645,10 @@ class http_connection final : private exchange_transport {
 
   // Without the last, empty chunk, the client sees that the stream is truncated.
   void send_chunks(std::string chunks, http_exchange::phase state) override {
-    if (form_.is_http_1_0) return socket_.send(std::move(chunks));
+    if (form_.is_http_1_0) {
+      socket_.send(std::move(chunks));
+      return;
+    }
     if (!chunks.empty()) chunks.insert(0, fmt::format("{:x}\r\n", chunks.size())).append("\r\n");
     if (state == http_exchange::phase::finished) chunks += "0\r\n\r\n";
     socket_.send(std::move(chunks));
@@ -569,7 +707,10 @@ class connection_dispatcher {
       (void)kj::runCatchingExceptions([&] { target.adopt(*client); });
       --in_transit_;
     };
-    target.mailbox->is_socket_thread() ? adopt() : target.mailbox->post(adopt);
+    if (target.mailbox->is_socket_thread())
+      adopt();
+    else
+      target.mailbox->post(adopt);
   }
 
   /// Returns true if new connections must wait. No limit of the table
@@ -605,6 +746,8 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   /// the cleartext connections of `listeners`, for all threads.
   void run(const std::vector<owned_socket>& listeners) {
     observer wakeup{io_.unixEventPort, mailbox_->wakeup_descriptor(), observer::OBSERVE_READ};
+
+    // Each of these promises runs in the background until it is destroyed.
     kj::Vector<kj::Promise<void>> accepting;
     for (const auto& each : listeners) {
       auto backlog = kj::heap<observer>(io_.unixEventPort, each.get(), observer::OBSERVE_READ);
@@ -612,13 +755,18 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
     }
     const auto trimming = trim_forever().eagerlyEvaluate(nullptr);
+
+    // Run the posted jobs. The connections are served during each wait.
     while (!server_.stopping) {
+      // Ask for the wake-up first, so that a job that is posted from now on is not missed.
       auto woken = wakeup.whenBecomesReadable();
       mailbox_->run_posted();
       if (server_.stopping) break;
       woken.wait(io_.waitScope);
       serve_ready_sockets();
     }
+
+    // Accept nothing more, and give the responses in progress one second to finish.
     accepting.clear();
     const auto deadline = timer_.now() + kj::SECONDS;
     do {
@@ -636,10 +784,13 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   /// request.
   void serve_ready_sockets() {
     const auto deadline = timer_.now() + kj::MILLISECONDS;
-    for (auto seen = events_.arrivals - 1; seen != events_.arrivals && timer_.now() < deadline;) {
-      seen = events_.arrivals;
+    for (bool has_arrivals = true; has_arrivals && timer_.now() < deadline;) {
+      const auto arrivals_before = events_.arrivals;
       io_.unixEventPort.poll();
+
+      // Run all turns that the poll has queued.
       kj::evalLast([] {}).exclusiveJoin(timer_.atTime(deadline)).wait(io_.waitScope);
+      has_arrivals = events_.arrivals != arrivals_before;
     }
   }
 
@@ -659,6 +810,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   /// would tie the socket to this thread.
   kj::Promise<void> accept(int listener, observer& backlog) {
     if (dispatcher_.is_behind()) return timer_.afterDelay(kj::MILLISECONDS);
+
     owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (socket) {
       const int on = 1;
@@ -668,9 +820,12 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       return kj::READY_NOW;
     }
     if (errno == EAGAIN) return backlog.whenBecomesReadable();
-    // The other errors concern only the connection, for example because the client has left.
-    if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
-      return timer_.afterDelay(kj::MILLISECONDS);
+
+    // Most errors concern only the connection, for example because the client has left.
+    const bool lacks_resources =
+        errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
+    if (!lacks_resources) return timer_.afterDelay(kj::MILLISECONDS);
+
     // The process has no descriptor left. Without a pause, retrying would occupy the thread.
     table_.close_idle(1);
     return timer_.afterDelay(100 * kj::MILLISECONDS);
@@ -713,8 +868,10 @@ result<std::unique_ptr<http_server>> http_server::bind(const endpoint& address,
                                                        http_port kind) {
   auto state = std::make_unique<impl>();
   state->names = std::move(names);
-  std::array<char, 256> own{};
-  if (::gethostname(own.data(), own.size() - 1) == 0) state->names.emplace_back(own.data());
+  std::array<char, 256> host_name{};
+  if (::gethostname(host_name.data(), host_name.size() - 1) == 0)
+    state->names.emplace_back(host_name.data());
+
   std::unique_ptr<http_server> server{new http_server{std::move(state)}};
   if (auto listening = server->listen(address, kind); !listening) return listening.error();
   return server;
@@ -744,11 +901,15 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
   server.table.emplace(server.node.get());
   server.outputs.emplace(server.node.get(), memory_use::http_responses, &memory_claim::limit,
                          "the unsent responses");
+
+  // Each socket thread has a mailbox. The others pass their jobs for the worker on to the first.
   const auto first = std::make_shared<http_mailbox>();
   server.threads.push_back({first});
   while (server.threads.size() < threads)
     server.threads.push_back({std::make_shared<http_mailbox>(first)});
   server.dispatcher.emplace(server.threads, *server.table);
+
+  // With TLS, the acceptor takes the listeners, and dispatches a connection after its handshake.
   if (server.uses_tls())
     server.tls.emplace(
         server.node, std::exchange(server.listeners, {}),
@@ -760,6 +921,8 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
             server.table->connections_max(),
             std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher),
             std::bind_front(&connection_dispatcher::is_behind, &*server.dispatcher)});
+
+  // Start the threads. Without TLS, the first socket thread takes the listeners.
   server.worker = std::thread{[&server, first] {
     server.name_this_thread("http_worker");
     first->run_worker();
@@ -777,11 +940,16 @@ void http_server::close_idle() {
 }
 
 http_server::~http_server() {
+  // Stop the acceptor first, because it posts connections to the socket threads.
   impl_->tls.reset();
+
+  // An empty job wakes each socket thread, which then sees the flag.
   impl_->stopping = true;
   for (auto& each : impl_->threads) each.mailbox->post([] {});
   for (auto& each : impl_->threads)
     if (each.handle.joinable()) each.handle.join();
+
+  // The worker ends last, because the responses in progress may have needed it.
   for (auto& each : impl_->threads) each.mailbox->close();
   if (impl_->worker.joinable()) impl_->worker.join();
 }

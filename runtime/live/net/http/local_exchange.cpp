@@ -19,19 +19,25 @@ std::optional<http_response> parse_head(const local_request& input, request_pars
   std::ptrdiff_t lines = 1;
   for (const auto& [name, value] : input.headers) {
     // The program's server has already decoded the body, and the pseudo-headers of HTTP/2.
-    if (name.starts_with(':') || equals_ignoring_case(name, "Content-Length") ||
-        equals_ignoring_case(name, "Transfer-Encoding"))
-      continue;
+    const bool is_framing = equals_ignoring_case(name, "Content-Length") ||
+                            equals_ignoring_case(name, "Transfer-Encoding");
+    if (name.starts_with(':') || is_framing) continue;
+
     // The program often passes on all headers, so these come from the end user.
     if (equals_ignoring_case(name, caller_header) || equals_ignoring_case(name, groups_header))
       return http_failure(403, "rejected", "notPermitted",
                           "the server determines the caller; omit the header " + name);
+
+    // The parser would split such a name at the colon, and so read another header.
     if (name.find(':') != name.npos) return http_error(400, "a header is malformed");
     head.append(name).append(": ").append(value).append("\r\n");
     ++lines;
   }
+
+  // A further line break would let the end user inject a header.
   if (std::ranges::count(head, '\n') != lines)
     return http_error(400, "the URL or a header contains a line break");
+
   head += "Content-Length: " + std::to_string(input.body.size()) + "\r\n\r\n";
   std::string_view rest = head;
   return parser.parse_head(rest) ? std::nullopt : parser.rejection;
@@ -47,6 +53,8 @@ std::optional<http_request> local_exchange::parse(local_request input) {
   is_head_ = input.method == "HEAD";
   const auto parser = request_parser::create();
   if (auto refusal = parse_head(input, *parser)) return refuse(std::move(*refusal));
+
+  // The program has authenticated its client, so the client's credentials mean nothing here.
   auto request = std::move(parser->request);
   request.body = std::move(input.body);
   request.peer = "program";
@@ -70,11 +78,14 @@ void local_exchange::respond(http_response response, bool is_stream,
                              std::shared_ptr<const void> ticket) {
   response = for_browser(std::move(response), added_headers_, is_watch_);
   if (is_head_) response.body.clear();
+
   std::unique_lock lock{mutex_};
   response_ = std::move(response);
   if (!is_cancelled_) ticket_ = std::move(ticket);
   is_stream_ = is_stream && !is_head_;
-  is_cancelled_ |= is_stream && is_head_;
+
+  // The response to HEAD has no body, so its stream is cancelled at once.
+  if (is_stream && is_head_) is_cancelled_ = true;
   has_ended_ = !is_stream_;
   notify(lock);
 }
@@ -97,12 +108,15 @@ bool local_exchange::is_cancelled() const {
 }
 
 void local_exchange::notify(std::unique_lock<std::mutex>& lock) {
+  // Take the callbacks that are due under the lock, so that each runs only once.
   auto on_response = response_ ? std::exchange(on_response_, nullptr) : nullptr;
   auto on_chunks = is_readable() ? std::exchange(on_chunks_, nullptr) : nullptr;
   auto chunks = on_chunks ? std::exchange(chunks_, {}) : std::string{};
   lock.unlock();
+
   changed_.notify_all();
   if (on_response) run_(std::move(on_response));
+  // The chunks that were taken have left room for more.
   if (!chunks.empty()) wake_server_();
   if (on_chunks)
     run_([callback = std::move(on_chunks), taken = std::move(chunks)]() mutable {
@@ -115,12 +129,14 @@ void local_exchange::notify(std::unique_lock<std::mutex>& lock) {
 std::pair<const http_response&, bool> local_exchange::wait() {
   std::unique_lock lock{mutex_};
   changed_.wait(lock, [this] { return response_.has_value(); });
+  // The program has the response now, so it no longer counts against the node's memory.
   ticket_.reset();
   return {*response_, is_stream_};
 }
 
 void local_exchange::when_responded(std::function<void()> callback) {
   std::unique_lock lock{mutex_};
+  // After the swap, a previous callback is destroyed without the lock.
   on_response_.swap(callback);
   notify(lock);
 }
@@ -130,6 +146,7 @@ std::string local_exchange::read() {
   changed_.wait(lock, [this] { return is_readable(); });
   auto chunks = std::exchange(chunks_, {});
   lock.unlock();
+  // The chunks that were taken have left room for more.
   if (!chunks.empty()) wake_server_();
   return chunks;
 }
@@ -142,10 +159,13 @@ void local_exchange::read(std::function<void(std::string)> callback) {
 
 void local_exchange::cancel() {
   std::unique_lock lock{mutex_};
-  const bool was_running = !std::exchange(is_cancelled_, true) && !has_ended_;
+  const bool was_running = !is_cancelled_ && !has_ended_;
+  is_cancelled_ = true;
   std::string{}.swap(chunks_);
   ticket_.reset();
   notify(lock);
+
+  // The server must tell the handler that nobody waits any more.
   if (was_running) wake_server_();
 }
 

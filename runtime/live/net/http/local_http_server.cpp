@@ -41,10 +41,14 @@ class local_request_account : public std::enable_shared_from_this<local_request_
   /// has one body of any size.
   result<ticket> admit(const std::string& user, std::size_t body_bytes) {
     const std::lock_guard lock{mutex_};
+
+    // The memory of a request already includes a small body.
     if (body_bytes <= local_request_bytes) body_bytes = 0;
-    if (body_bytes > 0 && bodies_.bytes() > 0 &&
-        bodies_.bytes() + body_bytes > local_buffer_limit(bodies_))
+    const bool competes_for_room = body_bytes > 0 && bodies_.bytes() > 0;
+    if (competes_for_room && bodies_.bytes() + body_bytes > local_buffer_limit(bodies_))
       return at_limit(bodies_, "request bodies");
+
+    // Backpressure: a program that takes no responses gets no further ones.
     if (responses_.bytes() > local_buffer_limit(responses_))
       return at_limit(responses_, "responses that the program has not taken");
     return take_slot(waiting_, user, body_bytes);
@@ -60,6 +64,8 @@ class local_request_account : public std::enable_shared_from_this<local_request_
     const std::lock_guard lock{mutex_};
     bytes = std::min(bytes, local_buffer_limit(responses_) / 4 * 3);
     responses_.add(bytes);
+
+    // The ticket owns nothing. Its deleter returns the bytes, and then drops `request`.
     return {this, [self = shared_from_this(), request, bytes](const void*) {
               const std::lock_guard releasing{self->mutex_};
               self->responses_.remove(bytes);
@@ -80,6 +86,8 @@ class local_request_account : public std::enable_shared_from_this<local_request_
     if (!slot) return slot.error();
     requests_.add(local_request_bytes);
     bodies_.add(body_bytes);
+
+    // The ticket owns nothing. Its deleter returns the slot and the bytes.
     return ticket{this, [self = shared_from_this(), taken = std::move(*slot),
                          body_bytes](const void*) mutable {
                     const std::lock_guard releasing{self->mutex_};
@@ -122,6 +130,7 @@ struct local_http_server::loop {
       if (long_lived_ticket) return std::nullopt;
       auto admitted = account.admit_long_lived(output.user);
       if (!admitted) return overloaded_response(admitted.error().text);
+      // The request leaves its place among the waiting requests to another one.
       long_lived_ticket = std::move(*admitted);
       ticket->reset();
       return std::nullopt;
@@ -151,13 +160,19 @@ struct local_http_server::loop {
 
   void run() {
     for (;;) {
+      // Run the posted jobs, and then advance the requests whose timer has expired.
       mailbox->run_posted();
       while (!due.empty() && due.begin()->first <= now()) update(due.begin()->second);
+
+      // After stop(), go on only while requests remain, and at most until `ends_at`.
       if (ends_at && (entries.empty() || now() >= *ends_at)) break;
+
       mailbox->trim_threads_if_due(node.get());
-      sleep_until(std::min(ends_at.value_or(now() + memory_trim_interval),
-                           due.empty() ? time_point::max() : due.begin()->first));
+      const auto next_timer_at = due.empty() ? time_point::max() : due.begin()->first;
+      sleep_until(std::min(ends_at.value_or(now() + memory_trim_interval), next_timer_at));
     }
+
+    // Every remaining request gets a response, so that no caller waits forever.
     while (!entries.empty()) update(entries.begin()->first, /*is_last=*/true);
     mailbox->close();
   }
@@ -167,6 +182,8 @@ struct local_http_server::loop {
     const auto rest = std::chrono::ceil<std::chrono::milliseconds>(time - now()).count();
     pollfd wakeup{mailbox->wakeup_descriptor(), POLLIN, 0};
     (void)::poll(&wakeup, 1, static_cast<int>(std::clamp<std::int64_t>(rest, 0, INT_MAX)));
+
+    // Reset the descriptor, or the next poll() would return at once.
     eventfd_t ignored = 0;
     (void)::eventfd_read(wakeup.fd, &ignored);
   }
@@ -176,11 +193,20 @@ struct local_http_server::loop {
     const auto found = entries.find(id);
     if (found == entries.end()) return;
     auto& driver = found->second.driver;
+
+    // Advancing may change the driver's timer, so remove the timer first.
     due.erase({driver.due_at(), id});
     driver.advance(now());
-    if (is_last || found->second.client->is_cancelled() || (ends_at && driver.is_streaming()))
+
+    // A stream would never end by itself, so a stopping server does not wait for it.
+    const bool must_end_stream = ends_at && driver.is_streaming();
+    if (is_last || found->second.client->is_cancelled() || must_end_stream)
       driver.cut_short(not_serving_response());
-    driver.has_ended() ? void(entries.erase(found)) : void(due.emplace(driver.due_at(), id));
+
+    if (driver.has_ended())
+      entries.erase(found);
+    else
+      due.emplace(driver.due_at(), id);
   }
 
   const http_server::handler on_request;
@@ -216,26 +242,42 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
   auto* server = loop_.get();
   const auto id = ++server->last_id;
   auto origin = check_origin(request, server->node.get(), /*uses_tls=*/false);
-  // Only a running loop runs the work items of the mailbox, so the exchange may outlive the loop.
+
+  // Only a running loop runs the jobs of the mailbox, so the exchange may outlive the loop.
   const auto update = [server, id] { server->update(id); };
   client->connect(std::bind_front(&http_mailbox::post, server->mailbox, update),
                   std::move(origin.cors));
-  if (origin.response) return client->respond(std::move(*origin.response));
+  if (origin.response) {
+    client->respond(std::move(*origin.response));
+    return;
+  }
+
+  // Admit the request on the caller's thread, so that the mailbox stays bounded.
   const auto named = request.headers.find(caller_header);
   const std::string user = named == request.headers.end() ? "" : named->second;
   auto admitted = server->account->admit(user, request.body.size());
-  if (!admitted) return client->respond(overloaded_response(admitted.error().text));
-  auto start =
-      [server, id, client, user, request = std::move(request),
-       ticket = std::make_shared<local_request_account::ticket>(std::move(*admitted))]() mutable {
-        auto& driver = server->entries.try_emplace(id, *server, client, user, std::move(ticket))
-                           .first->second.driver;
-        if (!client->is_cancelled())
-          driver.start(server->on_request, std::move(request), server->mailbox);
-        server->update(id);
-      };
+  if (!admitted) {
+    client->respond(overloaded_response(admitted.error().text));
+    return;
+  }
+
+  // The loop's thread creates the entry, and calls the handler unless the program has cancelled.
+  auto start = [server, id, client, user, request = std::move(request),
+                ticket = std::make_shared<local_request_account::ticket>(
+                    std::move(*admitted))]() mutable {
+    const auto added = server->entries.try_emplace(id, *server, client, user, std::move(ticket));
+    auto& driver = added.first->second.driver;
+    if (!client->is_cancelled())
+      driver.start(server->on_request, std::move(request), server->mailbox);
+    server->update(id);
+  };
+
+  // Post under the lock, so that the job cannot follow the job of stop(), and be dropped.
   std::unique_lock lock{server->mutex};
-  if (!server->is_stopping) return server->mailbox->post(std::move(start));
+  if (!server->is_stopping) {
+    server->mailbox->post(std::move(start));
+    return;
+  }
   lock.unlock();
   client->respond(not_serving_response());
 }

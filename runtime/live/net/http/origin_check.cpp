@@ -13,7 +13,7 @@ namespace understudy {
 
 namespace {
 
-/// "host.example:8101" and "[::1]:8101" without the port and the brackets.
+/// Returns the host of "host.example:8101" or "[::1]:8101", without the port and the brackets.
 std::string host_without_port(std::string_view authority) {
   if (authority.starts_with('[')) return std::string{authority.substr(1, authority.find(']') - 1)};
   auto host = authority.substr(0, authority.rfind(':'));
@@ -32,17 +32,19 @@ std::string host_header_of(const http_headers& headers) {
   return at == headers.end() ? "" : at->second;
 }
 
+/// Returns the CORS headers for a page of `origin`, or none if the page must not read the response.
 http_headers cors_headers(const http_request& request, const std::string& origin,
                           const std::vector<std::string>& allowed) {
-  if (std::ranges::count(allowed, origin) == 0 ||
-      !(is_service_request(request) || request.path == "/api/v1/services"))
-    return {};
+  const bool is_allowed = std::ranges::count(allowed, origin) > 0;
+  const bool is_for_services = is_service_request(request) || request.path == "/api/v1/services";
+  if (!is_allowed || !is_for_services) return {};
   return {{"Access-Control-Allow-Origin", origin},
           {"Access-Control-Expose-Headers",
            "ETag, Location, Understudy-Age-Ms, Understudy-Index, Understudy-User"},
           {"Vary", "Origin"}};
 }
 
+/// Returns the response to OPTIONS, with which a browser asks what a foreign page may send.
 http_response preflight_response(http_headers headers) {
   if (headers.empty()) {
     auto refusal = http_error(
@@ -63,16 +65,23 @@ http_response preflight_response(http_headers headers) {
 
 origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls) {
   origin_verdict verdict;
+
+  // Only a browser sends Origin. A request without the header is never foreign.
   if (const auto header = request.headers.find("Origin"); header != request.headers.end()) {
     const auto& origin = header->second;
-    const auto scheme = origin.find("://");
+    constexpr std::string_view separator = "://";
+    const auto scheme_end = origin.find(separator);
+    const bool has_accepted_scheme =
+        scheme_end != std::string::npos && (!uses_tls || origin.starts_with("https://"));
     verdict.is_foreign =
-        scheme == std::string::npos || (uses_tls && !origin.starts_with("https://")) ||
-        !equals_ignoring_case(origin.substr(scheme + 3), host_header_of(request.headers));
+        !has_accepted_scheme || !equals_ignoring_case(origin.substr(scheme_end + separator.size()),
+                                                      host_header_of(request.headers));
     if (node != nullptr && node->access.settings)
       verdict.cors =
           cors_headers(request, origin, node->access.settings->current()->parsed.http_origins);
   }
+
+  // A foreign page reaches the handler only if the settings allow its origin.
   if (request.method == "OPTIONS")
     verdict.response = preflight_response(verdict.cors);
   else if (verdict.is_foreign && verdict.cors.empty())
@@ -95,11 +104,12 @@ http_response for_browser(http_response response, const http_headers& cors, bool
 status check_host(const http_headers& headers, const std::vector<std::string>& names) {
   const auto host = host_without_port(host_header_of(headers));
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.
-  if (host.find('.') == host.npos || is_ip_address(host) ||
-      std::ranges::any_of(names, [&](const std::string& name) {
-        return equals_ignoring_case(without_final_dot(name), host);
-      }))
-    return done{};
+  if (host.find('.') == host.npos || is_ip_address(host)) return done{};
+
+  const auto matches_host = [&](const std::string& name) {
+    return equals_ignoring_case(without_final_dot(name), host);
+  };
+  if (std::ranges::any_of(names, matches_host)) return done{};
   return failure{
       errc::not_permitted,
       "the Host header does not name this node: use the node's IP address, or add the name to "

@@ -27,10 +27,11 @@ constexpr std::array single_headers{beast::field::connection, beast::field::cont
                                     beast::field::location,   beast::field::te,
                                     beast::field::trailer,    beast::field::upgrade};
 
+/// Returns true if `target` is a path or an absolute URL, and its percent-encoding is valid.
 bool is_valid_target(std::string_view target) {
-  return (target.starts_with('/') || target.starts_with("http://")) &&
-         (target.find('%') == target.npos ||
-          !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors);
+  if (!target.starts_with('/') && !target.starts_with("http://")) return false;
+  if (target.find('%') == target.npos) return true;
+  return !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors;
 }
 
 bool has_too_many_parameters(std::string_view target) {
@@ -43,10 +44,13 @@ bool has_too_many_parameters(std::string_view target) {
 /// nginx decodes the path before it removes dot segments, so /bank/x%2F..%2F..%2Ftea would pass
 /// too.
 bool has_vanishing_segment(std::string_view target) {
+  // Skip the scheme and the leading slashes, which may be repeated.
   auto path = target.substr(0, target.find('?'));
   if (path.starts_with("http:")) path.remove_prefix(path.find('/'));
   path.remove_prefix(std::min(path.find_first_not_of('/'), path.size()));
   if (path.find("//") != path.npos) return true;
+
+  // Most paths can have no dot segment, and need no decoding.
   if (path.find_first_of(".%") == path.npos) return false;
   const auto decoded = kj::decodeUriComponent(kj::arrayPtr(path.data(), path.size()));
   const auto segments = '/' + std::string{decoded.begin(), decoded.size()} + '/';
@@ -75,8 +79,13 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     return !rejection && has_head;
   }
   bool parse_body(std::string_view& input) override {
-    while (!rejection && !is_done() && !input.empty())
-      missing_data_ > 0 ? input.remove_prefix(pass(input)) : take_line(input);
+    // Data goes straight to Beast. Everything else is a line: a chunk's size, or a trailer.
+    while (!rejection && !is_done() && !input.empty()) {
+      if (missing_data_ > 0)
+        input.remove_prefix(pass(input));
+      else
+        take_line(input);
+    }
     return !rejection && is_done();
   }
 
@@ -84,6 +93,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   using error_code = boost::beast::error_code;
   using text = boost::beast::string_view;
 
+  /// Records why the request is invalid. Only the first reason counts.
   void reject(int status, std::string_view reason) {
     if (rejection) return;
     rejection = http_error(status, reason);
@@ -99,37 +109,65 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     auto line = std::string_view{lines_}.substr(line_start_);
     const bool has_cr = line.ends_with('\r');
     if (has_cr) line.remove_suffix(1);
-    // Do not wait for the end of the line, because a TLS client sends no line and waits.
-    if (!has_request_line_ && !line.empty() && static_cast<unsigned char>(line.front()) <= ' ')
+
+    // Check these two before the line is complete. A TLS client sends no line and waits, and an
+    // endless line must not fill the memory.
+    const bool starts_with_control =
+        !line.empty() && static_cast<unsigned char>(line.front()) <= ' ';
+    if (!has_request_line_ && starts_with_control)
       return reject(400, "the request line is not valid HTTP/1.1");
-    if ((line_bytes_ += size) > head_max)
+    line_bytes_ += size;
+    if (line_bytes_ > head_max)
       return reject(431, "the request line and the headers exceed 16 KiB");
     if (!has_end) return;
-    ++line_bytes_;
+    ++line_bytes_;  // The LF.
+
     // The CR is optional in the head (RFC 9112, 2.2). Proxies disagree about the other lines.
     if (!has_cr && has_head) return reject(400, "a line of a chunked body does not end with CRLF");
+    // A leading blank would continue the previous header (obsolete line folding).
     if (line.starts_with(' ') || line.starts_with('\t'))
       return reject(400, "a header is malformed");
-    if (line.empty() && !has_request_line_) return lines_.clear();
+
+    // Skip empty lines before the request line (RFC 9112, 2.2).
     const bool is_empty = line.empty();
-    // Also drops blanks, with which some clients pad the size of a chunk.
+    if (is_empty && !has_request_line_) {
+      lines_.clear();
+      return;
+    }
+
+    // End the line with the CRLF that Beast needs. Also drop the blanks with which some clients pad
+    // the size of a chunk.
     const auto kept = has_head ? line.find_last_not_of(" \t") + 1 : line.size();
     lines_.replace(line_start_ + kept, lines_.npos, "\r\n");
     end_line(is_empty);
     line_start_ = lines_.size();
   }
 
+  /// Handles the complete line at the end of `lines_`.
   void end_line(bool is_empty) {
-    if (std::exchange(is_after_chunk_, false))
-      return is_empty ? void() : reject(400, "a chunk is longer than its declared size");
-    if (!is_empty && has_request_line_ && ++line_count_ > headers_max)
-      return reject(431, "the request has more than 100 headers");
+    // A chunk's data must end with a CRLF, which Beast reads together with the next line.
+    if (is_after_chunk_) {
+      is_after_chunk_ = false;
+      if (!is_empty) reject(400, "a chunk is longer than its declared size");
+      return;
+    }
+
+    const bool is_counted = !is_empty && has_request_line_;
+    if (is_counted) {
+      ++line_count_;
+      if (line_count_ > headers_max) return reject(431, "the request has more than 100 headers");
+    }
+
+    // Collect the headers until the empty line, and pass them to Beast at once.
     const bool is_in_body = has_head;
-    if (!is_in_body && !is_empty && has_request_line_) return;
+    if (is_counted && !is_in_body) return;
     const auto used = pass(lines_);
+
+    // Beast reports a valid request line through on_request_impl().
     if (!has_request_line_) return reject_request_line();
     // Beast would look for the closing quote of a chunk extension in the following lines.
     if (is_empty && is_in_body && !is_done()) reject(400, "a chunk extension is malformed");
+
     lines_.erase(0, used);
     if (!is_in_body) lines_.shrink_to_fit();
   }
@@ -138,16 +176,21 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   std::size_t pass(std::string_view bytes) {
     error_code error;
     const auto used = put(boost::asio::const_buffer{bytes.data(), bytes.size()}, error);
-    if (error && error != beast::error::need_more && has_request_line_)
-      reject_for(error, bytes.substr(used));
+
+    // reject_request_line() explains an error in the request line.
+    const bool has_failed = error && error != beast::error::need_more;
+    if (has_failed && has_request_line_) reject_for(error, bytes.substr(used));
     return used;
   }
 
+  /// Explains why Beast has not accepted the first line.
   void reject_request_line() {
     const auto protocol = std::string_view{lines_}.substr(lines_.rfind(' ') + 1);
     const auto spaces = std::ranges::count(lines_, ' ');
-    if (spaces >= 2 && protocol.starts_with("HTTP/") && !protocol.starts_with("HTTP/1."))
-      return reject(505, "only HTTP/1.1 is supported");
+    const bool is_other_version = protocol.starts_with("HTTP/") && !protocol.starts_with("HTTP/1.");
+    if (spaces >= 2 && is_other_version) return reject(505, "only HTTP/1.1 is supported");
+
+    // A valid line has two spaces, so a further one is most likely in the URL.
     reject(400, spaces > 2 ? "the URL is malformed" : "the request line is not valid HTTP/1.1");
   }
 
@@ -155,8 +198,12 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   void reject_for(error_code error, std::string_view rest) {
     const bool is_bad_chunk = error == beast::error::bad_chunk;
     const bool is_bad_length = error == beast::error::bad_content_length && !has_length_;
-    if (error == beast::error::body_limit || (is_bad_chunk && starts_with_huge_number(rest, 16)) ||
-        (is_bad_length && starts_with_huge_number(rest.substr(rest.find(':') + 1), 10)))
+
+    // Beast reports a size that overflows as a syntax error, but such a body is simply too large.
+    const bool is_huge_chunk = is_bad_chunk && starts_with_huge_number(rest, 16);
+    const bool is_huge_length =
+        is_bad_length && starts_with_huge_number(rest.substr(rest.find(':') + 1), 10);
+    if (error == beast::error::body_limit || is_huge_chunk || is_huge_length)
       reject(413, "the body exceeds the limit of 1 MiB");
     else if (is_bad_chunk || is_bad_length)
       reject(400, "the size of the body or of a chunk is not a number");
@@ -179,7 +226,10 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     is_head = method == head;
     is_http_1_0 = version == 10;
     request.method = is_head ? "GET" : std::string{name.data(), name.size()};
-    if (method != get && method != head && method != post && method != delete_ && method != options)
+
+    const bool is_supported =
+        method == get || method == head || method == post || method == delete_ || method == options;
+    if (!is_supported)
       reject(405, "only GET, HEAD, POST and DELETE are supported");
     else if (!is_valid_target(target_))
       reject(400, "the URL is malformed");
@@ -191,23 +241,33 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
 
   void on_field_impl(beast::field id, text name, text field_value, error_code&) override {
     if (has_head) return;  // A trailer.
+
+    // Join the values of a repeated header with commas (RFC 9110, 5.3).
     const std::string_view value{field_value.data(), field_value.size()};
     const auto [at, is_new] = request.headers.try_emplace({name.data(), name.size()}, value);
     if (!is_new) at->second.append(", ").append(value);
+
+    // Exactly one header may frame the body, or a proxy could see the request end elsewhere.
     const bool is_encoding = id == beast::field::transfer_encoding;
-    if ((is_encoding || id == beast::field::content_length) &&
-        (std::exchange(has_length_, true) ||
-         (is_encoding ? is_http_1_0 : value.find(',') != value.npos)))
-      reject(400, "the body's length is ambiguous");
+    if (is_encoding || id == beast::field::content_length) {
+      const bool is_ambiguous = is_encoding ? is_http_1_0 : value.find(',') != value.npos;
+      if (has_length_ || is_ambiguous) reject(400, "the body's length is ambiguous");
+      has_length_ = true;
+    }
+
     if (is_encoding && !equals_ignoring_case(value, "chunked"))
       reject(501, "only the chunked transfer encoding is supported");
     if (id == beast::field::content_encoding && !equals_ignoring_case(value, "identity"))
       reject(415, "compressed bodies are not supported");
     if (id == beast::field::expect && beast::token_list{field_value}.exists("100-continue"))
       awaits_continue = !is_http_1_0;
+
+    // The remaining checks concern repeated headers.
     if (is_new) return;
-    if (std::ranges::count(single_headers, id) > 0 && ++repeated_headers_ > repeated_headers_max)
-      reject(400, "too many headers are repeated");
+    if (std::ranges::count(single_headers, id) > 0) {
+      ++repeated_headers_;
+      if (repeated_headers_ > repeated_headers_max) reject(400, "too many headers are repeated");
+    }
     // If a proxy appends its header to that of its client, the client must not gain a group.
     if (id == beast::field::host || equals_ignoring_case(at->first, caller_header) ||
         equals_ignoring_case(at->first, groups_header))
@@ -219,15 +279,20 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     // A trailer could still change keep_alive().
     allows_keep_alive = keep_alive() && !is_http_1_0 && repeated_headers_ == 0;
     missing_data_ = content_length().value_or(0);
-    line_bytes_ = line_count_ = 0;
+    line_bytes_ = 0;
+    line_count_ = 0;
+
     if (request.method != "POST" && (chunked() || missing_data_ > 0))
       reject(400, "this method takes no body; only POST does");
     if (!is_http_1_0 && !request.headers.contains("Host"))  // RFC 9112, 3.2
       reject(400, "the header Host is missing");
+
+    // Decode the target only now, so that an unfinished head holds little more than its bytes.
     if (!rejection && !decode_target(target_.c_str(), request)) reject(400, "the URL is malformed");
     if (request.encoded_slashes.size() > encoded_slashes_max)
       reject(431, "the path has more than 1,024 encoded slashes");
     std::string{}.swap(target_);
+
     is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
                names_media_type(request, "Accept", "text/event-stream");
   }
@@ -236,7 +301,10 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (!discards_body) request.body.append(data.data(), data.size());
     awaits_continue = false;
     missing_data_ -= data.size();
-    line_bytes_ = line_count_ = 0;
+
+    // The limits on lines start anew after data, so a body may have any number of chunks.
+    line_bytes_ = 0;
+    line_count_ = 0;
     return data.size();
   }
 

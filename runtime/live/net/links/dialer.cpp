@@ -16,6 +16,7 @@ class dial_attempt {
       : io_(io), address_(address), options_(options), lookup_(look_up(address).fork()) {}
 
   kj::Promise<dial_outcome> run() {
+    // A timeout during the lookup leaves this error behind.
     set_unresolved(silent_name_server_text);
     auto ended = options_.last_known && has_host_name(address_)
                      ? dial_last_known_until_resolved()
@@ -31,9 +32,12 @@ class dial_attempt {
   /// therefore dialed once per second while the lookup goes on.
   kj::Promise<void> dial_last_known_until_resolved() {
     return io_.within(time_per_address, lookup_.addBranch()).then([this](auto&& found) {
+      // `found` is empty while the lookup goes on, and holds an error if the lookup has failed.
       if (found && *found) return dial(*found);
       return connect(*options_.last_known).then([this, found](int error) -> kj::Promise<void> {
         if (error == 0) return kj::READY_NOW;
+
+        // dial() reports the failed lookup as the error.
         return found ? dial(*found) : dial_last_known_until_resolved();
       });
     });
@@ -41,12 +45,18 @@ class dial_attempt {
 
   /// Tries the IP addresses in turn, starting with number `next`.
   kj::Promise<void> dial(const resolution& found, std::size_t next = 0, bool all_refused = true) {
-    if (!found) set_unresolved(found.error().text);
-    if (!found) return kj::READY_NOW;
+    if (!found) {
+      set_unresolved(found.error().text);
+      return kj::READY_NOW;
+    }
+
+    // The overall timeout may end the attempt during this connect, and then reports this error.
     set_error((*found)[next], ETIMEDOUT);
     return connect((*found)[next])
         .then([this, found, next, all_refused](int error) -> kj::Promise<void> {
           if (error == 0) return kj::READY_NOW;
+
+          // A refusal proves that the peer is down only if every address of the host refuses.
           const bool refused = all_refused && error == ECONNREFUSED;
           if (next + 1 < (*found).size()) return dial(found, next + 1, refused);
           set_error((*found)[next], error);
@@ -113,6 +123,9 @@ kj::Promise<connected_socket> connect_socket(io_loop& io, const resolved_address
   int error = s ? bind_source(s.get(), local, to) : errno;
   if (error == 0 && ::connect(s.get(), to.get(), to.size) != 0) error = errno;
   if (error != 0 && error != EINPROGRESS) return connected_socket{{}, error};
+
+  // The socket becomes writable when the connect has ended. KJ throws if the kernel has no memory
+  // to watch another socket.
   auto ended = kj::evalNow([&] { return io.when_writable(s.get()); });
   return ended.then([socket = std::move(s)]() mutable { return finish_connect(std::move(socket)); },
                     [](kj::Exception&&) {
@@ -128,9 +141,10 @@ kj::Promise<dial_outcome> connect_to(io_loop& io, const endpoint& address,
 
 std::vector<resolved_address> local_addresses_of(const std::vector<owned_socket>& listeners) {
   std::vector<resolved_address> local;
-  for (const auto& each : listeners)
-    if (resolved_address bound; ::getsockname(each.get(), bound.get(), &bound.size) == 0)
-      local.push_back(bound);
+  for (const auto& each : listeners) {
+    resolved_address bound;
+    if (::getsockname(each.get(), bound.get(), &bound.size) == 0) local.push_back(bound);
+  }
   return local;
 }
 
@@ -143,6 +157,7 @@ int bind_source(int descriptor, const std::vector<resolved_address>& local,
            endpoint_of(each).is_loopback() != endpoint_of(to).is_loopback();
   });
   if (sources.size() != 1) return 0;
+
   const auto source = with_port(sources.front(), 0);
   // Lets connect() choose the port, which connections to other peers can then share.
   const int on = 1;

@@ -6,6 +6,7 @@
 namespace understudy {
 
 void frame_stager::add(frame next) {
+  // A small frame queues behind the large frames for the same actor, to keep their order.
   const auto has_same_receiver = [&next](const staged_frame& earlier) {
     return earlier.content.head().to == next.head().to;
   };
@@ -16,7 +17,10 @@ void frame_stager::add(frame next) {
 }
 
 void frame_stager::add_urgent(frame next) {
-  small_.push_front({std::move(next), small_.empty() ? ++last_sequence_ : small_.front().sequence});
+  // The frame takes the sequence number of the frame that it displaces, so that the front of the
+  // queue still tells fill() whether small frames older than a large frame wait.
+  const auto sequence = small_.empty() ? ++last_sequence_ : small_.front().sequence;
+  small_.push_front({std::move(next), sequence});
 }
 
 void frame_stager::clear() {
@@ -26,19 +30,25 @@ void frame_stager::clear() {
 }
 
 void frame_stager::fill(std::vector<char>& out, std::size_t bytes_max) {
+  // Small frames go first, so that they never wait for more than one fragment.
   while (!small_.empty() && out.size() < bytes_max) {
     append_frame(out, small_.front().content);
     small_.pop_front();
   }
   if (large_.empty()) return;
+
   // A large frame must not overtake earlier frames. The receiving actor would reject a frame that
   // arrives out of order.
   const bool older_first = !small_.empty() && small_.front().sequence < large_.front().sequence;
   if (sent_bytes_ == 0 && older_first) return;
-  do append_large(out);
-  while (!large_.empty() && small_.empty() && out.size() < bytes_max);
+
+  // Append one fragment even if `out` is full, so that small frames cannot starve a large frame.
+  do {
+    append_large(out);
+  } while (!large_.empty() && small_.empty() && out.size() < bytes_max);
 }
 
+/// Appends the next fragment of the first frame in `large_`, or the whole frame if it is small.
 void frame_stager::append_large(std::vector<char>& out) {
   const auto& first = large_.front().content;
   if (first.size() > fragment_bytes) {

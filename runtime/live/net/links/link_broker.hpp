@@ -78,7 +78,9 @@ class link_broker final : public caf::io::broker {
 
  private:
   // Connections.
+  void on_exit_requested(const caf::exit_msg& message);
   void on_accepted(caf::io::connection_handle handle);
+  void on_connection_closed(caf::io::connection_handle handle);
   link_connection_ptr make_connection(int descriptor, link_peer* dialed);
   void add_connection(const link_connection_ptr& connection);
   link_connection_ptr find_connection(std::int64_t descriptor) const;
@@ -94,8 +96,10 @@ class link_broker final : public caf::io::broker {
 
   // Handshake.
   void start_handshake_timer(const link_connection& connection);
+  void on_handshake_timeout(int descriptor, std::uint64_t serial);
   void on_handshake_frame(const link_connection_ptr& connection, const frame& received);
   void on_join_request(const link_connection_ptr& connection, const frame& request);
+  void on_join_answered(const join_answered& answer);
   void send_last_frame(const link_connection_ptr& connection, const frame& reply);
   void on_valid_hello(const link_connection_ptr& connection, const hello& received);
   void on_handshake_failed(const link_connection& connection);
@@ -107,11 +111,13 @@ class link_broker final : public caf::io::broker {
   void update_peers();
   void remove_peer(link_peer& other);
   void on_seed_answered(const seed_answered& answer);
+  void on_node_discovered(const node_discovered& discovered);
   void on_link_lost(link_peer& other);
   void poll_peers();
   void dial(link_peer& other);
   void dial_after_backoff(link_peer& other);
-  void on_dial_finished(link_peer& other, dial_outcome& outcome);
+  void on_dial_finished(const dial_finished& finished);
+  void on_dial_failed(link_peer& other, const dial_outcome& outcome);
 
   // Writing.
   void flush_all();

@@ -7,6 +7,8 @@ namespace understudy {
 std::string link_connection::encode(const frame& handshake) {
   std::vector<char> bytes;
   append_frame(bytes, handshake);
+
+  // A peer without TLS must be able to read why it is rejected.
   if (!tls || tls->peer_sent_cleartext()) return {bytes.begin(), bytes.end()};
   std::string sealed;
   tls->seal({bytes.data(), bytes.size()}, sealed);

@@ -19,6 +19,7 @@ std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = na
   return std::string{text.begin(), std::min(text.size(), length_max)};
 }
 
+/// Suggests --join to a node that has no cluster id, if this cluster already exists.
 link_rejection reject_unknown_node(const node_context& self, const hello& handshake) {
   const auto version = committed_version_of(*self.view());
   return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'" +
@@ -89,12 +90,17 @@ link_rejection check_former_member(const node_context& self, const hello& handsh
   const bool is_same_cluster = handshake.cluster == self.cluster &&
                                (handshake.id.is_none() || handshake.id == self.identity->id());
   if (!is_same_cluster) return {};
+
+  // The view may have removed the node, or given its name to another node.
   const auto view = self.view();
   if (const auto version = excluding_version(*view, handshake.node, handshake.view_version))
     return {.reason = former_member_text(handshake.node), .removed_by_view = version};
-  if (view->version <= handshake.view_version ||
-      !names_newer_directory(*view, node_id_of(handshake.node), handshake.directory_id))
-    return {};
+
+  // A newer view may also know a newer data directory, in which case the sender runs on an old one.
+  const bool has_outdated_directory =
+      view->version > handshake.view_version &&
+      names_newer_directory(*view, node_id_of(handshake.node), handshake.directory_id);
+  if (!has_outdated_directory) return {};
   return {.reason = former_member_text(handshake.node, exclusion::directory),
           .removed_by_view = view->version,
           .excluded = exclusion::directory};
@@ -106,15 +112,20 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
     return {"protocol version " + std::to_string(handshake.version) + " is too old"};
   if (handshake.cluster != self.cluster)
     return {"this is cluster '" + self.cluster + "', not '" + handshake.cluster + "'"};
+
+  // Each side must have reached the node that it expects. A query for addresses may go to any node.
   if (handshake.node == self.name) return {"both nodes are named '" + self.name + "'"};
   if (!dialed.empty() && handshake.node != dialed)
     return {"node '" + handshake.node + "' replied at the address of node '" + std::string{dialed} +
             "'"};
   if (dialed.empty() && !handshake.wants_addresses && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
+
+  // An unknown node with another cluster id is reported as foreign below, which says more.
   const auto own_id = self.identity->id();
   const bool has_other_id = !own_id.is_none() && !handshake.id.is_none() && handshake.id != own_id;
   if (expected_address == nullptr && !has_other_id) return reject_unknown_node(self, handshake);
+
   // The address of a dialed node needs no check, because this node connected to the expected
   // address.
   const auto same = rules::check_same_cluster(

@@ -14,8 +14,10 @@ link_network::link_network(const node_context& self, const link_config& limits)
 }
 
 send_queue* link_network::find(node_id node) const {
+  // The map of the configured nodes never changes, so the usual case takes no lock.
   auto it = send_queues_.find(node);
   if (it != send_queues_.end()) return it->second.get();
+
   std::lock_guard lock{mutex_};
   it = discovered_.find(node);
   return it == discovered_.end() ? nullptr : it->second.get();
@@ -42,10 +44,13 @@ void link_network::set_dial_error(node_id to, std::string error) {
 errc link_network::send(node_id to, const frame& f) {
   auto* out = find(to);
   if (out == nullptr) return errc::unreachable;
+
   // The peer would close the connection on an oversized frame, which would also lose the other
   // queued frames.
   if (f.size() > frame_max_) return errc::overloaded;
   if (auto error = out->push(f); error != errc::none) return error;
+
+  // Wake the broker only once for all frames that are queued before it runs.
   if (!flush_pending_.exchange(true)) post(broker_, link_flush{});
   return errc::none;
 }

@@ -40,17 +40,23 @@ void link_peer::remove_metric() {
 }
 
 link_connection_ptr link_peer::attach(link_connection_ptr connection, std::uint16_t port) {
+  // The frames for the previous connection are lost, as they would be with a broken link.
   auto previous = std::exchange(connection_, std::move(connection));
   if (previous) writer_.close();
   connection_->peer = this;
-  if (resolved_address remote;
-      ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
+
+  // Remember the address, for the case that the peer's name does not resolve at the next dial.
+  resolved_address remote;
+  if (::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
     last_known_address_ = with_port(unmapped(remote), port);
   is_address_doubted_ = false;
+
+  // Forget what concerned the previous connection and the failed dials.
   up_since_ = self_.ports.clock->now();
   busy_ = false;
   dial_errors_ = {};
   reconnect_.on_link_up();
+
   set_tcp_user_timeout(connection_->descriptor, self_.timing.heartbeat_timeout);
   limit_unsent_bytes(connection_->descriptor);
   up_gauge_.set(1);
@@ -71,7 +77,8 @@ void link_peer::log_dial_error(const std::string& error, severity level) {
 }
 
 void link_peer::set_busy(bool busy) {
-  if (busy == std::exchange(busy_, busy)) return;
+  if (busy == busy_) return;
+  busy_ = busy;
   set_tcp_user_timeout(connection_->descriptor,
                        busy ? self_.timing.stall_timeout : self_.timing.heartbeat_timeout);
 }

@@ -8,7 +8,9 @@ namespace understudy {
 
 namespace {
 
+/// The size of the chunk for one system call.
 constexpr std::size_t bytes_per_send_max = 256u << 10;
+/// The bytes after which write() lets other actors run.
 constexpr std::size_t bytes_per_write_max = 1u << 20;
 
 }  // namespace
@@ -25,8 +27,10 @@ void link_writer::close() {
 }
 
 bool link_writer::write(caf::io::abstract_broker& broker, link_connection& link) {
+  // The frames stay in the bounded queue while CAF's buffer holds bytes (backpressure).
   if (blocked_) return false;
   send_queue_.drain_into(stager_);
+
   for (std::size_t written = 0; !stager_.empty();) {
     if (written >= bytes_per_write_max) return true;
     const auto chunk = next_chunk(link);
@@ -36,6 +40,9 @@ bool link_writer::write(caf::io::abstract_broker& broker, link_connection& link)
     const auto accepted = sent < 0 ? std::size_t{0} : static_cast<std::size_t>(sent);
     count_written(accepted);
     written += accepted;
+
+    // The socket is full. CAF sends the rest of the chunk, and on_transferred() unblocks the
+    // writer.
     if (accepted < chunk.size()) {
       const auto handle = caf::io::connection_handle::from_int(link.descriptor);
       broker.write(handle, chunk.size() - accepted, chunk.data() + accepted);
@@ -52,6 +59,7 @@ std::string_view link_writer::next_chunk(link_connection& link) {
   plaintext_.clear();
   stager_.fill(plaintext_, bytes_per_send_max);
   unwritten_bytes_ = plaintext_.size();
+
   if (!link.tls) return {plaintext_.data(), plaintext_.size()};
   sealed_.clear();
   link.tls->seal({plaintext_.data(), plaintext_.size()}, sealed_);
@@ -66,6 +74,7 @@ bool link_writer::on_transferred(std::size_t written, std::size_t remaining) {
 }
 
 void link_writer::count_written(std::size_t bytes) {
+  // TLS adds bytes of its own, which the send queue has never counted.
   const auto plaintext_bytes = std::min(bytes, unwritten_bytes_);
   unwritten_bytes_ -= plaintext_bytes;
   send_queue_.on_written(plaintext_bytes);

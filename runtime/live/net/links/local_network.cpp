@@ -17,6 +17,7 @@ void local_network::leave(node_id node) {
 }
 
 errc local_network::send(node_id to, const frame& f) {
+  // Deliver without the lock, so that a send does not hold up a node that joins or leaves.
   node_ptr receiver;
   {
     std::shared_lock lock{mutex_};
@@ -24,6 +25,8 @@ errc local_network::send(node_id to, const frame& f) {
     if (it != nodes_.end()) receiver = it->second.lock();
   }
   if (!receiver) return errc::unreachable;
+
+  // As on a real link, the sender does not learn that the receiving actor is missing.
   if (!receiver->registry->deliver(f)) report_dropped(*receiver, f, "no_actor");
   return errc::none;
 }

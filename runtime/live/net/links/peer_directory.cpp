@@ -19,7 +19,11 @@ peer_directory::peer_directory(const cluster_config& cluster, node_id self,
 }
 
 bool peer_directory::follow(const view_ptr& view) {
-  if (std::exchange(view_, view) == view) return false;
+  if (view == view_) return false;
+  view_ = view;
+
+  // Remove the peers that the view lacks. A guest stays until this node has the view that the guest
+  // has announced, and a Raft member stays until the cluster has removed it.
   const auto version = committed_version_of(*view);
   std::erase_if(peers_, [&](const auto& item) {
     const auto& [id, known] = item;
@@ -27,6 +31,8 @@ bool peer_directory::follow(const view_ptr& view) {
     return !known.addresses[from_log] ||
            std::ranges::count(view->removed_nodes, known.identity.name) > 0;
   });
+
+  // Add or update the nodes of the view, which are no guests any more.
   for (const auto& each : view->nodes) {
     if (each.id == self_) continue;
     auto& known = add(each.name);
@@ -58,6 +64,7 @@ void peer_directory::learn(node_id node, const std::string& address) {
 peer_directory::entry& peer_directory::add(const std::string& name) {
   const auto id = node_id_of(name);
   const auto [position, is_new] = peers_.try_emplace(id, entry{{id, name}});
+  // A new peer starts with the address from the configuration file, if the file lists the peer.
   if (const auto found = configured_.find(name); is_new && found != configured_.end())
     position->second.addresses[from_file] = found->second.address;
   return position->second;
@@ -67,6 +74,9 @@ peer_directory::entry& peer_directory::add(const std::string& name) {
 void peer_directory::set_address(entry& of, source origin, const std::string& text) {
   const auto parsed = parse_endpoint(text);
   if (!parsed || of.addresses[origin] == *parsed) return;
+
+  // The address is news if it comes from the peer, replaces an earlier address of its source, or is
+  // the only one to dial.
   const bool is_news = origin == from_peer || of.addresses[origin] || !of.addresses[of.dialed];
   const bool is_dialed = of.addresses[of.dialed] == *parsed;
   of.addresses[origin] = *parsed;
@@ -81,10 +91,11 @@ void peer_directory::try_next_address(node_id node) {
   for (std::size_t step = 1; step < source_count; ++step) {
     const auto next = static_cast<source>((known.dialed + step) % source_count);
     const auto& address = known.addresses[next];
+    if (!address || address == known.addresses[known.dialed]) continue;
+
     // Only the first source of each distinct address takes part in the rotation.
-    if (!address || address == known.addresses[known.dialed] ||
-        std::find(begin, begin + next, address) != begin + next)
-      continue;
+    const bool is_duplicate = std::find(begin, begin + next, address) != begin + next;
+    if (is_duplicate) continue;
     known.dialed = next;
     return;
   }
@@ -92,8 +103,10 @@ void peer_directory::try_next_address(node_id node) {
 
 std::vector<peer> peer_directory::take_changed() {
   std::vector<peer> changed;
-  for (auto& [id, known] : peers_)
-    if (std::exchange(known.is_changed, false)) changed.push_back(known.identity);
+  for (auto& [id, known] : peers_) {
+    if (known.is_changed) changed.push_back(known.identity);
+    known.is_changed = false;
+  }
   return changed;
 }
 
@@ -104,11 +117,14 @@ const peer_directory::entry* peer_directory::find(node_id node) const {
 
 endpoint peer_directory::dial_address(node_id node) const {
   const auto& known = peers_.at(node);
+
+  // Take the first trusted address, starting at the current source.
   for (std::size_t step = 0; step < source_count; ++step) {
     const auto origin = (known.dialed + step) % source_count;
     const auto& address = known.addresses[origin];
     // A copied log may have addresses of the original cluster that the view does not list.
     if (!address || (origin == from_log && !distrusted_->empty())) continue;
+    // The operator has written the file for this cluster, so its addresses are always trusted.
     if (origin == from_file || !distrusted_->contains(to_string(*address))) return *address;
   }
   return {};
@@ -117,17 +133,23 @@ endpoint peer_directory::dial_address(node_id node) const {
 const endpoint* peer_directory::expected_address(node_id node, const std::string& announced) const {
   const auto* known = find(node);
   if (known == nullptr) return nullptr;
-  if (const auto claimed = parse_endpoint(announced))
-    for (const auto origin : {from_view, from_file, from_log})
-      if (const auto& address = known->addresses[origin];
-          address && may_be_same_endpoint(*claimed, *address))
-        return &*address;
+
+  // Accept any configured address that matches. What a peer has said about itself is no evidence.
+  if (const auto claimed = parse_endpoint(announced)) {
+    for (const auto origin : {from_view, from_file, from_log}) {
+      const auto& address = known->addresses[origin];
+      if (address && may_be_same_endpoint(*claimed, *address)) return &*address;
+    }
+  }
+
+  // Otherwise, expect the address from the most reliable source.
   for (const auto origin : {from_view, from_log, from_file, from_peer})
     if (const auto& address = known->addresses[origin]) return &*address;
   return nullptr;
 }
 
 std::string peer_directory::certificate_name_of(const std::string& name) const {
+  // The configuration file overrides the view, and the view overrides the default name.
   if (const auto found = configured_.find(name);
       found != configured_.end() && !found->second.certificate_name.empty())
     return found->second.certificate_name;

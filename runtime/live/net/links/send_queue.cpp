@@ -11,6 +11,7 @@ namespace understudy {
 
 namespace {
 
+/// The number of heartbeats and leave messages that may wait for one peer.
 constexpr std::size_t urgent_max = 16;
 
 bool is_urgent(const frame& f) {
@@ -31,11 +32,15 @@ bool send_queue::admit(std::size_t bytes) {
   constexpr std::size_t small_frame_bytes_max = 4u << 10;
   const auto own = inflight_.bytes();
   if (own + bytes > bytes_max_) return false;
+
+  // Admit the frame while this peer holds less than the largest of its three allowances.
   const auto& account = inflight_.account();
   const auto windows = inflight_.bound() / 4;
   const auto windows_left = windows - std::min(windows, account.held(memory_use::links) - own);
   const auto reserve = account.guaranteed() / 4;
   if (own < std::max({inflight_.limit() / 2, windows_left / 2, reserve})) return true;
+
+  // Beyond the allowances, only small frames pass.
   if (bytes > small_frame_bytes_max || reserve_used_ >= reserve) return false;
   reserve_used_ += bytes;
   return true;
@@ -46,9 +51,14 @@ errc send_queue::push(const frame& f) {
   const bool has_priority = is_urgent(f);
   std::lock_guard lock{mutex_};
   if (!open_) return errc::unreachable;
-  if (has_priority ? urgent_.size() >= urgent_max : !admit(size)) return errc::overloaded;
+
+  // A full queue must not make this node appear dead, so urgent frames are limited only in number.
+  const bool has_room = has_priority ? urgent_.size() < urgent_max : admit(size);
+  if (!has_room) return errc::overloaded;
+
   inflight_.add(size);
-  (has_priority ? urgent_ : queued_).push_back(f);
+  auto& queue = has_priority ? urgent_ : queued_;
+  queue.push_back(f);
   return errc::none;
 }
 
@@ -59,16 +69,18 @@ void send_queue::open() {
 
 void send_queue::close() {
   // Declared before the lock, so that the frames are freed after unlocking.
-  std::deque<frame> dropped[2];
+  std::deque<frame> dropped;
+  std::deque<frame> dropped_urgent;
   std::lock_guard lock{mutex_};
   open_ = false;
   inflight_.set(0);
   reserve_used_ = 0;
-  dropped[0].swap(queued_);
-  dropped[1].swap(urgent_);
+  dropped.swap(queued_);
+  dropped_urgent.swap(urgent_);
 }
 
 void send_queue::drain_into(frame_stager& stager) {
+  // Hold the lock only for the swap, because any thread may be waiting in push().
   std::deque<frame> queued;
   std::deque<frame> urgent;
   {
@@ -77,6 +89,8 @@ void send_queue::drain_into(frame_stager& stager) {
     urgent.swap(urgent_);
   }
   for (auto& each : queued) stager.add(std::move(each));
+
+  // Each urgent frame goes to the front, so adding them in reverse keeps their order.
   std::for_each(urgent.rbegin(), urgent.rend(),
                 [&stager](frame& each) { stager.add_urgent(std::move(each)); });
 }

@@ -19,8 +19,10 @@ double available_cores() {
 }
 
 unsigned default_http_threads(double cores, std::size_t sharing_nodes) {
-  const auto own = cores / static_cast<double>(sharing_nodes);
-  return static_cast<unsigned>(std::clamp(own / 4, 1.0, 4.0));
+  constexpr double cores_per_thread = 4;
+  constexpr double threads_max = 4;
+  const auto own_cores = cores / static_cast<double>(sharing_nodes);
+  return static_cast<unsigned>(std::clamp(own_cores / cores_per_thread, 1.0, threads_max));
 }
 
 }  // namespace understudy

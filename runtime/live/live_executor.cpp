@@ -22,8 +22,8 @@ namespace understudy {
 
 namespace {
 
-// A write to the page cache takes microseconds. An inline work item that exceeds this duration has
-// waited for the disk, so inline execution is disabled for a while.
+/// A write to the page cache takes microseconds. An inline job that exceeds this duration has
+/// waited for the disk, so inline execution is disabled for a while.
 constexpr auto inline_duration_max = std::chrono::milliseconds{5};
 
 struct queued_item {
@@ -32,8 +32,8 @@ struct queued_item {
   task on_done;
 };
 
-// The work queue of one lane. The worker thread shares ownership, because the thread may outlive
-// the executor by one work item.
+/// The job queue of one lane. The worker thread shares ownership, because the thread may outlive
+/// the executor by one job.
 struct work_queue {
   std::mutex mutex;
   std::condition_variable changed;
@@ -60,7 +60,7 @@ struct work_queue {
     }
     changed.notify_one();
   }
-  // Waits for the next work item. Returns false if the queue is closed and empty.
+  /// Waits for the next job. Returns false if the queue is closed and empty.
   bool pop(queued_item& next) {
     std::unique_lock lock{mutex};
     running = false;
@@ -90,9 +90,10 @@ void run_and_complete(queued_item next) {
 /// once more.
 void run_at_idle_priority(const std::function<void()>& item) {
   try {
+    // The destructor of the temporary thread object waits for the item.
     std::jthread{[&item] {
       const sched_param
-          none{};  // If SCHED_IDLE is not permitted, the work item runs at normal priority.
+          none{};  // If SCHED_IDLE is not permitted, the item runs at normal priority.
       (void)pthread_setschedparam(pthread_self(), SCHED_IDLE, &none);
       item();
     }};
@@ -111,12 +112,15 @@ bool run_steps_until_starved(const std::function<bool()>& step,
     ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
     return std::chrono::seconds{used.tv_sec} + std::chrono::nanoseconds{used.tv_nsec};
   };
+
+  // Compare the CPU time with the elapsed time, once for each window of `starvation_timeout`.
   auto window_start = steady_clock::now();
   auto cpu_at_start = cpu_time();
   while (step()) {
     const auto elapsed = steady_clock::now() - window_start;
     if (elapsed < starvation_timeout) continue;
-    if (10 * (cpu_time() - cpu_at_start) < elapsed) return false;
+    const bool is_starved = 10 * (cpu_time() - cpu_at_start) < elapsed;
+    if (is_starved) return false;
     window_start += elapsed;
     cpu_at_start = cpu_time();
   }
@@ -127,7 +131,10 @@ void run_worker(const std::shared_ptr<work_queue>& queue, lane target_lane) {
   for (;;) {
     queued_item next;
     if (!queue->pop(next)) return;
-    target_lane == lane::idle ? run_at_idle_priority(next.item) : next.item();
+    if (target_lane == lane::idle)
+      run_at_idle_priority(next.item);
+    else
+      next.item();
     post_completion(std::move(next));
     trim_allocator_if_due();
   }
@@ -144,6 +151,7 @@ struct parallel_run {
   std::map<std::size_t, const std::atomic<bool>*> running;
 
   bool has_next_item() const { return next_item < lengths.size(); }
+  /// Takes the next item, and runs it with `lock` released.
   void run_next_item(std::unique_lock<std::mutex>& lock) {
     const auto item = next_item++;
     running[item] = &disk_wait_scope::flag_of_this_thread();
@@ -196,16 +204,20 @@ class live_executor::worker {
 /// Such a thread may therefore outlive the actor system.
 class live_executor::blocking_items {
  public:
+  /// Returns the id for complete(), or 0 after close().
   std::uint64_t add(queued_item completion) {
     const std::lock_guard lock{mutex_};
-    if (!closed_) completions_.emplace(++last_id_, std::move(completion));
-    return closed_ ? 0 : last_id_;
+    if (closed_) return 0;
+    ++last_id_;
+    completions_.emplace(last_id_, std::move(completion));
+    return last_id_;
   }
   void complete(std::uint64_t id) {
     const std::lock_guard lock{mutex_};
     if (auto found = completions_.extract(id)) post_completion(std::move(found.mapped()));
   }
   void close() {
+    // Declared before the lock, so that the completions are destroyed after unlocking.
     std::map<std::uint64_t, queued_item> abandoned;
     const std::lock_guard lock{mutex_};
     closed_ = true;
@@ -247,25 +259,35 @@ void live_executor::run(lane target_lane, std::function<void()> item, caf::actor
 }
 
 void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {
+  // The fallback thread runs this item, which continues wherever the steps have got to.
   queued_item remaining_steps{[step] {
                                 while (step()) {
                                 }
                               },
                               std::move(receiver), std::move(on_done)};
-  // Do not queue behind the idle lane's current work item, which may run for minutes.
-  if (!workers_[static_cast<std::size_t>(lane::idle)]->is_idle())
-    return fallback_worker_->push(std::move(remaining_steps));
+
+  // Do not queue behind the idle lane's current item, which may run for minutes.
+  if (!workers_[static_cast<std::size_t>(lane::idle)]->is_idle()) {
+    fallback_worker_->push(std::move(remaining_steps));
+    return;
+  }
+
+  // The item reports its own completion, because it may end on either thread.
   auto item = [step = std::move(step), remaining_steps = std::move(remaining_steps),
                starvation_timeout = starvation_timeout_, fallback = fallback_worker_] {
-    if (!run_steps_until_starved(step, starvation_timeout)) return fallback->push(remaining_steps);
-    run_and_complete({[] {}, remaining_steps.receiver, remaining_steps.on_done});
+    if (run_steps_until_starved(step, starvation_timeout))
+      run_and_complete({[] {}, remaining_steps.receiver, remaining_steps.on_done});
+    else
+      fallback->push(remaining_steps);
   };
   run(lane::idle, std::move(item), {}, {});
 }
 
 void live_executor::run_blocking(std::function<void()> item, caf::actor receiver, task on_done) {
   const auto id = blocking_items_->add({nullptr, std::move(receiver), std::move(on_done)});
-  if (id == 0) return;
+  if (id == 0) return;  // The executor has finished.
+
+  // Nobody joins the thread, because the application's code may block for any time.
   try {
     std::thread{[items = blocking_items_, id, mask = effect_mask_, item = std::move(item)] {
       if (mask) ::pthread_sigmask(SIG_SETMASK, &*mask, nullptr);
@@ -292,18 +314,26 @@ std::vector<duration> live_executor::run_parallel(const parallel_work& items) {
   const auto shared = std::make_shared<parallel_run>();
   shared->items = &items;
   shared->lengths.resize(items.count);
-  for (std::size_t i = 0; i + 1 < std::min<std::size_t>(threads_, items.count); ++i) try {
-      if (i == parallel_workers_.size())
-        parallel_workers_.emplace_back(std::make_unique<worker>(lane::log))
-            ->set_name("parallel_" + std::to_string(i));
-      const auto help = [shared] {
-        for (std::unique_lock lock{shared->mutex}; shared->has_next_item();)
-          shared->run_next_item(lock);
-      };
-      parallel_workers_[i]->push({help, {}, {}});
+
+  // Wake the helper threads. The calling thread takes items too, so one helper fewer suffices.
+  const auto take_jobs = [shared] {
+    std::unique_lock lock{shared->mutex};
+    while (shared->has_next_item()) shared->run_next_item(lock);
+  };
+  const auto thread_count = std::min<std::size_t>(threads_, items.count);
+  for (std::size_t i = 0; i + 1 < thread_count; ++i) {
+    try {
+      if (i == parallel_workers_.size()) {
+        parallel_workers_.push_back(std::make_unique<worker>(lane::log));
+        parallel_workers_.back()->set_name("parallel_" + std::to_string(i));
+      }
+      parallel_workers_[i]->push({take_jobs, {}, {}});
     } catch (const std::system_error&) {
       break;  // The thread limit is reached, so the existing threads run all work items.
     }
+  }
+
+  // Take jobs until none is left, and then wait for those that still run on the helpers.
   std::unique_lock lock{shared->mutex};
   while (shared->has_next_item())
     items.supervise(shared->next_item, [&] { shared->run_next_item(lock); });
@@ -322,11 +352,18 @@ bool live_executor::is_busy() const {
 void live_executor::try_run_inline(lane target_lane, std::function<void()> item,
                                    caf::actor receiver, task on_done) {
   const auto started_at = std::chrono::steady_clock::now();
-  if (is_busy() || started_at.time_since_epoch().count() < inline_disabled_until_.load())
-    return run(target_lane, std::move(item), std::move(receiver), std::move(on_done));
+  const bool is_backing_off = started_at.time_since_epoch().count() < inline_disabled_until_.load();
+  if (is_backing_off || is_busy()) {
+    run(target_lane, std::move(item), std::move(receiver), std::move(on_done));
+    return;
+  }
+
+  // The flag tells the busy heartbeat that a stall of the event loop is a wait for the disk.
   running_inline_.store(true, std::memory_order_relaxed);
   run_and_complete({std::move(item), std::move(receiver), std::move(on_done)});
   running_inline_.store(false, std::memory_order_relaxed);
+
+  // A slow disk must not block the event loop again and again.
   const auto finished_at = std::chrono::steady_clock::now();
   if (finished_at - started_at > inline_duration_max)
     inline_disabled_until_ = (finished_at + inline_backoff_).time_since_epoch().count();

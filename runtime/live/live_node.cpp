@@ -34,6 +34,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the nodes of the configuration file, sorted by name.
 std::vector<peer> nodes_of(const cluster_config& cluster) {
   std::vector<peer> nodes;
   for (const auto& each : cluster.nodes) nodes.push_back(configured_peer(each));
@@ -47,8 +48,20 @@ std::jthread start_periodic_thread(duration interval, std::function<void()> step
     std::mutex mutex;
     std::unique_lock lock{mutex};
     std::condition_variable_any timer;
-    while (!timer.wait_for(lock, stop, interval, [&] { return stop.stop_requested(); })) step();
+    // Nobody notifies the variable. It only provides a sleep that a stop request interrupts.
+    const auto is_stopped = [&] { return stop.stop_requested(); };
+    while (!timer.wait_for(lock, stop, interval, is_stopped)) step();
   }};
+}
+
+/// Tells `context` what the data directory knows: the two ids and the distrusted addresses.
+void load_stored_identity(node_context& context, live_disk& disk, const cluster_config& cluster) {
+  context.identity->set_id(load_cluster_id(disk));
+  context.observed->distrusted =
+      std::make_shared<distrusted_addresses>(disk, cluster, context.name);
+  // A node with a full disk must still start. The view agent repeats a failed write.
+  (void)context.observed->distrusted->follow(disk, *context.view());
+  context.identity->set_directory_id(open_directory_id(disk, *context.ports.random));
 }
 
 }  // namespace
@@ -60,11 +73,14 @@ live_node::~live_node() {
 }
 
 void live_node::stop() {
+  // Assigning an empty thread stops and joins the running one.
   users_reloader_ = {};
   watchdog_ = {};
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
   certificate_monitor_.reset();
+
+  // The broker sends its last frames when it exits, and uses the I/O thread until then.
   if (links_) {
     caf::anon_send_exit(links_, caf::exit_reason::user_shutdown);
     caf::scoped_actor self{system_.actors()};
@@ -73,6 +89,7 @@ void live_node::stop() {
   }
   if (heartbeat_) heartbeat_->stop();  // After the link broker, which calls the heartbeat.
   io_.reset();
+
   // Release the executor and the disk explicitly, because a pending timer may keep the node's
   // context alive for a while.
   if (executor_) executor_->finish();
@@ -85,11 +102,14 @@ void live_node::start_watchdog() {
                                     [this] { heartbeat_->check_stalls(*node_); });
 }
 
+/// Binds the node's address, and starts the busy heartbeat and the link broker on it.
 status live_node::start_links(const cluster_config& cluster, const node_config& self_config) {
   auto bound = listen_endpoint(self_config);
   auto listeners = listen_on_all(bound, self_config.listen.port != 0 ? "listen" : "address");
   if (!listeners) return listeners.error();
   bound.port = bound_port(listeners->front());
+
+  // The busy heartbeat uses the same port with UDP. The node can work without it.
   auto network = std::dynamic_pointer_cast<link_network>(node_->ports.network);
   const auto heartbeat_started =
       heartbeat_->start(node_, bound,
@@ -103,6 +123,7 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
                             {{"reason", heartbeat_started.error().text}});
     start_watchdog();
   }
+
   auto setup = std::make_shared<link_setup>();
   setup->node = node_;
   setup->cluster = cluster;
@@ -113,6 +134,8 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->dialing.local = local_addresses_of(setup->listeners);
   io_ = std::make_unique<io_thread>();
   setup->io = io_.get();
+
+  // Spawn the broker on the event loop, which polls its sockets.
   auto& backend = system_.actors().middleman().backend();
   caf::actor_config config{&backend};
   links_ = system_.actors().spawn_class<link_broker, caf::no_spawn_options>(config, setup);
@@ -123,12 +146,16 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
 status live_node::follow_settings(node_context& context, const cluster_config& cluster) {
   context.access.users =
       std::make_shared<user_directory>(context.ports.clock, context.ports.log, context.metrics);
+
+  // With shared settings, the users come from the cluster view.
   if (!cluster.shared_settings.empty()) {
     context.access.settings = std::make_shared<node_settings>(
         cluster, load_repair(*disk_), context.access.users, context.ports.log);
     if (context.view()->generation() > 0) context.access.settings->follow(*context.view());
     return done{};
   }
+
+  // Otherwise, they come from the users file, if there is one.
   context.access.users->replace(user_table{anonymous_role_of(cluster)});
   const auto file = std::make_shared<users_file>(cluster, context);
   if (cluster.users.empty()) return done{};
@@ -145,16 +172,20 @@ status live_node::connect(node_context& context, const cluster_config& cluster,
     context.ports.network = options.network;
     return done{};
   }
+
   const auto recorder = std::make_shared<live_crash_recorder>(
       context.id, context.incarnation, disk_->real_path(crash_file_name), options.records_crashes);
   context.ports.crash_recorder = recorder;
-  context.ports.busy_heartbeat = heartbeat_ =
-      std::make_shared<live_busy_heartbeat>(recorder, options.on_stall);
+  heartbeat_ = std::make_shared<live_busy_heartbeat>(recorder, options.on_stall);
+  context.ports.busy_heartbeat = heartbeat_;
   if (!options.local) {
     context.ports.network = std::make_shared<link_network>(context, cluster.link);
     return start_links(cluster, self_config);
   }
-  context.ports.network = local_ = options.local;
+
+  // Nodes in one process send no datagrams, but a stalled event loop must still be detected.
+  local_ = options.local;
+  context.ports.network = local_;
   start_watchdog();
   local_->join(node_);
   return done{};
@@ -164,6 +195,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                                                   const cluster_config& cluster,
                                                   const node_config& self_config,
                                                   live_node_options options) {
+  // Check the certificates first, so that a mistake there leaves the data directory untouched.
   std::shared_ptr<certificate_store> certificates;
   if (!self_config.tls.empty()) {
     auto opened =
@@ -181,17 +213,22 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   live_random secrets;
   seed_keyed_hash(secrets);
 
+  // Create the ports. From here on, the destructor of `live` cleans up after a failure.
   std::unique_ptr<live_node> live{new live_node{system}};
   const auto context = live->starting_node_;
   context->ports.clock = std::make_shared<live_clock>(system.actors());
   context->ports.random = std::make_shared<live_random>();
   context->ports.http = std::make_shared<curl_transport>();
-  context->ports.executor = live->executor_ = std::make_shared<live_executor>();
+  live->executor_ = std::make_shared<live_executor>();
   live->executor_->set_threads(options.threads);
+  context->ports.executor = live->executor_;
   context->ports.log = options.log ? options.log
                                    : std::make_shared<live_log_sink>(
                                          options.style, self_config.audit_file, context->metrics);
-  context->ports.disk = live->disk_ = *disk;
+  live->disk_ = *disk;
+  context->ports.disk = live->disk_;
+
+  // Describe the node and its cluster.
   context->cluster = cluster.name;
   context->name = self_config.name;
   context->id = node_id_of(self_config.name);
@@ -201,16 +238,14 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   // The first Hello must already follow the stored view. The program reports a damaged file.
   if (auto stored = load_view(**disk); stored) context->views->publish(std::move(*stored));
   context->timing = cluster.timing;
+
+  // From here on, the telemetry also records the log.
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   check_secret_files(*context->ports.log, cluster, self_config);
   live->disk_->measure_syncs(*context->metrics);
-  context->identity->set_id(load_cluster_id(*context->ports.disk));
-  context->observed->distrusted =
-      std::make_shared<distrusted_addresses>(**disk, cluster, self_config.name);
-  // A node with a full disk must still start. The view agent repeats a failed write.
-  (void)context->observed->distrusted->follow(**disk, *context->view());
-  context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
+  load_stored_identity(*context, **disk, cluster);
+
   context->ports.loop = system.loop();
   context->ports.sockets = std::make_shared<live_sockets>(context);
   context->ports.threads = std::make_shared<live_thread_clocks>();
@@ -218,6 +253,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
                [all = context->ports.threads] { all->add_this_thread("event_loop"); });
   if (options.memory) context->memory = options.memory;
   context->access.certificates = certificates;
+
+  // Connect last, because a peer's handshake may arrive at once, and reads the whole context.
   if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
     return connected.error();

@@ -10,6 +10,7 @@ namespace understudy {
 
 namespace {
 
+/// Set during static initialization, which is close enough to the start of the process.
 const std::chrono::time_point process_started_at = std::chrono::system_clock::now();
 
 double timeval_seconds(const timeval& time) {
@@ -21,9 +22,12 @@ double timeval_seconds(const timeval& time) {
 void add_process_metrics(metrics& registry) {
   registry.make_gauge("process_start_time_seconds", "Start time of the process as Unix time")
       .set(std::chrono::duration<double>(process_started_at.time_since_epoch()).count());
+
   if (rusage usage{}; ::getrusage(RUSAGE_SELF, &usage) == 0)
     registry.make_counter("process_cpu_seconds_total", "User and system CPU time of the process")
         .add(timeval_seconds(usage.ru_utime) + timeval_seconds(usage.ru_stime));
+
+  // The first two numbers of statm are the virtual and the resident size, in pages.
   double virtual_pages = 0;
   double resident_pages = 0;
   std::ifstream pages{"/proc/self/statm"};
@@ -31,6 +35,7 @@ void add_process_metrics(metrics& registry) {
   if (pages >> virtual_pages >> resident_pages)
     registry.make_gauge("process_resident_memory_bytes", "Resident memory of the process")
         .set(resident_pages * static_cast<double>(::sysconf(_SC_PAGESIZE)));
+
   registry.make_gauge("process_max_fds", "Limit on open file descriptors")
       .set(static_cast<double>(descriptor_limit()));
   registry.make_gauge("process_open_fds", "Open file descriptors")

@@ -9,6 +9,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns a text that changes whenever the outcome of reading the file changes.
 std::string contents_or_error(const result<std::string>& contents) {
   return contents ? *contents : contents.error().text;
 }
@@ -31,14 +32,18 @@ status users_file::load() {
 
 void users_file::reload() {
   const auto contents = load_text(path_);
+
+  // Wait until two reads agree, because the file may be half written. Act only once on each change.
   const auto previous = std::exchange(last_read_, contents_or_error(contents));
   if (last_read_ != previous || last_read_ == last_adopted_) return;
+
   // A failed copy or a full disk leaves an empty file, which would remove every user.
   const auto adopted =
       adopt(last_read_.empty()
                 ? failure{errc::invalid_config, path_ + " is empty; copy the users file again"}
                 : contents);
   last_adopted_ = last_read_;
+
   is_rejected_.set(adopted ? 0 : 1);
   node_.ports.log->write(severity::event,
                          adopted ? "reloaded the users from " + path_

@@ -28,8 +28,10 @@ result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(
 }
 
 void live_vip_manager::watch(caf::actor watcher, event_callback f) {
-  if (!watcher) return worker_->watch({});
-  worker_->watch(bind_to_actor(std::move(watcher), std::move(f)));
+  if (watcher)
+    worker_->watch(bind_to_actor(std::move(watcher), std::move(f)));
+  else
+    worker_->watch({});
 }
 
 void live_vip_manager::acquire(time_point until, caf::actor receiver, status_callback on_done) {

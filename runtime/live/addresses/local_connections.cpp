@@ -28,11 +28,14 @@ ip_prefix ip_address_of(const resolved_address& socket_address) {
   return ip;
 }
 
+/// Returns true if `descriptor` is a TCP connection that can still send, from one of `addresses`.
 bool is_connection_at(int descriptor, const std::vector<ip_prefix>& addresses) {
+  // The call fails for anything but a TCP socket.
   tcp_info info{};
   socklen_t size = sizeof info;
   if (::getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
   if (info.tcpi_state != TCP_ESTABLISHED && info.tcpi_state != TCP_CLOSE_WAIT) return false;
+
   resolved_address local;
   if (::getsockname(descriptor, local.get(), &local.size) != 0) return false;
   const auto ip = ip_address_of(unmapped(local));
@@ -44,6 +47,8 @@ void reset_connection(int descriptor) {
   // Without this option, the kernel sends nothing from an address that it no longer has.
   const int on = 1;
   (void)::setsockopt(descriptor, SOL_IP, IP_TRANSPARENT, &on, sizeof on);
+
+  // Connecting to AF_UNSPEC aborts the connection with a reset, and keeps the descriptor open.
   const sockaddr disconnect{.sa_family = AF_UNSPEC, .sa_data = {}};
   if (::connect(descriptor, &disconnect, sizeof disconnect) != 0)
     (void)::shutdown(descriptor, SHUT_RDWR);
@@ -54,10 +59,13 @@ void reset_connection(int descriptor) {
 void end_connection(int descriptor) {
   int unsent_bytes = 0;
   (void)::ioctl(descriptor, SIOCOUTQNSD, &unsent_bytes);
-  if (unsent_bytes > 0) return reset_connection(descriptor);
-  (void)::shutdown(descriptor, SHUT_RDWR);
+  if (unsent_bytes > 0)
+    reset_connection(descriptor);
+  else
+    (void)::shutdown(descriptor, SHUT_RDWR);
 }
 
+/// Calls `visit` for each of the process's connections at `addresses`, until `deadline`.
 void for_each_connection_at(const std::vector<ip_prefix>& addresses, time_point deadline,
                             void (*visit)(int descriptor)) {
   std::error_code error;
@@ -65,7 +73,9 @@ void for_each_connection_at(const std::vector<ip_prefix>& addresses, time_point 
        entry != end && monotonic_now() < deadline; entry.increment(error)) {
     const int descriptor = std::atoi(entry->path().filename().c_str());
     if (!is_connection_at(descriptor, addresses)) continue;
+
     // The owner may close the descriptor at any time, and another connection may get its number.
+    // So duplicate the descriptor, and check again.
     const owned_socket pinned{::fcntl(descriptor, F_DUPFD_CLOEXEC, 0)};
     if (is_connection_at(pinned.get(), addresses)) visit(pinned.get());
   }

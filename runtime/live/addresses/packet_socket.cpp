@@ -22,13 +22,22 @@ failure socket_failure(const char* action) {
   return posix_failure(action, "a packet socket", error);
 }
 
-/// Attaches a BPF filter that passes only IPv6 neighbour advertisements. The Next Header field is
-/// at byte 20 of the frame, and the ICMPv6 type is at byte 54.
+/// Attaches a BPF filter that passes only IPv6 neighbour advertisements.
 bool attach_advertisement_filter(int descriptor) {
+  constexpr unsigned next_header_offset = 20;
+  constexpr unsigned icmp_type_offset = 54;
+  constexpr unsigned icmpv6_protocol = 58;
+  constexpr unsigned advertisement_type = 136;
+
+  // A jump gives the number of instructions to skip if the value is equal, and if it is not.
   sock_filter program[] = {
-      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 20), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 58, 0, 3),
-      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 54), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 136, 0, 1),
-      BPF_STMT(BPF_RET | BPF_K, 256),         BPF_STMT(BPF_RET | BPF_K, 0)};
+      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, next_header_offset),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, icmpv6_protocol, 0, 3),
+      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, icmp_type_offset),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, advertisement_type, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, 256),  // Pass the first 256 bytes.
+      BPF_STMT(BPF_RET | BPF_K, 0),    // Drop the frame.
+  };
   const sock_fprog filter{sizeof program / sizeof *program, program};
   return ::setsockopt(descriptor, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0;
 }
@@ -43,6 +52,7 @@ result<packet_socket> packet_socket::open(int interface, family kind) {
   if (!s) return socket_failure("open");
   if (kind == family::neighbour_discovery && !attach_advertisement_filter(s.get()))
     return socket_failure("attach a filter to");
+
   sockaddr_ll address{};
   address.sll_family = AF_PACKET;
   address.sll_protocol = htons(static_cast<std::uint16_t>(protocol));

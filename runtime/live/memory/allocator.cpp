@@ -27,6 +27,7 @@ std::atomic<bool> retains_freed_memory{true};
 void retain_freed_memory(bool retains) {
   retains_freed_memory = retains;
 #ifdef MI_MALLOC_VERSION
+  // The weak symbol is null if the program does not link mimalloc.
   if (mi_option_set == nullptr) return;
   const long delay_ms = retains ? 5000 : 25;
 #if MI_MALLOC_VERSION <= 210
@@ -47,14 +48,20 @@ void reserve_retained_memory([[maybe_unused]] std::uint64_t limit) {
   constexpr std::uint64_t reserved_max = 1u << 30;
   static std::atomic<bool> reserved{false};
   const auto bytes = std::min(reserved_max, limit / 16);
-  if (mi_reserve_os_memory == nullptr || bytes < reserved_min || reserved.exchange(true)) return;
-  (void)mi_reserve_os_memory(bytes, true, false);  // A failed reservation only affects performance.
+  if (mi_reserve_os_memory == nullptr || bytes < reserved_min) return;
+  if (reserved.exchange(true)) return;
+
+  // A failed reservation only affects performance.
+  (void)mi_reserve_os_memory(bytes, /*commit=*/true, /*allow_large=*/false);
 #endif
 }
 
 void trim_allocator() {
 #ifdef MI_MALLOC_VERSION
-  if (mi_collect != nullptr) return mi_collect(true);
+  if (mi_collect != nullptr) {
+    mi_collect(/*force=*/true);
+    return;
+  }
 #endif
 #ifdef __GLIBC__
   (void)::malloc_trim(0);
@@ -79,8 +86,12 @@ void trim_allocator_if_due() {
   if (retains_freed_memory) return;
   const auto start = steady_clock::now();
   if (start < due) return;
+
+  // Pause in proportion to the time that trimming has taken, which bounds its share of the thread.
+  constexpr int pause_per_trim_time = 50;
   trim_allocator();
-  due = start + std::max<steady_clock::duration>(interval_min, 50 * (steady_clock::now() - start));
+  const auto trim_time = steady_clock::now() - start;
+  due = start + std::max<steady_clock::duration>(interval_min, pause_per_trim_time * trim_time);
 }
 
 }  // namespace understudy

@@ -31,8 +31,8 @@ std::string unescape_mount_path(const std::string& text) {
       path += text[i];
       continue;
     }
-    path +=
-        static_cast<char>((text[i + 1] - '0') * 64 + (text[i + 2] - '0') * 8 + text[i + 3] - '0');
+    const auto digit = [&](std::size_t offset) { return text[i + offset] - '0'; };
+    path += static_cast<char>(digit(1) * 64 + digit(2) * 8 + digit(3));
     i += 3;
   }
   return path;
@@ -47,8 +47,11 @@ std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root,
     std::istringstream fields{line};
     std::string skipped, group, directory, type, options;
     fields >> skipped >> skipped >> skipped >> group >> directory;
+    // The number of fields before the separator varies.
     while (fields >> skipped && skipped != "-") continue;
     fields >> type >> skipped >> options;
+
+    // cgroup v2 has one hierarchy for all controllers. In v1, the options name the controllers.
     if (type == "cgroup2" || (type == "cgroup" && lists_controller(options, controller)))
       mounts.push_back(
           {type == "cgroup2", unescape_mount_path(group), root + unescape_mount_path(directory)});
@@ -61,10 +64,15 @@ std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root,
 std::string own_cgroup_path(const std::string& root, const cgroup_mount& mount,
                             const std::string& controller) {
   std::ifstream table{root + "/proc/self/cgroup"};
+  // Each line has the form `ID:CONTROLLERS:PATH`. The line for v2 lists no controllers.
   for (std::string id, controllers, path; std::getline(table, id, ':') &&
                                           std::getline(table, controllers, ':') &&
                                           std::getline(table, path);) {
-    if (mount.is_v2 ? !controllers.empty() : !lists_controller(controllers, controller)) continue;
+    const bool is_of_mount =
+        mount.is_v2 ? controllers.empty() : lists_controller(controllers, controller);
+    if (!is_of_mount) continue;
+
+    // The path starts with "/.." if the process is outside of its cgroup namespace.
     const auto prefix = mount.group == "/" ? "" : mount.group;
     if (!path.starts_with(prefix + '/') || path.starts_with("/..")) return {};
     return path.substr(prefix.size());
@@ -75,17 +83,23 @@ std::string own_cgroup_path(const std::string& root, const cgroup_mount& mount,
 /// Calls `visit(directory, is_v2)` for the process's cgroup of `controller` and for each ancestor.
 template <class Visit>
 void for_each_cgroup(const std::string& root, const std::string& controller, Visit visit) {
-  for (const auto& mount : read_cgroup_mounts(root, controller))
-    for (auto path = own_cgroup_path(root, mount, controller);; path.erase(path.rfind('/'))) {
+  for (const auto& mount : read_cgroup_mounts(root, controller)) {
+    // Walk up to the directory of the mount, which is the highest ancestor that is visible.
+    auto path = own_cgroup_path(root, mount, controller);
+    visit(mount.directory + path, mount.is_v2);
+    while (!path.empty()) {
+      path.erase(path.rfind('/'));
       visit(mount.directory + path, mount.is_v2);
-      if (path.empty()) break;
     }
+  }
 }
 
 /// Returns cgroup_unlimited if the file is missing or contains "max".
 std::uint64_t read_cgroup_limit(const std::string& file) {
   std::uint64_t bytes = 0;
-  return std::ifstream{file} >> bytes ? bytes : cgroup_unlimited;
+  std::ifstream input{file};
+  input >> bytes;
+  return input ? bytes : cgroup_unlimited;
 }
 
 /// Returns the limit that a v1 cgroup inherits, also from ancestors that a container cannot see.
@@ -102,10 +116,12 @@ std::uint64_t read_inherited_limit(const std::string& directory) {
 std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
   auto limit = cgroup_unlimited;
   for_each_cgroup(root, "memory", [&](const std::string& directory, bool is_v2) {
-    limit = is_v2 ? std::min({limit, read_cgroup_limit(directory + "/memory.max"),
-                              read_cgroup_limit(directory + "/memory.high")})
-                  : std::min({limit, read_inherited_limit(directory),
-                              read_cgroup_limit(directory + "/memory.limit_in_bytes")});
+    if (is_v2)
+      limit = std::min({limit, read_cgroup_limit(directory + "/memory.max"),
+                        read_cgroup_limit(directory + "/memory.high")});
+    else
+      limit = std::min({limit, read_inherited_limit(directory),
+                        read_cgroup_limit(directory + "/memory.limit_in_bytes")});
   });
   return limit < cgroup_unlimited ? std::optional{limit} : std::nullopt;
 }
@@ -122,6 +138,8 @@ std::optional<double> cgroup_cpu_limit(const std::string& root) {
       std::ifstream{directory + "/cpu.cfs_period_us"} >> period;
     }
     if (quota <= 0 || period <= 0) return;
+
+    // The cgroup may run for `quota` microseconds in each `period`, on all cores together.
     const auto cores = static_cast<double>(quota) / static_cast<double>(period);
     limit = std::min(cores, limit.value_or(cores));
   });

@@ -20,6 +20,7 @@ std::uint64_t pages_to_bytes(std::uint64_t pages) {
   return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
+/// Measures the resident size of a process that runs only nodes.
 class live_memory_probe final : public memory_probe {
  public:
   live_memory_probe(std::uint64_t limit, std::size_t process_nodes)
@@ -27,18 +28,26 @@ class live_memory_probe final : public memory_probe {
 
   memory_sample sample() override {
     const auto records = record_memory_bytes();
-    const auto resident = last_resident_ = std::max(resident_bytes(), records);
-    // Memory that the process has returned to the operating system cannot be reused.
+    const auto resident = std::max(resident_bytes(), records);
+    last_resident_ = resident;
+
+    // The records may grow back to their peak without further memory. But memory that the process
+    // has returned to the operating system cannot be reused, so that lowers the peak.
     const auto held = resident - std::min(resident, resident_at_start_);
     records_peak_ = std::max(records, std::min(records_peak_, held));
-    const auto used = resident - (records_peak_ - records);
+    const auto reusable = records_peak_ - records;
+    const auto used = resident - reusable;
     return {limit_, resident / nodes_, used / nodes_, records / nodes_};
   }
 
   void set_scarce(bool is_scarce) override {
-    if (std::exchange(is_scarce_, is_scarce) != is_scarce) retain_freed_memory(!is_scarce);
-    // Large requests can allocate the whole headroom before the next trim is due.
-    if (is_scarce && last_resident_ > baseline_ + limit_ * nodes_ / 32) {
+    if (is_scarce != is_scarce_) retain_freed_memory(!is_scarce);
+    is_scarce_ = is_scarce;
+
+    // Large requests can allocate the whole headroom before the next trim is due, so trim at once
+    // if the process has grown by a 32nd of its limit.
+    const auto growth_max = limit_ * nodes_ / 32;
+    if (is_scarce && last_resident_ > baseline_ + growth_max) {
       trim_allocator();
       baseline_ = resident_bytes();
     } else {
@@ -69,6 +78,7 @@ class live_memory_probe final : public memory_probe {
   bool is_scarce_ = false;
 };
 
+/// Counts the records of a node that shares its process with another program.
 class record_memory_probe final : public memory_probe {
  public:
   explicit record_memory_probe(std::uint64_t limit) : limit_(limit) {}

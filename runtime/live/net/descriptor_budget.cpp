@@ -39,10 +39,13 @@ constexpr std::size_t idle_outgoing_connections_max = 64;
 /// Divides `spare` descriptors among the listeners of one node.
 descriptor_budget share_among_listeners(std::size_t spare, const descriptor_demand& demand) {
   descriptor_budget budget;
+  // With TLS, as many HTTP connections again may be in the handshake.
   const std::size_t http_tables = demand.uses_tls ? 2 : 1;
   budget.unauthenticated_links = std::min(unauthenticated_connections::count_max, spare / 8);
   budget.http_connections = std::min(http_connections_max, spare / 4 / http_tables);
   spare -= budget.unauthenticated_links + http_tables * budget.http_connections;
+
+  // The frontends share the rest, apart from a quarter for the streams.
   budget.http_streams = std::min(http_streams_max, demand.frontends == 0 ? spare : spare / 4);
   if (demand.frontends > 0)
     budget.frontend_connections = (spare - budget.http_streams) / demand.frontends;
@@ -54,6 +57,7 @@ struct process_budget {
   std::optional<descriptor_budget> planned;
 };
 
+/// Never destroyed, because a detached thread may ask for the budget while the process exits.
 process_budget& the_process_budget() {
   static auto& budget = *new process_budget{};
   return budget;
@@ -62,29 +66,40 @@ process_budget& the_process_budget() {
 }  // namespace
 
 result<descriptor_budget> plan_descriptors(std::size_t limit, const descriptor_demand& demand) {
+  // Count what one node cannot work without.
   const auto reserved = descriptors_per_node + descriptors_per_peer * demand.cluster_nodes +
                         descriptors_per_http_thread * (demand.http_threads - 1) +
                         descriptors_per_partition * demand.partitions +
                         rocks_files_min * demand.rocks_partitions;
-  // A sixteenth of the limit stays free for the application: its effects, actors and probes.
-  const auto needed = (demand.process_nodes * (reserved + listener_descriptors_min) * 16 + 14) / 15;
+
+  // A sixteenth of the limit stays free for the application: its effects, actors and probes. So the
+  // limit must be 16/15 of what the nodes need, rounded up.
+  const auto needed_by_nodes = demand.process_nodes * (reserved + listener_descriptors_min);
+  const auto needed = (needed_by_nodes * 16 + 14) / 15;
   if (limit < needed)
     return failure{errc::invalid_config,
                    fmt::format("the limit on open files is {}, but {} partitions need at least {}; "
                                "raise the hard limit (ulimit -Hn, or LimitNOFILE with systemd)",
                                limit, demand.process_nodes * demand.partitions, needed)};
-  auto spare = (limit - limit / 16) / demand.process_nodes - reserved;
+
+  // Of what exceeds the listeners' minimum, up to a quarter goes to nodes that may join.
+  const auto application_share = limit / 16;
+  auto spare = (limit - application_share) / demand.process_nodes - reserved;
+  const auto quarter_of_surplus = [&spare] { return (spare - listener_descriptors_min) / 4; };
   if (demand.may_grow)
-    spare -=
-        std::min(descriptors_per_peer * joining_nodes_max, (spare - listener_descriptors_min) / 4);
-  const auto rocks_extra = std::min(
-      rocks_files_max - rocks_files_min,
-      (spare - listener_descriptors_min) / 4 / std::max<std::size_t>(demand.rocks_partitions, 1));
+    spare -= std::min(descriptors_per_peer * joining_nodes_max, quarter_of_surplus());
+
+  // Up to a quarter of the remaining surplus goes to RocksDB, and the listeners get the rest.
+  const auto rocks_extra =
+      std::min(rocks_files_max - rocks_files_min,
+               quarter_of_surplus() / std::max<std::size_t>(demand.rocks_partitions, 1));
   auto budget = share_among_listeners(spare - rocks_extra * demand.rocks_partitions, demand);
   budget.rocks_files = rocks_files_min + rocks_extra;
+
+  // The idle connections of effects take up to half of the application's share.
   budget.idle_outgoing_connections =
       std::min(idle_outgoing_connections_max,
-               limit / 16 / 2 / demand.process_nodes / descriptors_per_outgoing_connection);
+               application_share / 2 / demand.process_nodes / descriptors_per_outgoing_connection);
   return budget;
 }
 
@@ -96,6 +111,8 @@ void set_process_descriptor_budget(const descriptor_budget& budget) {
 descriptor_budget process_descriptor_budget() {
   const std::lock_guard lock{the_process_budget().mutex};
   if (the_process_budget().planned) return *the_process_budget().planned;
+
+  // Nobody has planned, so assume one node. If even that does not fit, the listeners get half.
   const auto planned = plan_descriptors(descriptor_limit(), {});
   return planned ? *planned : share_among_listeners(descriptor_limit() / 2, {});
 }
@@ -119,6 +136,8 @@ std::size_t open_descriptor_count() {
   // Since Linux 6.2, the size of the directory is the number of descriptors.
   if (struct stat about{}; ::stat(directory, &about) == 0 && about.st_size > 0)
     return static_cast<std::size_t>(about.st_size);
+
+  // With an older kernel, list the directory. If that finds no descriptor, all are in use.
   std::size_t count = 0;
   std::error_code error;
   for (std::filesystem::directory_iterator entry{directory, error}, end; !error && entry != end;

@@ -33,12 +33,14 @@ kj::Own<kj::AsyncIoStream> io_loop::stream_of(owned_socket connected) {
 }
 
 void io_loop::interrupt_at(kj::Promise<void> event, const char* reason) {
+  // The failure of a spawned task makes wait() throw.
   spawn(event.then([reason]() -> kj::Promise<void> {
     return kj::Exception{kj::Exception::Type::OVERLOADED, __FILE__, __LINE__, kj::str(reason)};
   }));
 }
 
 io_thread::io_thread() {
+  // A KJ loop must be created on its own thread. Wait for it, so that a failure throws here.
   std::promise<bool> started;
   auto has_loop = started.get_future();
   thread_ = start_thread_without_signals([this, report = std::move(started)]() mutable {
@@ -68,12 +70,15 @@ void io_thread::start(item work) {
 
 void io_thread::run(io_loop& io) {
   for (;;) {
+    // Take the queue and publish a new wake-up under one lock, so that no job is missed.
     auto woken = kj::newPromiseAndCrossThreadFulfiller<void>();
     std::unique_lock lock{mutex_};
     if (is_stopping_) return;
     wakeup_ = kj::mv(woken.fulfiller);
     auto batch = std::exchange(queue_, {});
     lock.unlock();
+
+    // The promise of a job owns the job, because it may refer to the job's captures.
     for (auto& each : batch) {
       auto work = kj::heap(std::move(each));
       io.spawn((*work)(io).attach(kj::mv(work)));
@@ -83,7 +88,10 @@ void io_thread::run(io_loop& io) {
 }
 
 kj::Promise<resolution> look_up(const endpoint& address) try {
+  // An IP address needs no name server, and so no thread.
   if (!has_host_name(address)) return resolve_host(address);
+
+  // The thread owns the fulfiller, because it may outlive the caller's interest and its loop.
   auto lookup = kj::newPromiseAndCrossThreadFulfiller<resolution>();
   const auto found = std::make_shared<decltype(lookup.fulfiller)>(kj::mv(lookup.fulfiller));
   start_thread_without_signals([found, address] {

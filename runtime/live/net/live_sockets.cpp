@@ -27,6 +27,7 @@ class polled_socket final : public caf::io::network::event_handler {
       socket->set_wanted(socket_event::read, false);
       socket->set_wanted(socket_event::write, false);
       socket->is_closing_ = true;
+      // The empty job owns the socket, and deletes it when the loop drops the job.
       call_on_loop(socket->backend(), [owned = std::shared_ptr<polled_socket>{socket}] {});
     }
   };
@@ -39,7 +40,10 @@ class polled_socket final : public caf::io::network::event_handler {
   }
 
   void set_wanted(socket_event event, bool is_wanted) {
-    is_wanted ? backend().add(event, fd(), this) : backend().del(event, fd(), this);
+    if (is_wanted)
+      backend().add(event, fd(), this);
+    else
+      backend().del(event, fd(), this);
   }
 
  private:
@@ -59,6 +63,7 @@ struct read_buffers {
   std::string decrypted;
 };
 
+/// One client's connection, with or without TLS.
 class live_stream final : public byte_stream {
  public:
   /// `connection.channel` is null for cleartext.
@@ -77,9 +82,12 @@ class live_stream final : public byte_stream {
   input read(std::size_t bytes_max) override {
     auto& buffer = buffers_.received;
     const auto size = ::recv(socket_->fd(), buffer.data(), std::min(bytes_max, buffer.size()), 0);
+    const bool is_broken = size < 0 && errno != EAGAIN && errno != EINTR;
     input got{{buffer.data(), size > 0 ? static_cast<std::size_t>(size) : 0},
-              size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)};
+              size == 0 || is_broken};
     if (tls_) decrypt(got);
+
+    // The user has read, so announce further input again. See on_event().
     is_input_announced_ = false;
     socket_->set_wanted(socket_event::read, !got.has_ended);
     return got;
@@ -90,10 +98,14 @@ class live_stream final : public byte_stream {
   std::optional<std::size_t> write(std::string_view bytes) override {
     if (!tls_) return send(bytes);
     for (std::size_t written = 0;;) {
+      // Finish the current record, which may be left from an earlier call.
       if (!send_sealed()) return std::nullopt;
       if (!sealed_.empty()) return written;
-      written += std::exchange(sealed_plaintext_bytes_, 0);
+      written += sealed_plaintext_bytes_;
+      sealed_plaintext_bytes_ = 0;
       if (written == bytes.size()) return written;
+
+      // Seal one record at a time, so that a slow client holds little encrypted output.
       const auto record = bytes.substr(written, record_bytes_max);
       tls_->seal(record, sealed_);
       sealed_plaintext_bytes_ = record.size();
@@ -107,6 +119,7 @@ class live_stream final : public byte_stream {
   }
 
   void discard_output() override {
+    // A linger time of zero makes close() drop the unsent bytes, and send a reset.
     const linger reset{1, 0};
     (void)::setsockopt(socket_->fd(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
   }
@@ -114,29 +127,41 @@ class live_stream final : public byte_stream {
  private:
   static constexpr std::size_t record_bytes_max = 16u << 10;
 
-  /// Stops polling for input only at the second event, because that costs two system calls, and
-  /// most users read before the next poll.
   void on_event(socket_event event) {
-    const bool is_readable = event != socket_event::write || !early_input_.empty() ||
-                             (tls_ && tls_->state() == tls_state::closed);
-    if (event == socket_event::write || std::exchange(is_input_announced_, true))
-      socket_->set_wanted(event == socket_event::write ? event : socket_event::read, false);
-    const auto notify = on_ready;  // May destroy this stream.
+    // A write event also announces what the TLS handshake has already taken from the socket.
+    const bool has_tls_input =
+        !early_input_.empty() || (tls_ && tls_->state() == tls_state::closed);
+    const bool is_readable = event != socket_event::write || has_tls_input;
+
+    // Stop polling for input only at the second event, because that costs two system calls, and
+    // most users read before the next poll.
+    if (event == socket_event::write)
+      socket_->set_wanted(socket_event::write, false);
+    else if (is_input_announced_)
+      socket_->set_wanted(socket_event::read, false);
+    else
+      is_input_announced_ = true;
+
+    const auto notify = on_ready;  // A copy, because the call may destroy this stream.
     notify(is_readable);
   }
 
+  /// Replaces the bytes of `got` by their plaintext.
   void decrypt(input& got) {
     auto& decrypted = buffers_.decrypted;
     decrypted.assign(std::exchange(early_input_, {}));
     const auto state = tls_->receive(got.bytes, decrypted, sealed_);
     (void)send_sealed();  // The next write notices a broken socket.
+
     got.overhead_bytes = std::ssize(got.bytes) - std::ssize(decrypted);
     got.bytes = decrypted;
     if (state == tls_state::closed) got.has_ended = true;
     if (state == tls_state::failed) got.error = tls_->error();
+    // TLS answers some messages by itself, so a client could otherwise make this buffer grow.
     if (sealed_.size() > 2 * record_bytes_max) got.error = "the client does not read TLS messages";
   }
 
+  /// Returns how many bytes the kernel has taken, or nullopt if the socket is broken.
   std::optional<std::size_t> send(std::string_view bytes) {
     const auto size = ::send(socket_->fd(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (size < 0 && errno != EAGAIN && errno != EINTR) return std::nullopt;
@@ -167,10 +192,11 @@ class live_listener final : public stream_listener {
   /// TLS handshakes get the open files that the clients leave, but at least a quarter.
   live_listener(node_ptr node, std::vector<owned_socket> bound, sockets::options settings)
       : node_(std::move(node)), bound_(std::move(bound)), options_(std::move(settings)) {
+    constexpr std::size_t tls_handshakes_max = 8192;
     const auto share = process_descriptor_budget().frontend_connections;
     const auto unused = share - std::min(share, options_.connections_max);
     if (node_->access.uses_tls())
-      handshakes_max_ = std::min<std::size_t>(std::max(unused, share / 4), 8192);
+      handshakes_max_ = std::min(std::max(unused, share / 4), tls_handshakes_max);
     connections_max = share - handshakes_max_;
     port = bound_port(bound_.front());
   }
@@ -181,7 +207,12 @@ class live_listener final : public stream_listener {
     adopt_ = std::make_shared<adopter>([this, on_accepted](tls_connection connection) {
       on_accepted(std::make_unique<live_stream>(loop(), buffers_, std::move(connection)));
     });
-    if (node_->access.uses_tls()) return start_tls();
+    if (node_->access.uses_tls()) {
+      start_tls();
+      return;
+    }
+
+    // One connection for each event suffices, because the event repeats while more are waiting.
     for (auto& each : bound_) {
       const auto accept = [this, listener = each.get()](socket_event) {
         owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
@@ -205,6 +236,7 @@ class live_listener final : public stream_listener {
   actor_loop& loop() const { return *node_->ports.loop; }
 
   void start_tls() {
+    // The acceptor has a thread of its own, and the listener may stop before the loop runs the job.
     const auto hand_over = [this, weak = std::weak_ptr{adopt_}](auto established) {
       call_on_loop(loop(), [weak, established] {
         if (const auto adopt = weak.lock()) (*adopt)(std::move(*established));

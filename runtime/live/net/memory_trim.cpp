@@ -10,6 +10,8 @@ bool trim_thread_if_due(const node_context* node) {
   const auto now = std::chrono::steady_clock::now();
   if (node == nullptr || now < due) return false;
   due = now + memory_trim_interval / 2;  // A timer that rings slightly early must not be skipped.
+
+  // Trimming takes time, so it is worth it only at the limit.
   if (!node->memory->status().exhausted) return false;
   node->memory->release_free_memory();
   return true;

@@ -7,8 +7,11 @@ namespace understudy {
 status address_cache::add(const endpoint& address) {
   auto resolved = resolve_host(address);
   if (!resolved) return unresolved_address(address, "address", resolved.error());
+
   std::lock_guard lock{mutex_};
   const bool is_new = addresses_.try_emplace({address.host, address.port}, *resolved).second;
+
+  // Only a host name can change its addresses, and one refresh for each endpoint suffices.
   if (!is_new || !has_host_name(address)) return done{};
   if (!thread_) thread_.emplace();
   thread_->start([this, address](io_loop& io) { return keep_fresh(io, address); });
@@ -20,6 +23,7 @@ std::vector<resolved_address> address_cache::find(const endpoint& address) const
   return addresses_.at({address.host, address.port});
 }
 
+/// Looks `address` up once per second, for ever. The job of the I/O thread owns `address`.
 kj::Promise<void> address_cache::keep_fresh(io_loop& io, const endpoint& address) {
   auto lookup = io.after(std::chrono::seconds{1}).then([&] { return look_up(address); });
   return lookup.then([&](resolution found) {

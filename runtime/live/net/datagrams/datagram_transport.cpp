@@ -41,6 +41,7 @@ bool is_port_unreachable(const cmsghdr& control) {
 status datagram_transport::bind(const endpoint& local) {
   if (!stop_) stop_ = owned_socket{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   if (!stop_) return posix_failure("create", "an eventfd", errno);
+
   auto opened = bind_datagrams(local, "UDP address");
   if (!opened) return opened.error();
   const auto number = sockets_.empty() ? 0 : sockets_.back().local + 1;
@@ -49,6 +50,8 @@ status datagram_transport::bind(const endpoint& local) {
     const int on = 1;
     (void)::setsockopt(socket.get(), IPPROTO_IP, IP_RECVERR, &on, sizeof on);
     (void)::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof on);
+
+    // An IPv6 socket on the wildcard address also serves IPv4.
     resolved_address own;
     (void)::getsockname(socket.get(), own.get(), &own.size);
     const bool is_ipv6 = own.storage.ss_family == AF_INET6;
@@ -85,6 +88,7 @@ errc datagram_transport::send(std::size_t local, node_id receiver, const resolve
   append_frame(datagram, f);
   if (keyring_ != nullptr) keyring_->sign(receiver, datagram);
   if (datagram.size() > datagram_max) return errc::overloaded;
+
   // Try twice, because the first attempt may only report the pending ICMP error of an earlier
   // datagram. read_errors() handles that error.
   for (int attempt = 0; attempt < 2; ++attempt)
@@ -95,20 +99,24 @@ errc datagram_transport::send(std::size_t local, node_id receiver, const resolve
 }
 
 void datagram_transport::run() {
+  // Watch the sockets in their order, and the stop event last.
   std::vector<pollfd> watched;
   for (const auto& each : sockets_) watched.push_back({each.socket.get(), POLLIN, 0});
   watched.push_back({stop_.get(), POLLIN, 0});
   auto timer_due = monotonic_now();
   for (;;) {
+    // Sleep until a datagram arrives, the timer is due, or stop() is called.
     const auto delay = std::chrono::ceil<std::chrono::milliseconds>(
         std::max(timer_due - monotonic_now(), duration{0}));
     const int timeout_ms = handlers_.on_timer ? static_cast<int>(delay.count()) : -1;
     if (::poll(watched.data(), watched.size(), timeout_ms) < 0 && errno != EINTR) return;
     if (watched.back().revents != 0) return;
+
     for (std::size_t i = 0; i < sockets_.size(); ++i) {
       if ((watched[i].revents & POLLERR) != 0) read_errors(sockets_[i]);
       if (watched[i].revents != 0) receive(sockets_[i]);
     }
+
     if (const auto now = monotonic_now(); handlers_.on_timer && now >= timer_due)
       timer_due = now + handlers_.on_timer();
   }
@@ -131,13 +139,16 @@ void datagram_transport::receive(const bound_socket& bound) {
 std::string_view datagram_transport::deliver(std::size_t local, const resolved_address& from,
                                              std::span<const std::byte> datagram) {
   using verdict = datagram_keyring::verdict;
+  // Authenticate before decoding, so that a stranger's bytes never reach the parser.
   const auto verified = keyring_ != nullptr
                             ? keyring_->verify(datagram)
                             : datagram_keyring::verified_datagram{verdict::authentic, {}, datagram};
   if (verified.verdict == verdict::replayed) return "replayed";
   if (verified.verdict == verdict::unauthenticated) return "unauthenticated";
+
   const auto f = read_datagram(verified.content);
   if (!f) return "malformed";
+  // A node may sign only frames that name itself as the sender.
   if (keyring_ != nullptr && f->head().from.node != verified.sender) return "unauthenticated";
   handlers_.on_frame(local, from, *f);
   return {};
@@ -150,6 +161,7 @@ void count_dropped_datagram(metrics& registry, std::string_view reason) {
       .add();
 }
 
+/// Drains the socket's queue of ICMP errors, each of which names the address that was sent to.
 void datagram_transport::read_errors(const bound_socket& bound) {
   for (int i = 0; i < datagrams_per_poll_max; ++i) {
     resolved_address to;

@@ -29,17 +29,19 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
   node_ = std::move(node);
   sources_ = std::move(inputs);
   if (node_->access.uses_tls()) transport_.authenticate_with(keyring_.emplace(node_->id));
-  transport_.start({.on_frame = [this](std::size_t, const resolved_address& from,
-                                       const frame& f) { receive(from, f); },
-                    .on_dropped =
-                        [this](std::size_t, const resolved_address&, std::string_view reason) {
-                          count_dropped_datagram(*node_->metrics, reason);
-                        },
-                    .on_timer =
-                        [this] {
-                          send_heartbeats();
-                          return std::min(node_->timing.heartbeat, stall_detector::check_interval);
-                        }});
+
+  // The callbacks run on the transport's thread, and so also while the event loop is stalled.
+  const auto on_frame = [this](std::size_t, const resolved_address& from, const frame& f) {
+    receive(from, f);
+  };
+  const auto on_dropped = [this](std::size_t, const resolved_address&, std::string_view reason) {
+    count_dropped_datagram(*node_->metrics, reason);
+  };
+  const auto on_timer = [this] {
+    send_heartbeats();
+    return std::min(node_->timing.heartbeat, stall_detector::check_interval);
+  };
+  transport_.start({.on_frame = on_frame, .on_dropped = on_dropped, .on_timer = on_timer});
   return done{};
 }
 
@@ -53,9 +55,11 @@ void live_busy_heartbeat::on_link_up(const peer& other, const link_connection& l
   if (keyring_)
     keyring_->add_session(other.id, export_datagram_keys(*link.tls, node_->name, other.name));
   on_link_data(other.id);
+
+  // Only a dialed link leads to the peer's own port. An inbound link comes from a random one.
+  if (link.dialed == nullptr) return;
   resolved_address address;
-  if (link.dialed == nullptr || ::getpeername(link.descriptor, address.get(), &address.size) != 0)
-    return;
+  if (::getpeername(link.descriptor, address.get(), &address.size) != 0) return;
   std::lock_guard lock{mutex_};
   peers_[other.id].address = address;
 }
@@ -74,9 +78,13 @@ void live_busy_heartbeat::on_link_data(node_id node) {
 void live_busy_heartbeat::set_incarnation(node_id node, std::uint64_t incarnation) {
   std::lock_guard lock{mutex_};
   auto& peer = peers_[node];
-  if (std::exchange(peer.incarnation, incarnation) == incarnation) return;
+  if (peer.incarnation == incarnation) return;
+
+  // The peer has restarted, so what its previous process has sent counts no more.
+  peer.incarnation = incarnation;
   peer.last_busy_at = {};
-  peer.has_contact = peer.silence_logged = false;
+  peer.has_contact = false;
+  peer.silence_logged = false;
   peer.incarnation_since = monotonic_now();
 }
 
@@ -98,6 +106,8 @@ std::vector<blocking_handler> live_busy_heartbeat::blocking_handlers() const {
 milliseconds live_busy_heartbeat::check_stalls(const node_context& node) {
   const auto busy = stall_detector_.check(node);
   const auto now = node.ports.clock->now();
+
+  // Update which handler blocks each node. A peer's report expires unless the peer repeats it.
   std::lock_guard lock{mutex_};
   const auto own = stall_detector_.find_blocking_handler(node);
   const bool has_returned = peers_[node.id].blocked_by && !own;
@@ -118,19 +128,26 @@ void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) 
   if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::BusyHeartbeat>();
+
   std::lock_guard lock{mutex_};
   const auto it = peers_.find(f.head().from.node);
   if (it == peers_.end() || heartbeat.getIncarnation() == 0) return;
   auto& peer = it->second;
   if (peer.incarnation != heartbeat.getIncarnation()) return;
+
   if (!peer.has_contact) peer.sent_at = {};  // The peer repeats itself until it gets a datagram.
   peer.has_contact = true;
   peer.address = from;
   record_work(it->first, peer, heartbeat);
+
+  // A peer counts as busy only for a limited time after the last data on its link, so that
+  // datagrams alone cannot prevent a failover.
   const milliseconds busy{heartbeat.getBusyMillis()};
   const auto now = node_->ports.clock->now();
   if (now - peer.link_data_at > node_->timing.stall_timeout) return;
   if (busy > 0ms || is_congested(it->first)) peer.last_busy_at = now;
+
+  // A busy peer does not get to this node's regular heartbeats, so answer with a datagram.
   if (busy > 0ms && !stalled_) send(it->first, peer, 0ms);
 }
 
@@ -146,6 +163,8 @@ void live_busy_heartbeat::record_work(node_id sender, peer_state& peer,
     peer.announced_crash = peer.incarnation;
     if (is_news) send(sender, peer, 0ms);
   }
+
+  // Each datagram replaces the previous report, so one without work ends the block.
   peer.blocked_by.reset();
   if (!heartbeat.hasWork()) return;
   peer.blocked_by = {sender, read_handler(heartbeat.getWork()), read_subject(heartbeat.getWork()),
@@ -156,6 +175,8 @@ void live_busy_heartbeat::record_work(node_id sender, peer_state& peer,
 /// Sends this node's crash, if there is one, to the peers that have not confirmed it.
 void live_busy_heartbeat::announce_crash() {
   if (!recorder_->unconfirmed_crash(*node_->ports.clock)) return;
+
+  // The dying process waits until every peer with a known process has confirmed the crash.
   std::lock_guard lock{mutex_};
   bool is_confirmed = true;
   for (const auto& [node, peer] : peers_) {
@@ -170,6 +191,7 @@ bool live_busy_heartbeat::is_congested(node_id to) const {
   return sources_.queued_bytes(to) >= congested_bytes;
 }
 
+/// Sends one datagram to `peer`, whose address must be known. The caller holds the mutex.
 void live_busy_heartbeat::send(node_id receiver, const peer_state& peer, milliseconds busy) const {
   const auto& time = *node_->ports.clock;
   const auto f = make_frame<message::BusyHeartbeat>(
@@ -194,20 +216,28 @@ void live_busy_heartbeat::send_heartbeats() {
   const auto now = node_->ports.clock->now();
   const auto busy = check_stalls(*node_);
   announce_crash();
-  stalled_ = busy > node_->timing.stall_timeout || (busy > 0ms && sources_.is_blocked_on_disk());
+
+  // A node that is stalled for too long, or by its disk, falls silent so that another takes over.
+  const bool waits_for_disk = busy > 0ms && sources_.is_blocked_on_disk();
+  stalled_ = busy > node_->timing.stall_timeout || waits_for_disk;
   if (stalled_) return;
+
   std::unique_lock lock{mutex_};
   if (busy > 0ms) peers_[node_->id].last_busy_at = now;
   for (auto& [node, peer] : peers_) {
+    // On a congested link, the regular heartbeats are late although the event loop is not busy.
     const auto reported = std::max(busy, is_congested(node) ? 1ms : 0ms);
     // A peer that has just started needs this node's address before it can announce a crash.
     const bool is_new = peer.incarnation != 0 && !peer.has_contact && !peer.silence_logged;
-    const bool due = reported > 0ms || is_new ||
-                     now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
-    if (!peer.address || !due) continue;
+    const bool needs_keepalive =
+        now - peer.sent_at >= keepalive_heartbeats * node_->timing.heartbeat;
+    const bool is_due = reported > 0ms || is_new || needs_keepalive;
+    if (!peer.address || !is_due) continue;
     peer.sent_at = now;
     send(node, peer, reported);
   }
+
+  // Log without the lock, which the event loop also takes.
   const auto unreachable = newly_unreachable(now);
   lock.unlock();
   for (const auto node : unreachable)
@@ -221,9 +251,11 @@ void live_busy_heartbeat::send_heartbeats() {
 std::vector<node_id> live_busy_heartbeat::newly_unreachable(time_point now) {
   std::vector<node_id> found;
   for (auto& [node, peer] : peers_) {
-    const bool unreachable = peer.incarnation != 0 && !peer.has_contact &&
-                             now - peer.incarnation_since > silence_warning_delay;
-    if (unreachable && !std::exchange(peer.silence_logged, true)) found.push_back(node);
+    const bool is_silent = peer.incarnation != 0 && !peer.has_contact;
+    if (!is_silent || peer.silence_logged) continue;
+    if (now - peer.incarnation_since <= silence_warning_delay) continue;
+    peer.silence_logged = true;
+    found.push_back(node);
   }
   return found;
 }

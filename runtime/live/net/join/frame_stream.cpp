@@ -25,6 +25,7 @@ kj::Promise<status> frame_stream::secure_as_server(tls_credentials_ptr credentia
   return secure(std::make_unique<tls_channel>(std::move(credentials), demand), "");
 }
 
+/// Wraps the stream in `channel`, and runs the handshake. `hello` holds a client's first bytes.
 kj::Promise<status> frame_stream::secure(std::unique_ptr<tls_channel> channel, std::string hello) {
   tls_ = channel.get();
   auto secured = kj::heap<tls_stream>(kj::mv(stream_), std::move(channel), std::move(hello));
@@ -36,6 +37,7 @@ kj::Promise<status> frame_stream::secure(std::unique_ptr<tls_channel> channel, s
 kj::Promise<status> frame_stream::send(const frame& f) {
   std::vector<char> bytes;
   append_frame(bytes, f);
+  // The write refers to the bytes, so the promise keeps them. Moving a vector keeps its buffer.
   return run([&] { return stream_->write(bytes.data(), bytes.size()); }).attach(std::move(bytes));
 }
 
@@ -47,6 +49,8 @@ kj::Promise<result<frame>> frame_stream::receive() {
   };
   return run(read_block).then([this](status read) -> kj::Promise<result<frame>> {
     if (!read) return result<frame>{read.error()};
+
+    // The reader keeps an incomplete frame from block to block. Only the first frame counts.
     frame first;
     bool is_malformed = false;
     const auto error = reader_.consume(
@@ -56,6 +60,8 @@ kj::Promise<result<frame>> frame_stream::receive() {
         },
         [&](frame_error) { is_malformed = true; });
     if (!first.empty()) return result<frame>{first};
+
+    // Read on while the input may still become a valid frame.
     if (!is_malformed && error == frame_error::none) return receive();
     return result<frame>{{errc::unreachable, "the peer does not speak the protocol between nodes"}};
   });
@@ -72,6 +78,8 @@ kj::Promise<status> frame_stream::run(const std::function<kj::Promise<void>()>& 
     return failure{errc::unreachable, "the peer closed the connection"};
   };
   auto on_deadline = []() -> status { return failure{errc::unreachable, silent_peer_text}; };
+
+  // evalNow() turns an exception of `step` itself into a rejected promise.
   return kj::evalNow(step)
       .then([]() -> status { return done{}; }, kj::mv(on_error))
       .exclusiveJoin(io_.at(deadline_).then(kj::mv(on_deadline)));
@@ -83,6 +91,7 @@ bool is_accepted_by(const cluster_view& view, const tls_channel& tls) {
 }
 
 bool is_node_of_cluster(const tls_channel& tls, const std::string& cluster) {
+  // With an empty node name, the certificate name is the suffix that all nodes share.
   const auto suffix = node_certificate_name(cluster, "");
   return std::ranges::any_of(tls.peer_names(),
                              [&](const std::string& name) { return name.ends_with(suffix); });

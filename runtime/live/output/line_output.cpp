@@ -23,7 +23,10 @@ namespace understudy {
 
 namespace {
 
+/// The bytes that one stream may queue.
 constexpr std::size_t queued_max = 1u << 20;
+/// The same limit for lines whose loss is reported, such as audit lines.
+constexpr std::size_t queued_with_reserve_max = 4 * queued_max;
 constexpr std::chrono::milliseconds flush_timeout{1000};
 
 struct queued_line {
@@ -35,6 +38,7 @@ struct queued_line {
   std::function<void()> on_lost = {};
 };
 
+/// The lines that wait for one stream.
 struct line_queue {
   int descriptor;
   std::deque<queued_line> lines = {};
@@ -44,8 +48,8 @@ struct line_queue {
   /// True if the last write failed. Writing resumes when the next line is queued.
   bool write_failed = false;
 
-  // After a drop, the queue must drain to half its capacity before accepting lines again. Otherwise
-  // every second line would be a drop notice.
+  /// After a drop, the queue must drain to half its capacity before accepting lines again.
+  /// Otherwise every second line would be a drop notice.
   bool has_room(std::size_t bytes) const {
     return size + bytes <= (dropped > 0 ? queued_max / 2 : queued_max);
   }
@@ -62,9 +66,9 @@ struct line_queue {
 
 }  // namespace
 
-// The state that line_output shares with the writer thread. The thread is detached and may outlive
-// the line_output: if another writer fills the pipe between poll() and write(), the thread blocks
-// until the reader consumes data.
+/// The state that line_output shares with the writer thread. The thread is detached and may outlive
+/// the line_output: if another writer fills the pipe between poll() and write(), the thread blocks
+/// until the reader consumes data.
 struct line_output::state {
   drop_notice_function make_drop_notice;
   owned_socket wakeup{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
@@ -85,24 +89,32 @@ struct line_output::state {
   line_queue* oldest_writable(bool out, bool err);
   void write_first(line_queue& from);
   void push_drop_notice(line_queue& queue) {
-    if (queue.dropped > 0)
-      queue.push(
-          {++last_sequence, make_drop_notice(queue.dropped), std::exchange(queue.dropped, 0)});
+    if (queue.dropped == 0) return;
+    queue.push({++last_sequence, make_drop_notice(queue.dropped), queue.dropped});
+    queue.dropped = 0;
   }
 };
 
 std::shared_ptr<line_output> line_output::shared(const drop_notice_function& make_drop_notice) {
   static std::mutex mutex;
+  // Never destroyed, because other threads may still log while the process exits.
   static auto& current = *new std::weak_ptr<line_output>;
-  [[maybe_unused]] static const bool flushes_at_exit = 0 == std::atexit([] {
-                                                         std::unique_lock lock{mutex};
-                                                         const auto remaining = current.lock();
-                                                         lock.unlock();
-                                                         if (remaining) remaining->flush();
-                                                       });
+
+  // A call of exit() may skip the destructor, which would lose the last lines.
+  const auto flush_at_exit = [] {
+    std::unique_lock lock{mutex};
+    const auto remaining = current.lock();
+    lock.unlock();
+    if (remaining) remaining->flush();
+  };
+  [[maybe_unused]] static const bool is_registered = std::atexit(flush_at_exit) == 0;
+
   const std::lock_guard lock{mutex};
   auto found = current.lock();
-  if (!found) current = found = std::make_shared<line_output>(make_drop_notice);
+  if (!found) {
+    found = std::make_shared<line_output>(make_drop_notice);
+    current = found;
+  }
   return found;
 }
 
@@ -129,12 +141,19 @@ void line_output::flush() {
 void line_output::write(stream to, std::string line, std::function<void()> on_lost) {
   std::unique_lock lock{state_->mutex};
   auto& queue = state_->queues.at(static_cast<std::size_t>(to));
-  if (on_lost ? queue.size + line.size() > 4 * queued_max : !queue.has_room(line.size())) {
+
+  // Drop the line rather than wait for a slow reader. Report without the lock, because the report
+  // may write a line itself.
+  const bool fits =
+      on_lost ? queue.size + line.size() <= queued_with_reserve_max : queue.has_room(line.size());
+  if (!fits) {
     ++queue.dropped;
     lock.unlock();
     if (on_lost) on_lost();
     return;
   }
+
+  // The notice about earlier drops goes where those lines are missing.
   state_->push_drop_notice(queue);
   queue.push({++state_->last_sequence, std::move(line), 1, std::move(on_lost)});
   queue.write_failed = false;
@@ -143,6 +162,7 @@ void line_output::write(stream to, std::string line, std::function<void()> on_lo
 
 bool line_output::state::prepare_next_write() {
   const std::lock_guard lock{mutex};
+  // A stream that has caught up reports its drops even if no further line comes.
   for (auto& each : queues)
     if (each.lines.empty() && !each.write_failed) push_drop_notice(each);
   if (empty()) drained.notify_all();
@@ -154,7 +174,9 @@ void line_output::state::run() {
   sigset_t all;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
+
   while (prepare_next_write()) {
+    // Wait for a new line, or for room in a stream that has lines. poll() skips a descriptor of -1.
     std::array<pollfd, 3> watched{{{wakeup.get(), POLLIN, 0}, {-1, POLLOUT, 0}, {-1, POLLOUT, 0}}};
     {
       const std::lock_guard lock{mutex};
@@ -164,33 +186,43 @@ void line_output::state::run() {
     if (::poll(watched.data(), watched.size(), -1) < 0) continue;
     eventfd_t count = 0;
     if (watched[0].revents != 0) (void)::eventfd_read(wakeup.get(), &count);
+
     if (auto* next = oldest_writable(watched[1].revents != 0, watched[2].revents != 0))
       write_first(*next);
   }
 }
 
 line_queue* line_output::state::oldest_writable(bool out, bool err) {
+  auto& [out_queue, err_queue] = queues;
   if (!out && !err) return nullptr;
+  if (!err) return &out_queue;
+  if (!out) return &err_queue;
+
+  // Both streams have room, so keep the order in which the lines were written.
   const std::lock_guard lock{mutex};
-  if (out && err) err = queues[1].lines.front().sequence < queues[0].lines.front().sequence;
-  return &queues[err ? 1 : 0];
+  const bool is_err_older = err_queue.lines.front().sequence < out_queue.lines.front().sequence;
+  return is_err_older ? &err_queue : &out_queue;
 }
 
-// Writes the next part of the first queued line. The mutex can be released during the write,
-// because appending to a deque does not move existing elements. A pipe that poll() reports as
-// writable accepts PIPE_BUF bytes without blocking.
+/// Writes the next part of the first queued line.
 void line_output::state::write_first(line_queue& from) {
+  // The line stays valid without the mutex, because appending to a deque moves no elements.
   std::unique_lock lock{mutex};
   const std::string_view line = from.lines.front().text;
   lock.unlock();
+
+  // A pipe that poll() reports as writable accepts PIPE_BUF bytes without blocking.
   const auto rest = line.substr(from.written, PIPE_BUF);
   const auto count = ::write(from.descriptor, rest.data(), rest.size());
   const auto error = count < 0 ? errno : 0;
+
   lock.lock();
   if (count > 0) from.written += static_cast<std::size_t>(count);
   if (from.written == line.size()) from.pop();
   if (error == 0 || error == EAGAIN || error == EINTR) return;
-  from.write_failed = true;  // The reader has closed the pipe, or the disk is full.
+
+  // The reader has closed the pipe, or the disk is full, so all queued lines are lost.
+  from.write_failed = true;
   std::vector<std::function<void()>> lost;
   for (; !from.lines.empty(); from.pop()) {
     from.dropped += from.lines.front().line_count;

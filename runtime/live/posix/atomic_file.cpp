@@ -10,10 +10,13 @@
 namespace understudy {
 
 result<atomic_file> atomic_file::create(const std::string& path, std::optional<mode_t> mode) {
+  // A rename is atomic only within one file system, so the temporary file lies next to the target.
   auto temporary = path + ".partial-XXXXXX";
   owned_socket descriptor{::mkostemp(temporary.data(), O_CLOEXEC)};
   if (!descriptor) return posix_failure("write", path, errno);
   atomic_file created{path, std::move(temporary), std::move(descriptor)};
+
+  // Keep the owner and the mode, so that a command run as root does not lock the node out.
   struct stat previous {};
   if (!mode && ::stat(path.c_str(), &previous) == 0) {
     if (::fchown(created.file_.get(), previous.st_uid, previous.st_gid) != 0)
@@ -38,12 +41,18 @@ status atomic_file::append(std::string_view bytes) {
 }
 
 status atomic_file::commit() {
+  // Open the directory first, so that this step cannot fail after the rename.
   std::error_code ignored;  // open() reports the error.
   const auto parent = std::filesystem::absolute(path_, ignored).parent_path();
   const owned_socket directory{::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-  if (!directory || ::fsync(file_.get()) != 0 || ::rename(temporary_.c_str(), path_.c_str()) != 0)
-    return posix_failure("write", path_, errno);
+  if (!directory) return posix_failure("write", path_, errno);
+
+  // Sync before the rename, or a crash could leave the new name with incomplete content.
+  if (::fsync(file_.get()) != 0) return posix_failure("write", path_, errno);
+  if (::rename(temporary_.c_str(), path_.c_str()) != 0) return posix_failure("write", path_, errno);
   file_ = {};
+
+  // The rename is durable only once the directory is.
   if (::fsync(directory.get()) != 0) return posix_failure("sync the directory of", path_, errno);
   return done{};
 }
@@ -52,8 +61,8 @@ status write_atomically(const std::string& path, std::string_view content,
                         std::optional<mode_t> mode) {
   auto replacement = atomic_file::create(path, mode);
   if (!replacement) return replacement.error();
-  const auto written = replacement->append(content);
-  return written ? replacement->commit() : written;
+  if (auto written = replacement->append(content); !written) return written;
+  return replacement->commit();
 }
 
 status write_fully(int descriptor, std::string_view bytes, const std::string& name) {

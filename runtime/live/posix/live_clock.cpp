@@ -27,8 +27,11 @@ std::int64_t live_clock::wall_ms() const {
 }
 
 void live_clock::after(duration delay, caf::actor receiver, task work) {
-  if (delay <= duration::zero()) return post(receiver, std::move(work));
-  post_after(delay, system_, receiver, std::move(work));
+  // A task that is already due needs no handoff to the clock's thread.
+  if (delay <= duration::zero())
+    post(receiver, std::move(work));
+  else
+    post_after(delay, system_, receiver, std::move(work));
 }
 
 }  // namespace understudy

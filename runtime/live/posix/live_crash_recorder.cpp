@@ -21,7 +21,7 @@ constexpr auto announcement_time_max = 5 * stall_detector::check_interval;
 struct fatal_signal {
   int number;
   crash_cause cause;
-  struct sigaction previous = {};
+  struct sigaction previous = {};  ///< The handler to which the signal is passed on.
 };
 std::array<struct fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
                                                   {SIGSEGV, crash_cause::SEGMENTATION_FAULT},
@@ -33,13 +33,16 @@ std::array<struct fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
 /// Is 0 during the exit, when the threads of effects may fault on destroyed objects.
 std::atomic<pid_t> recording_process{0};
 
-/// Uses only async-signal-safe functions.
+/// Records the running handler of this thread, if any, as the cause of the crash. Uses only
+/// async-signal-safe functions.
 void blame_this_thread(crash_cause cause) {
   const auto* current = work_of_this_thread();
   if (current == nullptr || current->work.handler == nullptr) return;
   if (recording_process != ::getpid()) return;
+
   current->recorder.record(current->work, cause);
   current->recorder.await_peers();
+
   // Comes last, because the standard error stream may be blocked.
   for (const char* text : {"the process is crashing in the handler: ", current->work.handler, "\n"})
     if (::write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
@@ -50,6 +53,8 @@ void on_fatal_signal(int number, siginfo_t* info, void*) {
   const bool is_hardware_fault = info->si_code > 0;
   // A signal from another process says nothing about the handler that it happens to interrupt.
   if (is_hardware_fault || info->si_pid == ::getpid()) blame_this_thread(received.cause);
+
+  // Pass the signal on, so that core dumps and sanitizers still work.
   ::sigaction(number, &received.previous, nullptr);
   // A hardware fault repeats when this handler returns, and then reaches the previous handler.
   if (!is_hardware_fault) ::raise(number);
@@ -61,6 +66,8 @@ bool install_crash_handlers() {
   action.sa_sigaction = on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (auto& each : fatal_signals) ::sigaction(each.number, &action, &each.previous);
+
+  // A handler that calls exit() ends the node just as a crash does.
   const auto on_exit = [] {
     blame_this_thread(crash_cause::EXIT);
     recording_process = 0;
@@ -73,6 +80,7 @@ class signal_stack {
  public:
   signal_stack() {
     constexpr std::size_t bytes = 64u << 10;
+    // Keep a stack that the application or a sanitizer has installed.
     stack_t existing{};
     if (::sigaltstack(nullptr, &existing) != 0 || (existing.ss_flags & SS_DISABLE) == 0) return;
     memory_ = std::make_unique_for_overwrite<char[]>(bytes);
@@ -92,14 +100,17 @@ class signal_stack {
 
 void live_crash_recorder::watch_this_thread() {
   if (!handles_signals_) return;
+  // The handlers are installed once for the process, and the stack once for each thread.
   [[maybe_unused]] static const bool is_installed = install_crash_handlers();
   thread_local const signal_stack stack;
 }
 
 void live_crash_recorder::record(const running_work& work, crash_cause cause) {
   if (work.subject.kind == work_subject::category::none) return;
-  if (auto expected = phase::running; !phase_.compare_exchange_strong(expected, phase::recording))
-    return;
+
+  // Only the first crash is recorded, even if several threads crash at once.
+  auto expected = phase::running;
+  if (!phase_.compare_exchange_strong(expected, phase::recording)) return;
   entry_.wall_ms =
       std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
   entry_.subject = work.subject;
@@ -107,6 +118,7 @@ void live_crash_recorder::record(const running_work& work, crash_cause cause) {
   entry_.cause = cause;
   phase_ = phase::recorded;  // The announcement does not wait for the disk.
 
+  // This may run in a signal handler, so write the plain struct, and allocate nothing.
   const int file = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (file >= 0) {
     [[maybe_unused]] const auto written = ::write(file, &entry_, sizeof entry_);
@@ -120,6 +132,7 @@ void live_crash_recorder::await_peers() const {
   // If two threads crash together, the second must not end the process while the first writes.
   for (auto left_ms = announcement_time_max.count(); left_ms > 0; --left_ms) {
     if (phase_ == phase::confirmed && is_written_) return;
+    // poll() is an async-signal-safe way to sleep.
     ::poll(nullptr, 0, /*timeout=*/1);
   }
 }

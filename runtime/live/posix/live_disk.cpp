@@ -19,6 +19,7 @@ namespace understudy {
 
 namespace {
 
+/// An open file. Each call repeats an interrupted or partial system call.
 class live_file final : public file {
  public:
   live_file(owned_socket descriptor, std::string path, live_disk::sync_metrics syncs)
@@ -32,7 +33,7 @@ class live_file final : public file {
                        static_cast<off_t>(offset + total));
       });
       if (count < 0) return posix_failure("read", path_, errno);
-      if (count == 0) break;
+      if (count == 0) break;  // The end of the file.
       total += static_cast<std::size_t>(count);
     }
     return total;
@@ -46,9 +47,10 @@ class live_file final : public file {
                         static_cast<off_t>(offset + written));
       });
       if (count < 0) return posix_failure("write", path_, errno);
-      if (count == 0) return posix_failure("write", path_, EIO);
+      if (count == 0) return posix_failure("write", path_, EIO);  // A retry would never end.
       written += static_cast<std::size_t>(count);
     }
+
     const std::lock_guard lock{syncs_.activity->mutex};
     syncs_.activity->sum.written_bytes += written;
     return done{};
@@ -83,9 +85,10 @@ class live_file final : public file {
 
   status reserve(std::uint64_t size) override {
     if (size == 0) return done{};
-    int error = 0;
-    do error = ::posix_fallocate(handle_.get(), 0, static_cast<off_t>(size));
-    while (error == EINTR);
+
+    // posix_fallocate() returns its error, and does not set errno.
+    int error = EINTR;
+    while (error == EINTR) error = ::posix_fallocate(handle_.get(), 0, static_cast<off_t>(size));
     if (error != 0) return posix_failure("reserve", path_, error);
     return done{};
   }
@@ -93,6 +96,7 @@ class live_file final : public file {
   std::uint64_t birth_time() const override {
     struct statx info {};
     if (::statx(handle_.get(), "", AT_EMPTY_PATH, STATX_BTIME, &info) != 0) return 0;
+    // Not every file system records the time of creation.
     if ((info.stx_mask & STATX_BTIME) == 0) return 0;
     constexpr std::uint64_t ns_per_s = 1'000'000'000;
     return static_cast<std::uint64_t>(info.stx_btime.tv_sec) * ns_per_s + info.stx_btime.tv_nsec;
@@ -121,14 +125,15 @@ owned_socket open_descriptor(const std::string& path, int flags) {
 }
 
 failure unusable_directory_error(const std::string& directory, int error_number) {
-  return {error_number == ENOSPC || error_number == EDQUOT ? errc::disk_full : errc::io_failed,
+  const bool is_full = error_number == ENOSPC || error_number == EDQUOT;
+  return {is_full ? errc::disk_full : errc::io_failed,
           "data directory " + directory +
               " cannot be used: " + std::generic_category().message(error_number) +
               "; make it writable for this user, or set 'data' to another directory"};
 }
 
-// Returns false for a path that could escape the data directory. The disk rejects such paths
-// regardless of their origin.
+/// Returns false for a path that could escape the data directory. The disk rejects such paths
+/// regardless of their origin.
 bool is_inside_root(const std::string& path) {
   std::filesystem::path parts{path};
   return parts.is_relative() &&
@@ -141,6 +146,8 @@ result<owned_socket> lock_directory(const std::string& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   if (error) return unusable_directory_error(directory, error.value());
+
+  // The kernel releases the lock when the process dies, so a crash leaves no stale lock.
   auto lock = open_descriptor(directory + "/lock", O_RDWR | O_CREAT);
   if (!lock) return unusable_directory_error(directory, errno);
   if (retry_interrupted([&] { return ::flock(lock.get(), LOCK_EX | LOCK_NB); }) != 0) {
@@ -150,6 +157,7 @@ result<owned_socket> lock_directory(const std::string& directory) {
         "data directory " + directory +
             " is in use by a running node; stop that node, or set 'data' to another directory"};
   }
+
   // RocksDB creates its files with the process's umask, so only the directory can protect them. A
   // directory that is shared by design (sticky, as /tmp) or that another user owns keeps its mode.
   using std::filesystem::perms;
@@ -192,6 +200,7 @@ void live_disk::release() {
 }
 
 bool live_disk::holds_current_lock() const {
+  // In doubt, assume that the lock is in place. Only a missing or different file proves otherwise.
   struct stat locked {};
   struct stat current {};
   if (!lock_ || ::fstat(lock_.get(), &locked) != 0) return true;
@@ -202,8 +211,10 @@ bool live_disk::holds_current_lock() const {
 disk_space live_disk::space() const {
   struct statvfs about {};
   if (::statvfs(root_.c_str(), &about) != 0 || about.f_blocks == 0) return {};
-  return {(about.f_blocks - about.f_bfree + about.f_bavail) * about.f_frsize,
-          about.f_bavail * about.f_frsize};
+
+  // Leave out the blocks that are reserved for root, because the node cannot use them.
+  const auto used_blocks = about.f_blocks - about.f_bfree;
+  return {(used_blocks + about.f_bavail) * about.f_frsize, about.f_bavail * about.f_frsize};
 }
 
 bool live_disk::is_in_place() {
@@ -217,6 +228,8 @@ bool live_disk::is_in_place() {
 void live_disk::untrack(const std::string& directory) {
   std::lock_guard lock{mutex_};
   tracked_directories_.erase(directory);
+
+  // The subdirectories follow each other in the sorted set.
   const auto prefix = directory + "/";
   auto below = tracked_directories_.lower_bound(prefix);
   while (below != tracked_directories_.end() && below->starts_with(prefix))
@@ -241,6 +254,8 @@ result<std::vector<std::string>> live_disk::list(const std::string& directory) {
   std::filesystem::directory_iterator it{full_path(directory), error};
   for (; !error && it != std::filesystem::directory_iterator{}; it.increment(error))
     names.push_back(it->path().filename().string());
+
+  // A missing directory counts as empty.
   if (error && error.value() != ENOENT)
     return posix_failure("list", full_path(directory), error.value());
   std::sort(names.begin(), names.end());
@@ -259,6 +274,7 @@ status live_disk::make_directory(const std::string& directory) {
 
 status live_disk::rename(const std::string& from, const std::string& to) {
   if (!is_inside_root(from) || !is_inside_root(to)) return posix_failure("rename", from, EPERM);
+  // Untrack first, so that is_in_place() on another thread never sees the directory vanish.
   untrack(from);
   if (::rename(full_path(from).c_str(), full_path(to).c_str()) != 0)
     return posix_failure("rename", full_path(from), errno);
@@ -291,6 +307,7 @@ std::uint64_t live_disk::boot_id() {
   std::ifstream from{"/proc/sys/kernel/random/boot_id"};
   std::string id;
   if (!std::getline(from, id) || id.empty()) return 0;
+  // Setting a bit keeps the hash from being 0, which means unknown.
   return XXH3_64bits(id.data(), id.size()) | 1;
 }
 

@@ -18,7 +18,9 @@ namespace {
 using namespace std::chrono_literals;
 using std::chrono::milliseconds;
 
+/// The run time from which a handler is counted and logged after its return.
 constexpr milliseconds slow_handler_min = 100ms;
+/// The length from which a stall or a pause is logged as an event.
 constexpr milliseconds stall_report_min = 1s;
 /// A gap of this length between two checks counts as a process pause. Scheduling delays on a loaded
 /// machine are shorter.
@@ -30,6 +32,10 @@ constexpr unsigned checks_until_signal = 4;
 /// ignores once the crash recorder has handled it.
 constexpr unsigned checks_until_exit = 100;
 
+/// Each slow invocation of a handler is logged up to this count, and then only at powers of two.
+constexpr std::uint64_t slow_handler_logs_max = 16;
+
+/// Returns the CPU time that `thread` has used, or 0 if the kernel does not tell.
 duration cpu_time_of(pthread_t thread) {
   clockid_t id{};
   timespec time{};
@@ -44,11 +50,14 @@ milliseconds to_ms(duration d) {
 }  // namespace
 
 void stall_detector::set_current_handler(const running_work* work) {
+  // This is the writer of a seqlock. The odd number tells sample_handler() to try again.
   const auto sequence = sequence_.load(std::memory_order_relaxed);
   sequence_.store(sequence + 1, std::memory_order_relaxed);
   std::atomic_thread_fence(std::memory_order_release);
+
   current_handler_.store(work != nullptr ? work->handler : nullptr, std::memory_order_relaxed);
   if (work != nullptr) {
+    // Copy the subject word by word, because the watchdog may read it at the same time.
     const auto* bytes = reinterpret_cast<const char*>(&work->subject);
     for (auto& each : subject_) {
       std::uint64_t word = 0;
@@ -59,6 +68,7 @@ void stall_detector::set_current_handler(const running_work* work) {
     loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
     is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
   }
+
   sequence_.store(sequence + 2, std::memory_order_release);
 }
 
@@ -74,10 +84,15 @@ milliseconds stall_detector::check(const node_context& node) {
   check_process_pause(node, now);
   check_slow_handler(node, now);
   check_endless_handler(node);
+
+  // The loop runs at least once for each heartbeat, so a gap of two heartbeats is a stall.
   const time_point last_iteration{duration{last_iteration_.load(std::memory_order_relaxed)}};
   const auto elapsed = last_iteration == time_point{} ? 0ms : to_ms(now - last_iteration);
   const auto busy = elapsed > 2 * node.timing.heartbeat ? elapsed : 0ms;
-  report_stall(node, busy == 0ms ? busy : to_ms(now - std::max(last_iteration, resumed_at_)));
+
+  // A pause of the process has its own report, so the stall counts only from the pause's end.
+  const auto stall = busy == 0ms ? busy : to_ms(now - std::max(last_iteration, resumed_at_));
+  report_stall(node, stall);
   return busy;
 }
 
@@ -85,6 +100,8 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
   const auto before = std::exchange(checked_at_, now);
   const auto gap = now - before;
   if (before == time_point{} || gap < process_pause_min) return;
+
+  // Move the sample forward, so that the running handler is not charged for the pause.
   resumed_at_ = now;
   sample_.first_seen += gap;
   sample_.last_seen += gap;
@@ -95,6 +112,7 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
 }
 
 stall_detector::handler_sample stall_detector::sample_handler(time_point now) const {
+  // This is the reader of the seqlock. It repeats until no write has overlapped its reads.
   for (;;) {
     const auto before = sequence_.load(std::memory_order_acquire);
     const auto* label = current_handler_.load(std::memory_order_relaxed);
@@ -102,7 +120,9 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
     for (std::size_t i = 0; i < words.size(); ++i)
       words[i] = subject_[i].load(std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_acquire);
-    if (before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before)
+    const bool is_consistent =
+        before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before;
+    if (is_consistent)
       return {.sequence = before,
               .work = {label, std::bit_cast<work_subject>(words)},
               .first_seen = now,
@@ -113,40 +133,50 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
 
 void stall_detector::check_slow_handler(const node_context& node, time_point now) {
   const auto current = sample_handler(now);
+
+  // If the same invocation is still running, extend its sample.
   if (current.sequence == sample_.sequence) {
     // A read from a cache waits for no disk, so only the time without CPU use is excused.
-    const auto computed = current.cpu_time - std::exchange(sample_.cpu_time, current.cpu_time);
+    const auto computed = current.cpu_time - sample_.cpu_time;
+    sample_.cpu_time = current.cpu_time;
     if (current.work.handler != nullptr && *is_loop_reading_disk_.load())
       sample_.disk_wait += std::max(now - sample_.last_seen - computed, duration{});
     sample_.last_seen = now;
     return;
   }
+
+  // The previous invocation has returned. It may have started before its first sample and ended
+  // after its last sample, so the threshold is reduced by one check interval.
   const auto previous = std::exchange(sample_, current);
-  // The handler may have started before the first sample and ended after the last sample, so the
-  // threshold is reduced by one check interval.
-  if (previous.work.handler == nullptr || previous.length() < slow_handler_min - check_interval)
-    return;
+  if (previous.work.handler == nullptr) return;
+  if (previous.length() < slow_handler_min - check_interval) return;
   auto slow = node.metrics->make_counter(
       "understudy_slow_handlers_total",
       "Handler invocations that blocked the event loop for 100 ms or more",
       {{"handler", previous.work.handler}});
   slow.add();
+
+  // A handler that is always slow must not flood the log.
   const auto count = static_cast<std::uint64_t>(slow.value());
-  if (count > 16 && !std::has_single_bit(count)) return;
+  if (count > slow_handler_logs_max && !std::has_single_bit(count)) return;
   const log_field handler{"handler", previous.work.handler};
   const log_field took{"took_ms", to_ms(now - previous.first_seen).count()};
   const auto key = previous.work.subject.shown_key();
   if (key.empty())
-    return node.ports.log->write(severity::warning, "slow_handler",
-                                 {handler, took, {"count", count}});
-  node.ports.log->write(severity::warning, "slow_handler",
-                        {handler, {"key", key}, took, {"count", count}});
+    node.ports.log->write(severity::warning, "slow_handler", {handler, took, {"count", count}});
+  else
+    node.ports.log->write(severity::warning, "slow_handler",
+                          {handler, {"key", key}, took, {"count", count}});
 }
 
 void stall_detector::check_endless_handler(const node_context& node) {
-  if (overdue_checks_) return continue_abort();
+  if (overdue_checks_) {
+    continue_abort();
+    return;
+  }
   const auto timeout = node.timing.handler_timeout();
   if (sample_.work.handler == nullptr || sample_.charged() < timeout) return;
+
   // The peers learn of a crash now, so the node ends even if the handler should still return.
   overdue_checks_ = 0;
   node.ports.crash_recorder->record(sample_.work, message::Crash::Cause::HANG);
@@ -156,10 +186,14 @@ void stall_detector::check_endless_handler(const node_context& node) {
     node.ports.log->write(severity::event, node.name + " aborts, because " + abort_cause_);
 }
 
+/// Ends the node a few checks after a handler was recorded as a crash.
 void stall_detector::continue_abort() {
   const auto checks = ++*overdue_checks_;
+
+  // If the process has survived the signal, exit with the status that the signal would give.
   const bool ends_by_signal = !on_stall_ && !end_process_;
   if (ends_by_signal && checks == checks_until_exit) std::_Exit(128 + SIGABRT);
+
   if (checks != checks_until_signal) return;
   if (on_stall_)
     on_stall_(abort_cause_);
@@ -170,13 +204,15 @@ void stall_detector::continue_abort() {
 }
 
 void stall_detector::report_stall(const node_context& node, milliseconds busy) {
+  // Report a stall when it reaches the minimum, and again each time that its length has doubled.
   if (busy < stall_report_min) next_report_ = stall_report_min;
   if (busy < next_report_) return;
   next_report_ = 2 * busy;
-  const bool single_handler = 2 * sample_.length() >= busy;
-  const std::string label = !single_handler                   ? "many short handlers"
-                            : sample_.work.handler != nullptr ? sample_.work.handler
-                                                              : "an unlabeled handler";
+
+  // Blame the current handler only if it accounts for at least half of the stall.
+  std::string label = "many short handlers";
+  if (2 * sample_.length() >= busy)
+    label = sample_.work.handler != nullptr ? sample_.work.handler : "an unlabeled handler";
   node.ports.log->write(severity::event, node.name + " has been busy with " + label + " for " +
                                              std::to_string(busy.count()) +
                                              " ms: the node's event loop is blocked");

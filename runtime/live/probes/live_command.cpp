@@ -20,6 +20,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the null-terminated array that posix_spawnp() takes. It points into `texts`.
 std::vector<char*> to_c_strings(const std::vector<std::string>& texts) {
   std::vector<char*> all;
   for (const auto& text : texts) all.push_back(const_cast<char*>(text.c_str()));
@@ -36,6 +37,7 @@ void inherit_other_variables(std::vector<std::string>& environment) {
       environment.emplace_back(*each);
 }
 
+/// Starts a program. Its output goes to this process's stderr, or nowhere if `silent` is true.
 started_command start(const std::vector<std::string>& argv, std::vector<std::string> environment,
                       bool silent) {
   inherit_other_variables(environment);
@@ -43,10 +45,16 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
   posix_spawnattr_t attributes;
   ::posix_spawn_file_actions_init(&actions);
   ::posix_spawnattr_init(&attributes);
-  ::posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
-  if (silent) ::posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0);
-  ::posix_spawn_file_actions_adddup2(&actions, 2, 1);
-  ::posix_spawn_file_actions_addclosefrom_np(&actions, 3);
+
+  // The child must neither write to stdout, which carries the events and the audit lines, nor keep
+  // a socket or the lock of the data directory open.
+  ::posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  if (silent) ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+  ::posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+  ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+
+  // A process group of its own lets one kill reach the child's children. The child must not inherit
+  // the signals that this process blocks or ignores.
   ::posix_spawnattr_setflags(
       &attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
   sigset_t none;
@@ -55,6 +63,7 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
   ::sigfillset(&all);
   ::posix_spawnattr_setsigmask(&attributes, &none);
   ::posix_spawnattr_setsigdefault(&attributes, &all);
+
   auto arguments = to_c_strings(argv);
   auto variables = to_c_strings(environment);
   started_command process;
@@ -62,6 +71,8 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
                                     arguments.data(), variables.data());
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
+
+  // A pidfd lets the caller wait for the exit with a timeout.
   if (error != 0)
     process.error = argv.front() + " cannot be started: " + std::strerror(error);
   else
@@ -75,14 +86,19 @@ command_result run_command(const command_line& line) {
   // If stderr is blocked or closed, discard the program's output so that the program can still run.
   const auto program = start(line.arguments, line.environment, !is_stderr_writable());
   if (!program.error.empty()) return {false, program.error};
+
   const auto outlasts = [&](std::chrono::milliseconds time) {
     return !is_readable_within(time, program.pidfd.get());
   };
   const bool timed_out = outlasts(line.timeout);
-  if (timed_out) ::kill(-program.pid, SIGKILL);
-  if (timed_out && outlasts(std::chrono::seconds{1}))
-    return {false, "process " + std::to_string(program.pid) + " hangs, and cannot be killed",
-            program.pid};
+  if (timed_out) {
+    // A program may survive even SIGKILL for a while, and waitpid() would then block.
+    ::kill(-program.pid, SIGKILL);
+    if (outlasts(std::chrono::seconds{1}))
+      return {false, "process " + std::to_string(program.pid) + " hangs, and cannot be killed",
+              program.pid};
+  }
+
   int status = 0;
   retry_interrupted([&] { return ::waitpid(program.pid, &status, 0); });
   if (timed_out) return {false, "killed after " + std::to_string(line.timeout.count()) + " ms"};

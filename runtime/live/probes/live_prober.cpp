@@ -27,6 +27,9 @@ kj::Promise<probe_result> probe_http(kj::AsyncIoStream& stream, const probe_requ
   const http_request get{
       "GET", "", "", {}, {{"User-Agent", "understudy"}, {"Connection", "close"}}};
   auto request = kj_headers_of(get, host).serializeRequest(kj::HttpMethod::GET, probe.path.c_str());
+
+  // Read the start of the status line into a buffer that already ends like a complete head, so that
+  // KJ's parser accepts it.
   constexpr auto size = std::string_view{"HTTP/1.1 200"}.size();
   auto head = kj::str(kj::repeat(' ', size), "\r\n\r\n");
   return stream.write(request.begin(), request.size())
@@ -41,16 +44,20 @@ kj::Promise<probe_result> probe_http(kj::AsyncIoStream& stream, const probe_requ
       });
 }
 
+/// Connects to the probe's address. That completes a TCP probe, and an HTTP probe goes on.
 kj::Promise<probe_result> probe_port(io_loop& io, const probe_request& probe) {
+  // The address must be numeric, so that a slow name server cannot fail the check.
   const auto address = has_host_name(probe.address) ? failure{} : resolve_host(probe.address);
   if (!address) return unhealthy(probe.address.host + " is not an IP address");
   return connect_socket(io, (*address).front())
       .then([&io, &probe](connected_socket made) -> kj::Promise<probe_result> {
         if (!made.socket) {
+          // The reason continues a sentence, so it starts in lower case.
           auto reason = std::generic_category().message(made.error);
           reason[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(reason[0])));
           return unhealthy(reason);
         }
+
         // Thousands of probes in TIME_WAIT would fill the kernel's connection table.
         reset_at_close(made.socket);
         if (probe.kind == probe_kind::tcp) return probe_result{true, {}};
@@ -78,6 +85,7 @@ struct probe_process {
   ~probe_process() { reap(); }
 };
 
+/// Starts the probe's command as `process`, and resolves when the command has exited.
 kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
                                         probe_process& process) {
   if (probe.command.empty())
@@ -92,6 +100,7 @@ kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
   });
 }
 
+/// Starts a probe of any kind. An exception becomes an unhealthy result.
 kj::Promise<probe_result> start_probe(io_loop& io, const probe_request& probe,
                                       probe_process& process) {
   const auto start = [&] {
@@ -113,10 +122,12 @@ void live_prober::run(const probe_request& request, std::chrono::milliseconds ti
                  process = std::make_shared<probe_process>()](io_loop& io) mutable {
     return io.within(timeout, start_probe(io, request, *process))
         .then([&](std::optional<probe_result> outcome) -> kj::Promise<void> {
+          // Report at once, even if a command that has timed out is still running.
           const auto late = "no response within " + std::to_string(timeout.count()) + " ms";
           post(receiver,
                task{std::bind_front(std::move(report), outcome.value_or(unhealthy(late)))});
           if (outcome || !process->command.pidfd) return kj::READY_NOW;
+
           // A command that waits for a dead file server dies late, and must not block the thread.
           process->kill();
           return io.when_readable(process->command.pidfd.get());

@@ -38,6 +38,7 @@ struct granted_join {
   std::string certificates = {};
 };
 
+/// Returns a failure after which the new node does not try again.
 failure refuse_join(std::string reason) {
   return {errc::invalid_config, std::move(reason)};
 }
@@ -51,8 +52,10 @@ join_decision call_controller(const node_context& self,
   const auto outcome = std::make_shared<decltype(call.fulfiller)>(kj::mv(call.fulfiller));
   send_cluster_command(self, fill, [outcome](result<message::ClusterCommandReply::Reader> reply) {
     auto view = reply ? decode_view(text_of(reply->getView())) : reply.error();
-    if (!view) return (*outcome)->fulfill(view.error());
-    (*outcome)->fulfill(granted_join{std::move(*view), reply->getText()});
+    if (view)
+      (*outcome)->fulfill(granted_join{std::move(*view), reply->getText()});
+    else
+      (*outcome)->fulfill(view.error());
   });
   return kj::mv(call.promise);
 }
@@ -61,6 +64,7 @@ join_decision call_controller(const node_context& self,
 status check_cleartext_join(const node_context& self, const join_origin& origin, bool is_member) {
   const auto settings = self.access.settings->current();
   if (settings->parsed.insecure) return done{};
+
   const auto users = self.access.users->current();
   // Every local process could otherwise join, and read the data without a login.
   const bool is_open = !users || !users->restricts_anonymous();
@@ -72,21 +76,28 @@ status check_cleartext_join(const node_context& self, const join_origin& origin,
                      "[cluster] on a network that you trust");
 }
 
+/// Checks that the sender of `request` may join under the name that it gives, according to `view`.
 status authenticate_join(const node_context& self, const cluster_view& view,
                          message::JoinRequest::Reader request, const join_origin& origin) {
   const auto join = request.getJoin();
   const std::string name = join.getNode().getName();
-  if (!self.access.uses_tls())
-    return check_cleartext_join(
-        self, origin,
-        request.getIsPreview() && request.getIsMember() && view.find(node_id_of(name)) != nullptr);
+  if (!self.access.uses_tls()) {
+    const bool is_returning_member =
+        request.getIsPreview() && request.getIsMember() && view.find(node_id_of(name)) != nullptr;
+    return check_cleartext_join(self, origin, is_returning_member);
+  }
+
+  // A node that asks for a certificate proves its right with a token.
   if (join.getSigningRequest().size() > 0) {
     const auto key_hash = requested_key_hash(join.getSigningRequest());
-    const auto token = key_hash ? find_join_token(view, text_of(join.getTokenSecret()), name,
-                                                  *key_hash, self.cluster_time_ms())
-                                : refuse_join(key_hash.error().text);
-    return token ? status{done{}} : token.error();
+    if (!key_hash) return refuse_join(key_hash.error().text);
+    const auto token = find_join_token(view, text_of(join.getTokenSecret()), name, *key_hash,
+                                       self.cluster_time_ms());
+    if (!token) return token.error();
+    return done{};
   }
+
+  // Any other node needs a certificate from the operator's authority that is not revoked.
   if (has_pinned_key(origin.certificate_names))
     return refuse_join(
         "a certificate from the cluster's own authority admits no new node; join with a token "
@@ -94,7 +105,9 @@ status authenticate_join(const node_context& self, const cluster_view& view,
   if (!view.accepts_key(origin.key_hash, false) ||
       view.has_revoked_name(origin.certificate_names, origin.key_hash, origin.issued_ms))
     return refuse_join(revoked_key_text(name));
-  // Any other name that the new node proposes could belong to any client of the same authority.
+
+  // The certificate must have the name that the cluster expects. Any other name that the new node
+  // proposes could belong to any client of the same authority.
   const auto* known = view.find(node_id_of(name));
   const auto needed = known != nullptr && !known->certificate_name.empty()
                           ? known->certificate_name
@@ -107,8 +120,8 @@ status authenticate_join(const node_context& self, const cluster_view& view,
 /// Returns true if `origin` has the key with which the node `name` has joined.
 bool has_member_key(const cluster_view& view, const std::string& name, const join_origin& origin) {
   const auto* known = view.find(node_id_of(name));
-  return known != nullptr && !known->key_hash.empty() && known->key_hash == origin.key_hash &&
-         view.accepts_key(origin.key_hash, true);
+  if (known == nullptr || known->key_hash.empty()) return false;
+  return known->key_hash == origin.key_hash && view.accepts_key(origin.key_hash, true);
 }
 
 /// Checks that the process which has sent `request` listens at the address in `request`.
@@ -116,6 +129,7 @@ kj::Promise<status> dial_back(io_loop& io, const node_context& self,
                               message::JoinRequest::Reader request, const dial_options& options) {
   const auto address = parse_endpoint(request.getJoin().getNode().getAddress().cStr());
   if (!address) return status{refuse_join(address.error().text)};
+
   const auto unreached = [&self, address](const std::string& reason) -> status {
     // The DNS record of a new container may need some time to appear.
     return failure{has_host_name(*address) ? errc::unreachable : errc::invalid_config,
@@ -123,11 +137,14 @@ kj::Promise<status> dial_back(io_loop& io, const node_context& self,
                        "); pass an --address that the other nodes can reach, or open the port"};
   };
   auto check_nonce = [request, address, unreached](result<frame> reply) -> status {
-    if (reply && reply->type() == capnp::typeId<message::JoinProbe>() &&
+    const bool is_probe = reply && reply->type() == capnp::typeId<message::JoinProbe>();
+    if (is_probe &&
         opened_frame{*reply}.body<message::JoinProbe>().getNonce() == request.getProbeNonce())
       return done{};
     return unreached(to_string(*address) + ": another process answers");
   };
+
+  // The probe carries no nonce, so only the sender of the request can reply with the right one.
   return connect_to(io, *address, options)
       .then([&io, &self, unreached, check_nonce](dial_outcome dialed) -> kj::Promise<status> {
         if (!dialed.socket) return unreached(dialed.error);
@@ -147,49 +164,67 @@ std::optional<result<granted_join>> decide_locally(const node_context& self,
       !expected.empty() && expected != self.cluster)
     return refuse_join("this is cluster " + self.cluster + ", not " + expected +
                        "; correct the cluster's name or the address after --join");
+
+  // Only a node with a view agent can reach the controller.
   const auto local = self.view();
   if (!self.access.settings || !self.registry->find(view_agent_key()))
     return failure{errc::unreachable, "node " + self.name +
                                           " is starting, or runs a program with a fixed set of "
                                           "nodes; repeat the command, or edit the [[node]] tables"};
+
+  // A preview changes nothing, so the local view answers it if that view is committed.
   if (request.getIsPreview() && has_member_key(*local, join.getNode().getName(), origin))
     return granted_join{*local};
-  const auto known = authenticate_join(self, *local, request, origin);
-  if (known && request.getIsPreview() && committed_version_of(*local) != 0)
-    return granted_join{*local};
-  if (known && request.getIsMember())
+  const auto authentic = authenticate_join(self, *local, request, origin);
+  if (!authentic) {
+    // A new token may be missing in this node's view, so the controller gets the last word.
+    if (join.hasTokenSecret()) return std::nullopt;
+    return authentic.error();
+  }
+  if (request.getIsPreview() && committed_version_of(*local) != 0) return granted_join{*local};
+
+  // This node has no view to give, so a member or a node of the same file must try again later.
+  if (request.getIsMember())
     return failure{errc::unreachable, "node " + self.name + " has no cluster view yet"};
-  if (known && local->is_provisional && local->find(node_id_of(join.getNode().getName().cStr())))
+  if (local->is_provisional && local->find(node_id_of(join.getNode().getName().cStr())))
     return failure{
         errc::unreachable,
         "node " + self.name +
             " has no cluster yet; if init is to create one, start this node without --join"};
-  // A new token may be missing in this node's view.
-  if (!known && !join.hasTokenSecret()) return known.error();
   return std::nullopt;
 }
 
+/// Asks the controller to add the node.
 join_decision commit_at_controller(const node_context& self, message::JoinRequest::Reader request,
                                    const join_origin& origin) {
   return call_controller(self, [&](message::ClusterCommand::Builder command) {
     command.setJoin(request.getJoin());
+
+    // Record the key that the connection has proven, whatever keys the request claims.
     const auto keys =
         origin.key_hash.empty() ? std::vector<std::string>{} : std::vector{origin.key_hash};
     write_names(keys, command.getJoin().getNode().initFileKeys(static_cast<unsigned>(keys.size())));
   });
 }
 
+/// Takes a request through all steps: local checks, the controller's view, the dial back, and the
+/// commit. The arguments must outlive the promise.
 join_decision decide_join(io_loop& io, const node_context& self,
                           message::JoinRequest::Reader request, const join_origin& origin,
                           const dial_options& options) {
   if (auto decided = decide_locally(self, request, origin)) return std::move(*decided);
+
   // Ask first, so that a cluster without a controller is not left with a join of unknown outcome.
   return call_controller(self, [](auto command) { command.setDescribe(); })
       .then([&, request](result<granted_join> current) -> join_decision {
         if (!current) return current;
+
+        // The controller's view has the latest tokens and revocations, so authenticate again.
         if (const auto valid = authenticate_join(self, current->view, request, origin); !valid)
           return result<granted_join>{valid.error()};
         if (request.getIsPreview()) return current;
+
+        // A member that nobody can reach would weaken the cluster, so test its address first.
         return dial_back(io, self, request, options).then([&, request](status reached) {
           return reached ? commit_at_controller(self, request, origin)
                          : join_decision{reached.error()};
@@ -221,18 +256,21 @@ void audit_join(const node_context& self, message::ClusterCommand::Join::Reader 
   const auto token = std::ranges::find(view.tokens, hash_secret(text_of(join.getTokenSecret())),
                                        &join_token::secret_hash);
   const bool has_token = token != view.tokens.end();
-  audit_record{self, has_token ? token->creator : "", origin.address,
-               "join " + (is_valid_node_name(name) ? name : "?") +
-                   (has_token ? " token:" + token->id() : "") +
-                   (join.getReplaces() ? " replace" : "")}
-      .finish(outcome);
+  // Anybody can choose the name, so an invalid one must not reach the audit log.
+  const auto action = "join " + (is_valid_node_name(name) ? name : "?") +
+                      (has_token ? " token:" + token->id() : "") +
+                      (join.getReplaces() ? " replace" : "");
+  audit_record{self, has_token ? token->creator : "", origin.address, action}.finish(outcome);
 }
 
 /// Audits a join that has ended with `error`. Anybody can cause these lines, so they are limited.
 void audit_failed_join(const node_context& self, message::JoinRequest::Reader request,
                        const join_origin& origin, const failure& error, log_limiter& limit) {
+  // A preview changes nothing, so only the refusal of a new node is worth a line.
   const bool is_refused = is_command_rejection(error);
-  if (request.getIsPreview() && (request.getIsMember() || !is_refused)) return;
+  const bool is_refused_newcomer = is_refused && !request.getIsMember();
+  if (request.getIsPreview() && !is_refused_newcomer) return;
+
   if (limit.should_log(host_of(origin.address) + " " + error.text, self.ports.clock->now()))
     audit_join(self, request.getJoin(), *self.view(), origin,
                is_refused ? audit_record::outcome::failed : audit_record::outcome::unknown);
@@ -242,20 +280,22 @@ void audit_failed_join(const node_context& self, message::JoinRequest::Reader re
 void record_join(const node_context& self, message::JoinRequest::Reader request,
                  const join_origin& origin, const result<granted_join>& outcome,
                  log_limiter& limit) {
-  if (outcome && !request.getIsPreview()) {
+  if (!outcome) {
+    audit_failed_join(self, request, origin, outcome.error(), limit);
+    if (!request.getIsMember())
+      self.metrics
+          ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
+          .add();
+  } else if (!request.getIsPreview()) {
     self.ports.log->write(severity::event, std::string{request.getJoin().getNode().getName()} +
                                                " has joined from " + origin.address + " through " +
                                                self.name);
     audit_join(self, request.getJoin(), (*outcome).view, origin, audit_record::outcome::ok);
   }
-  if (!outcome) audit_failed_join(self, request, origin, outcome.error(), limit);
-  if (!outcome && !request.getIsMember())
-    self.metrics
-        ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
-        .add();
 }
 
-/// The arguments must outlive the promise.
+/// Decides and records a request, and resolves to the reply. The arguments must outlive the
+/// promise.
 kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const frame& request,
                                const join_origin& origin, log_limiter& limit,
                                const dial_options& options) {
@@ -269,6 +309,8 @@ kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const fram
         })
         .attach(kj::mv(opened));
   };
+
+  // The jobs of the I/O thread must not fail, so an exception becomes a reply too.
   return kj::evalNow(decide).catch_([&](kj::Exception&& error) {
     return make_join_reply(self, failure{errc::unreachable, error.getDescription().cStr()});
   });
@@ -278,6 +320,7 @@ kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const fram
 
 void join_server::serve(const link_connection_ptr& connection, const frame& request,
                         const caf::actor& broker) {
+  // Copy the facts now, because the I/O thread must not touch the connection.
   const auto remote = parse_endpoint(connection->remote_address);
   join_origin origin{connection->remote_address, remote && (*remote).is_loopback()};
   if (connection->tls) {
@@ -285,12 +328,16 @@ void join_server::serve(const link_connection_ptr& connection, const frame& requ
     origin.key_hash = connection->tls->peer_key_hash();
     origin.issued_ms = connection->tls->peer_issued_ms();
   }
+
+  // The request is not authenticated yet, so bound the work that strangers can cause.
   const std::weak_ptr<link_connection> weak = connection;
   if (*running_ >= concurrent_joins_max) {
     const failure busy{errc::unreachable,
                        "node " + node_->name + " is busy with other joins; repeat the command"};
-    return post(broker, join_answered{weak, make_join_reply(*node_, busy)});
+    post(broker, join_answered{weak, make_join_reply(*node_, busy)});
+    return;
   }
+
   ++*running_;
   thread_.start([node = node_, running = running_, limit = audit_limit_, options = options_,
                  request, origin, weak, broker](io_loop& io) {

@@ -33,22 +33,30 @@ struct signed_pair {
   std::string key;
 };
 
+/// Removes and returns the content of a memory BIO.
 std::string take_bio_text(BIO* source) {
   std::string text(BIO_ctrl_pending(source), '\0');
   BIO_read(source, text.data(), static_cast<int>(text.size()));
   return text;
 }
 
+/// Sets the version, a random serial number, the validity and the subject. Returns false on error.
 bool set_subject(X509* certificate, const std::string& common_name, const validity_period& period) {
-  const openssl_ptr<BIGNUM> serial{BN_new(), BN_free};
-  const auto name = common_name.substr(0, 64);  // The limit of RFC 5280.
+  constexpr std::size_t common_name_length_max = 64;  // The limit of RFC 5280.
+  constexpr int serial_bits = 127;                    // A positive number in 16 bytes.
   if (!add_issue_time(certificate)) return false;
-  return X509_set_version(certificate, X509_VERSION_3) == 1 &&
-         BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
-         BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
-         ASN1_TIME_set(X509_getm_notBefore(certificate), period.not_before) != nullptr &&
-         ASN1_TIME_set(X509_getm_notAfter(certificate), period.not_after) != nullptr &&
-         X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+  if (X509_set_version(certificate, X509_VERSION_3) != 1) return false;
+
+  // The authority keeps no list of its certificates, so only chance makes a serial number unique.
+  const openssl_ptr<BIGNUM> serial{BN_new(), BN_free};
+  if (BN_rand(serial.get(), serial_bits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) != 1) return false;
+  if (BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) == nullptr) return false;
+
+  if (ASN1_TIME_set(X509_getm_notBefore(certificate), period.not_before) == nullptr) return false;
+  if (ASN1_TIME_set(X509_getm_notAfter(certificate), period.not_after) == nullptr) return false;
+
+  const auto name = common_name.substr(0, common_name_length_max);
+  return X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
                                     reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1,
                                     0) == 1;
 }
@@ -77,6 +85,8 @@ result<std::string> sign_key(EVP_PKEY* key, const std::string& common_name,
                              const validity_period& period, extension_list extensions, X509* issuer,
                              EVP_PKEY* issuer_key) {
   const certificate_ptr made{X509_new(), X509_free};
+
+  // The key identifiers let a verifier find the issuer among several authorities.
   extensions.emplace_back(NID_subject_key_identifier, "hash");
   if (issuer != nullptr) {
     extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
@@ -84,6 +94,8 @@ result<std::string> sign_key(EVP_PKEY* key, const std::string& common_name,
     issuer = made.get();
     issuer_key = key;
   }
+
+  // Fill in the certificate. After a failed step, pem_text_of() reports OpenSSL's error.
   bool ok = set_subject(made.get(), common_name, period) && X509_set_pubkey(made.get(), key) == 1 &&
             X509_set_issuer_name(made.get(), X509_get_subject_name(issuer)) == 1;
   X509V3_CTX context{};
@@ -93,6 +105,7 @@ result<std::string> sign_key(EVP_PKEY* key, const std::string& common_name,
         X509V3_EXT_conf_nid(nullptr, &context, id, value.c_str()), X509_EXTENSION_free};
     ok = ok && extension && X509_add_ext(made.get(), extension.get(), -1) == 1;
   }
+
   return pem_text_of("a certificate for " + common_name, [&](BIO* to) {
     // Without a digest, OpenSSL takes the default digest of the issuer's key type.
     return ok && X509_sign(made.get(), issuer_key, nullptr) > 0 &&
@@ -112,6 +125,7 @@ result<signed_pair> sign_new_key(const std::string& common_name, const validity_
   return signed_pair{*certificate, *key_text};
 }
 
+/// An authority that is ready to sign.
 struct opened_authority {
   certificate_ptr certificate;  ///< The certificate that belongs to `key`.
   private_key_ptr key;
@@ -123,6 +137,8 @@ result<opened_authority> open_authority(const pem_file& bundle, const pem_file& 
   if (!authorities) return authorities.error();
   auto key = parse_private_key(key_file);
   if (!key) return key.error();
+
+  // During a rotation, the bundle has several authorities. Move the one with this key to the front.
   const auto issuer = std::ranges::find_if(*authorities, [&](const certificate_ptr& each) {
     return X509_check_private_key(each.get(), key->get()) == 1;
   });
@@ -131,6 +147,7 @@ result<opened_authority> open_authority(const pem_file& bundle, const pem_file& 
     return failure{errc::invalid_input, key_file.path + " is not the key of " + bundle.path +
                                             "; restore the authority's files"};
   std::rotate(authorities->begin(), issuer, issuer + 1);
+
   // Encode the certificates again, because the text of `bundle` may also contain the key.
   const auto text = pem_text_of("ca.crt", [&](BIO* to) {
     return std::ranges::all_of(*authorities, [to](const certificate_ptr& each) {
@@ -158,9 +175,12 @@ result<opened_authority> open_authority_directory(const std::string& directory) 
 result<private_key_ptr> requested_key(const std::string& signing_request) {
   const openssl_ptr<BIO> text{
       BIO_new_mem_buf(signing_request.data(), static_cast<int>(signing_request.size())), BIO_vfree};
+
+  // Without this callback, OpenSSL would ask on the terminal for the passphrase of encrypted input.
   const auto no_passphrase = [](char*, int, int, void*) { return -1; };
   const openssl_ptr<X509_REQ> request{
       PEM_read_bio_X509_REQ(text.get(), nullptr, no_passphrase, nullptr), X509_REQ_free};
+
   private_key_ptr key{request ? X509_REQ_get_pubkey(request.get()) : nullptr, EVP_PKEY_free};
   const bool is_valid = key && X509_REQ_verify(request.get(), key.get()) == 1;
   ERR_clear_error();
@@ -168,6 +188,7 @@ result<private_key_ptr> requested_key(const std::string& signing_request) {
   return failure{errc::invalid_input, "the signing request is invalid; create a new key"};
 }
 
+/// Rejects names that would break OpenSSL's comma-separated syntax for extensions.
 status check_certificate_names(const std::vector<std::string>& names) {
   for (const auto& name : names)
     if (name.empty() || std::ranges::any_of(name, [](char c) { return c <= ' ' || c == ','; }))
@@ -178,7 +199,8 @@ status check_certificate_names(const std::vector<std::string>& names) {
 /// Returns the size of the first `count` certificates in the PEM text `certificates`.
 std::size_t size_of_certificates(const std::string& certificates, int count) {
   std::size_t size = 0;
-  while (count-- > 0)
+  // Each certificate ends where the next one begins.
+  for (int i = 0; i < count; ++i)
     size = std::min(certificates.find("-----BEGIN", size + 1), certificates.size());
   return size;
 }
@@ -186,20 +208,29 @@ std::size_t size_of_certificates(const std::string& certificates, int count) {
 /// Returns the name constraint for a DNS name, an IP address or a network, in OpenSSL's syntax.
 result<std::string> name_constraint_for(const std::string& permitted) {
   const auto slash = permitted.find('/');
+  const bool has_prefix_length = slash != permitted.npos;
   const auto host = permitted.substr(0, slash);
   const int family = host.find(':') == host.npos ? AF_INET : AF_INET6;
-  const int width = family == AF_INET ? 32 : 128;
-  std::array<unsigned char, 16> mask{};
-  const bool is_address = ::inet_pton(family, host.c_str(), mask.data()) == 1;
-  int bits = width;
-  const auto* end = permitted.data() + permitted.size();
-  if (slash == permitted.npos && !is_address && check_certificate_names({host}))
+  std::array<unsigned char, 16> parsed{};
+  const bool is_address = ::inet_pton(family, host.c_str(), parsed.data()) == 1;
+  if (!is_address && !has_prefix_length && check_certificate_names({host}))
     return "permitted;DNS:" + host;
-  if (!is_address ||
-      (slash != permitted.npos &&
-       (std::from_chars(&permitted[slash + 1], end, bits).ptr != end || bits < 0 || bits > width)))
+
+  // An address without a prefix length is a network of one host.
+  const int width = family == AF_INET ? 32 : 128;
+  int bits = width;
+  bool is_network = is_address;
+  if (is_address && has_prefix_length) {
+    const auto* end = permitted.data() + permitted.size();
+    const bool is_number = std::from_chars(&permitted[slash + 1], end, bits).ptr == end;
+    is_network = is_number && bits >= 0 && bits <= width;
+  }
+  if (!is_network)
     return failure{errc::invalid_input,
                    "\"" + permitted + "\" is not a DNS name or a network such as 10.0.0.0/8"};
+
+  // OpenSSL takes a netmask in place of the prefix length, such as 10.0.0.0/255.0.0.0.
+  std::array<unsigned char, 16> mask{};
   for (auto& byte : mask) {
     byte = static_cast<unsigned char>(0xff00 >> std::clamp(bits, 0, 8));
     bits -= 8;
@@ -229,6 +260,8 @@ status check_name_constraints(const std::string& certificate, const std::string&
   const auto chain = parse_certificates({"the new certificate", certificate + authorities});
   if (!chain) return chain.error();
   auto* leaf = (*chain).front().get();
+
+  // Walk up the chain. The rest of the bundle holds unrelated authorities.
   for (std::size_t i = 1; i < (*chain).size(); ++i) {
     if (X509_check_issued((*chain)[i].get(), (*chain)[i - 1].get()) != X509_V_OK) break;
     const openssl_ptr<NAME_CONSTRAINTS> constraints{
@@ -244,6 +277,7 @@ status check_name_constraints(const std::string& certificate, const std::string&
   return done{};
 }
 
+/// Returns the extensions of a node's or a user's certificate.
 extension_list extensions_for(const certificate_request& request) {
   std::string names;
   for (const auto& name : request.names) {
@@ -262,19 +296,25 @@ extension_list extensions_for(const certificate_request& request) {
 }  // namespace
 
 validity_period valid_for_days(int days) {
+  constexpr std::int64_t seconds_per_hour = 3600;
+  constexpr std::int64_t seconds_per_day = 24 * seconds_per_hour;
   const std::int64_t now = std::time(nullptr);
-  return {now - 3600, now + std::int64_t{days} * 86'400};
+  return {now - seconds_per_hour, now + days * seconds_per_day};
 }
 
 status create_authority(const std::string& directory, const validity_period& validity,
                         std::vector<std::string> permitted) {
+  // Replacing an authority would invalidate every certificate that it has issued.
   for (const auto* name : {"/ca.key", "/ca.crt"})
     if (::access((directory + name).c_str(), F_OK) == 0)
       return failure{errc::invalid_input,
                      directory + name + " exists; use that authority, or name another directory"};
+
+  // The path length 1 allows one intermediate authority, the cluster's own.
   extension_list extensions{{NID_basic_constraints, "critical,CA:TRUE,pathlen:1"},
                             {NID_key_usage, "critical,keyCertSign,cRLSign"}};
   if (!permitted.empty()) {
+    // The cluster's authority and the nodes' certificates need these names in any case.
     permitted.insert(permitted.end(), {pinned_key_marker, "localhost", "127.0.0.0/8", "::1"});
     auto& constraints = extensions.emplace_back(NID_name_constraints, "critical").second;
     for (const auto& each : permitted) {
@@ -283,6 +323,7 @@ status create_authority(const std::string& directory, const validity_period& val
       constraints += "," + *constraint;
     }
   }
+
   // The time in the name tells the old and the new authority apart during a rotation.
   return write_signed_pair(directory + "/ca",
                            sign_new_key("Understudy authority " + utc_text(std::time(nullptr)),
@@ -296,9 +337,11 @@ status issue_certificate(const std::string& authority_directory, const certifica
   if (!issuer) return issuer.error();
   const auto pair = sign_new_key(request.names.at(0), request.validity, extensions_for(request),
                                  issuer->certificate.get(), issuer->key.get());
-  if (pair)
-    if (auto permitted = check_name_constraints((*pair).certificate, issuer->bundle); !permitted)
-      return permitted;
+  if (!pair) return pair.error();
+
+  // The peers would reject a certificate that violates the constraints, so do not write it.
+  if (auto permitted = check_name_constraints((*pair).certificate, issuer->bundle); !permitted)
+    return permitted;
   if (auto written = write_signed_pair(directory + "/tls", pair); !written) return written;
   return replace_pem_file(directory + "/ca.crt", issuer->bundle, 0644);
 }
@@ -312,6 +355,8 @@ result<std::string> create_cluster_authority(const std::string& directory,
                    directory +
                        "/ca.crt permits no intermediate authority; use an authority from "
                        "`certs init`, or give each node a certificate with --tls"};
+
+  // The path length 0 keeps the cluster from creating further authorities.
   auto pair = sign_new_key("Understudy cluster authority " + utc_text(std::time(nullptr)), validity,
                            {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
                             {NID_key_usage, "critical,keyCertSign"},
@@ -323,9 +368,11 @@ result<std::string> create_cluster_authority(const std::string& directory,
 
 result<std::string> root_hash(const std::string& authority) {
   auto opened = open_authority_text(authority);
-  const auto chain =
-      opened ? parse_certificates({"the authority", opened->bundle}) : opened.error();
+  if (!opened) return opened.error();
+  const auto chain = parse_certificates({"the authority", opened->bundle});
   if (!chain) return chain.error();
+
+  // The first certificate must have the marker, and the second one, the root, must have signed it.
   const auto& certificates = *chain;
   const bool is_intermediate =
       certificates.size() > 1 && has_pinned_key(alternative_names(certificates[0].get())) &&
@@ -365,6 +412,7 @@ result<std::string> sign_request(const std::string& authority, const std::string
   if (!issuer) return issuer.error();
   auto key = requested_key(signing_request);
   if (!key) return key.error();
+
   const auto certificate =
       sign_key(key->get(), request.names.at(0), request.validity, extensions_for(request),
                issuer->certificate.get(), issuer->key.get());
@@ -376,16 +424,17 @@ result<std::string> sign_request(const std::string& authority, const std::string
 
 status install_certificate(const std::string& directory, const std::string& certificates,
                            const std::string& key) {
-  const auto written = replace_pem_file(directory + "/tls.key", key, 0600);
-  return written ? install_renewed_certificate(directory, certificates) : written;
+  if (auto written = replace_pem_file(directory + "/tls.key", key, 0600); !written) return written;
+  return install_renewed_certificate(directory, certificates);
 }
 
-// The node trusts only the roots. Its chain includes its root, which a node with a token looks for.
 status install_renewed_certificate(const std::string& directory, const std::string& certificates) {
+  // The text holds the node's certificate, the cluster's authority, and then the roots. The node
+  // trusts only the roots. Its chain includes its root, which a node with a token looks for.
   const auto roots = certificates.substr(size_of_certificates(certificates, 2));
   const auto chain = certificates.substr(0, size_of_certificates(certificates, 3));
-  const auto written = replace_pem_file(directory + "/ca.crt", roots, 0644);
-  return written ? replace_pem_file(directory + "/tls.crt", chain, 0644) : written;
+  if (auto written = replace_pem_file(directory + "/ca.crt", roots, 0644); !written) return written;
+  return replace_pem_file(directory + "/tls.crt", chain, 0644);
 }
 
 }  // namespace understudy

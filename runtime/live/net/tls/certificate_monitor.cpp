@@ -21,6 +21,7 @@ certificate_monitor::certificate_monitor(node_ptr node, std::shared_ptr<certific
 }
 
 void certificate_monitor::run(const std::stop_token& stop) {
+  // Nobody notifies the variable. It only provides a sleep that a stop request interrupts.
   std::mutex mutex;
   std::unique_lock lock{mutex};
   std::condition_variable_any stopped;
@@ -33,13 +34,17 @@ void certificate_monitor::run(const std::stop_token& stop) {
 
 void certificate_monitor::reload() {
   const auto replaced = store_->reload();
+
   // A single failure is normal while a tool replaces the files one after another.
-  const bool rejected = std::exchange(last_reload_failed_, !replaced) && !replaced;
-  files_rejected_.set(rejected ? 1 : 0);
-  if (rejected && rejections_.should_log(log_limiter::without_digits(replaced.error().text),
-                                         node_->ports.clock->now()))
+  const bool is_rejected = !replaced && last_reload_failed_;
+  last_reload_failed_ = !replaced;
+  files_rejected_.set(is_rejected ? 1 : 0);
+  if (is_rejected && rejections_.should_log(log_limiter::without_digits(replaced.error().text),
+                                            node_->ports.clock->now()))
     log_event("keeps its previous certificate: " + replaced.error().text);
   if (!replaced) return;
+
+  // The files are valid again, so the next rejection is news.
   rejections_ = {};
   if (*replaced)
     log_event("has loaded new certificate files, valid until " +
@@ -52,7 +57,10 @@ void certificate_monitor::report_expiry() {
       std::exchange(warning_, store_->expiry_warning(node_->ports.clock->wall_ms() / 1000));
   expires_at_.set(static_cast<double>(store_->current()->validity().not_after));
   expiring_.set(warning_.empty() ? 0 : 1);
-  if (warning_.empty() || (warning_ == previous && now < repeat_warning_at_)) return;
+
+  // Log a new warning at once, and repeat an unchanged one daily.
+  if (warning_.empty()) return;
+  if (warning_ == previous && now < repeat_warning_at_) return;
   repeat_warning_at_ = now + std::chrono::hours{24};
   log_event("needs a new certificate: " + warning_);
 }

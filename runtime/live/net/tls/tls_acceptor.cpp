@@ -29,10 +29,11 @@ class tls_acceptor::worker {
  public:
   worker(node_ptr node, std::vector<owned_socket> listeners, options settings)
       : node_(std::move(node)), listeners_(std::move(listeners)), options_(std::move(settings)) {
-    if (!epoll_ || !stop_ || !watch(stop_.get(), stop_serial, EPOLLIN) ||
-        !std::ranges::all_of(listeners_, [this](const owned_socket& each) {
-          return watch(each.get(), listener_serial, EPOLLIN);
-        }))
+    const auto watch_listener = [this](const owned_socket& each) {
+      return watch(each.get(), listener_serial, EPOLLIN);
+    };
+    const bool is_stoppable = epoll_ && stop_ && watch(stop_.get(), stop_serial, EPOLLIN);
+    if (!is_stoppable || !std::ranges::all_of(listeners_, watch_listener))
       throw std::system_error{errno, std::generic_category(), "cannot accept TLS connections"};
     thread_ = std::thread{[this] { run(); }};
   }
@@ -44,6 +45,7 @@ class tls_acceptor::worker {
 
  private:
   using milliseconds = std::chrono::milliseconds;
+  /// A connection whose handshake has not finished.
   struct pending {
     tls_connection connection;
     std::string peer;
@@ -55,9 +57,16 @@ class tls_acceptor::worker {
   };
   using queue = std::map<std::uint64_t, pending>;
 
-  static constexpr std::uint64_t stop_serial = 0, listener_serial = 1;
+  // The serial numbers of the epoll events that belong to no connection.
+  static constexpr std::uint64_t stop_serial = 0;
+  static constexpr std::uint64_t listener_serial = 1;
+  /// The input that a rejected client may still send before its socket is closed.
   static constexpr std::size_t discarded_bytes_max = 64u << 10;
+  static constexpr std::size_t begun_handshakes_max = 1024;
+  static constexpr int accepts_per_batch_max = 128;
+  /// The time that the acceptor waits for a client, and that a client waits for the acceptor.
   static constexpr milliseconds client_timeout{5000}, turn_timeout{60'000};
+  static constexpr milliseconds timeout_check_interval{250};
   /// The time for which a connection is safe from being closed in favor of a new connection.
   static constexpr milliseconds silent_grace_period{100}, begun_grace_period{1000};
   static constexpr milliseconds retry_interval{10};
@@ -72,7 +81,9 @@ class tls_acceptor::worker {
 
   void run() {
     node_->ports.threads->add_this_thread(options_.protocol + "_tls");
-    for (std::array<epoll_event, 256> events;;) {
+    std::array<epoll_event, 256> events;
+    for (;;) {
+      // Sort the connections that have news into the queues. This needs no cryptography.
       const int ready =
           ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), wait_ms());
       for (int i = 0; i < ready; ++i) {
@@ -83,10 +94,14 @@ class tls_acceptor::worker {
         else
           on_event(serial);
       }
-      if (std::exchange(has_backlog_, false))
+
+      if (has_backlog_) {
+        has_backlog_ = false;
         for (const auto& listener : listeners_)
           if (!accept_connections(listener.get())) has_backlog_ = true;
+      }
       serve_handshakes();
+
       expire(silent_, client_timeout);
       expire(waiting_, turn_timeout);
       expire(begun_, client_timeout);
@@ -97,18 +112,26 @@ class tls_acceptor::worker {
 
   /// No event announces room in the account, so waiting clients are tried each `retry_interval`.
   std::size_t begun_max() const {
-    return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1, 1024);
+    return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1,
+                                   begun_handshakes_max);
   }
 
   bool is_server_behind() const { return options_.is_server_behind && options_.is_server_behind(); }
 
-  int wait_ms() const {
-    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max())) {
-      if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
-      return size() > 0 ? 250 : static_cast<int>(memory_trim_interval.count());
+  /// Returns how long the thread may sleep if no event arrives.
+  int wait_ms() const { return static_cast<int>(wait_time().count()); }
+
+  milliseconds wait_time() const {
+    // If a handshake step is ready, only the server and the budget can hold it up.
+    const bool can_begin = !waiting_.empty() && begun_.size() < begun_max();
+    if (can_begin || !resumable_.empty()) {
+      if (is_server_behind()) return retry_interval;
+      return std::chrono::ceil<milliseconds>(budget_.delay(now()));
     }
-    if (is_server_behind()) return static_cast<int>(retry_interval.count());
-    return static_cast<int>(std::chrono::ceil<milliseconds>(budget_.delay(now())).count());
+
+    // No event announces that there is room again, or that a connection has timed out.
+    if (has_backlog_ || !waiting_.empty()) return retry_interval;
+    return size() > 0 ? timeout_check_interval : memory_trim_interval;
   }
 
   std::size_t size() const { return silent_.size() + waiting_.size() + begun_.size(); }
@@ -120,23 +143,28 @@ class tls_acceptor::worker {
            ::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0;
   }
 
+  /// Appends `client` to `target` under a new serial number. Closes the client if epoll fails.
   void enter(queue& target, pending client, std::uint32_t events) {
     client.since = now();
-    if (watch(client.connection.socket.get(), ++last_serial_, events))
-      target.emplace(last_serial_, std::move(client));
+    const auto serial = ++last_serial_;
+    if (watch(client.connection.socket.get(), serial, events))
+      target.emplace(serial, std::move(client));
   }
 
   /// Accepts a batch of connections. Without room, the connections stay in the kernel's backlog.
   /// Returns false if the caller must try again, because no event will announce the backlog.
   bool accept_connections(int listener) {
-    for (int i = 0; i < 128; ++i) {
+    for (int i = 0; i < accepts_per_batch_max; ++i) {
+      // At the limit, a new connection needs a victim whose grace period has ended.
       const bool is_full = size() >= options_.connections_max;
       const bool has_silent = is_overdue(silent_, silent_grace_period);
       if (is_full && !has_silent && !is_overdue(begun_, begun_grace_period)) return false;
+
       owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
       if (!socket && errno != EAGAIN) return false;  // For example, no descriptor is left.
       if (!socket) break;
       if (is_full) evict_oldest(has_silent ? silent_ : begun_);
+
       const int on = 1;
       (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
       auto peer = peer_address_text(socket.get());
@@ -146,46 +174,76 @@ class tls_acceptor::worker {
     return watch(listener, listener_serial, EPOLLIN);
   }
 
+  /// Returns the token that all unfinished connections from the IP address of `socket` share.
   std::shared_ptr<const void> source_of(int socket) {
     const auto host = client_address_of(peer_address_text(socket));
     auto& known = sources_[host];
     if (auto shared = known.lock()) return shared;
+
+    // The token owns nothing. Its deleter forgets the address when the last connection has gone.
     const std::shared_ptr<const void> created{this, [this, host](auto*) { sources_.erase(host); }};
     known = created;
     return created;
   }
 
   void on_event(std::uint64_t serial) {
-    if (begun_.contains(serial)) return resumable_.push_back(serial);
-    if (waiting_.erase(serial) > 0) return count("abandoned");
-    const auto found = silent_.find(serial);
-    if (found == silent_.end()) return;
-    const int descriptor = found->second.connection.socket.get();
-    if (found->second.is_rejected) {
-      const auto received = ::recv(descriptor, buffer_.data(), buffer_.size(), 0);
-      if (received > 0) found->second.discarded_bytes += static_cast<std::size_t>(received);
-      if (received <= 0 || found->second.discarded_bytes >= discarded_bytes_max ||
-          !watch(descriptor, serial, EPOLLIN))
-        silent_.erase(found);
+    // The next step of a begun handshake has to wait for the budget.
+    if (begun_.contains(serial)) {
+      resumable_.push_back(serial);
       return;
     }
-    auto client = std::move(silent_.extract(found).mapped());
+
+    // The only event of a waiting connection is that its client has left.
+    if (waiting_.erase(serial) > 0) {
+      count("abandoned");
+      return;
+    }
+
+    const auto found = silent_.find(serial);
+    if (found == silent_.end()) return;
+    if (found->second.is_rejected)
+      discard_input(found);
+    else
+      on_first_bytes(std::move(silent_.extract(found).mapped()));
+  }
+
+  /// Drops the input of a rejected client, and closes it once it has closed or sent too much.
+  void discard_input(queue::iterator rejected) {
+    auto& [serial, client] = *rejected;
+    const int descriptor = client.connection.socket.get();
+    const auto received = ::recv(descriptor, buffer_.data(), buffer_.size(), 0);
+    if (received > 0) client.discarded_bytes += static_cast<std::size_t>(received);
+    const bool may_linger = received > 0 && client.discarded_bytes < discarded_bytes_max;
+    if (!may_linger || !watch(descriptor, serial, EPOLLIN)) silent_.erase(rejected);
+  }
+
+  void on_first_bytes(pending client) {
+    // Only peek, so that the bytes of a waiting client stay in the kernel.
     char first = 0;
-    if (::recv(descriptor, &first, 1, MSG_PEEK) <= 0) return count("abandoned");
+    if (::recv(client.connection.socket.get(), &first, 1, MSG_PEEK) <= 0) {
+      count("abandoned");
+      return;
+    }
+
     // Cleartext is rejected at once, because the rejection needs no cryptography.
     constexpr char handshake_record = 0x16;
-    if (first == handshake_record) return enter(waiting_, std::move(client), EPOLLRDHUP);
-    if (advance(client)) count("abandoned");
+    if (first == handshake_record)
+      enter(waiting_, std::move(client), EPOLLRDHUP);
+    else if (advance(client))
+      count("abandoned");
   }
 
   /// Runs handshake steps until the budget is used up.
   void serve_handshakes() {
     for (auto start = now(); budget_.delay(start) == duration::zero(); start = now()) {
       if (is_server_behind()) return;
+
+      // Begun handshakes go first, because finishing them frees their memory.
       const auto used_before = thread_cpu_time();
       if (!resumable_.empty()) {
         const auto found = begun_.find(resumable_.front());
         resumable_.pop_front();
+        // The connection may have been evicted since its event.
         if (found == begun_.end()) continue;
         const int descriptor = found->second.connection.socket.get();
         if (!advance(found->second) || !watch(descriptor, found->first, EPOLLIN))
@@ -200,13 +258,21 @@ class tls_acceptor::worker {
   /// Begins the handshake of the newest waiting client whose address has the fewest unfinished
   /// connections. Returns false if no client waits, or if there is no room.
   bool begin_handshake(time_point start) {
+    if (waiting_.empty()) return false;
+
+    // Searching from the back finds the newest among equals.
+    const auto connections_of_source = [](const auto& each) {
+      return each.second.source.use_count();
+    };
     const auto next =
-        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {},
-                                 [](auto& each) { return each.second.source.use_count(); });
+        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {}, connections_of_source);
     const bool had_room = begun_.size() < begun_max();
-    if (waiting_.empty() || !(had_room || displace_begun(next->second))) return false;
+    if (!had_room && !displace_begun(next->second)) return false;
+
     auto client = std::move(waiting_.extract(next->first).mapped());
     if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
+
+    // If this handshake has taken the last place, `begun_` has been full since now.
     if (had_room) full_since_ = start;
     return true;
   }
@@ -219,9 +285,10 @@ class tls_acceptor::worker {
   bool displace_begun(const pending& next) {
     const bool is_stalled_by_other =
         next.source != begun_.begin()->second.source && is_overdue(begun_, begun_grace_period);
-    if ((next.since < full_since_ && !is_stalled_by_other) ||
-        now() - displaced_at_ < retry_interval)
-      return false;
+    const bool is_newcomer = next.since >= full_since_;
+    if (!is_newcomer && !is_stalled_by_other) return false;
+    if (now() - displaced_at_ < retry_interval) return false;
+
     evict_oldest(begun_);
     displaced_at_ = now();
     return true;
@@ -236,6 +303,8 @@ class tls_acceptor::worker {
       count("abandoned");
       return false;
     }
+
+    // OpenSSL's state is created only now, so that a waiting client holds no memory.
     if (!channel)
       channel = std::make_unique<tls_channel>(node_->access.certificates->current(),
                                               client_certificate::optional);
@@ -243,9 +312,11 @@ class tls_acceptor::worker {
     const auto state =
         channel->receive({buffer_.data(), static_cast<std::size_t>(received)}, plaintext, outgoing);
     if (channel->peer_sent_cleartext()) outgoing = options_.cleartext_reply;
+
     // The send buffer of a new socket holds a whole handshake.
     const bool is_sent = outgoing.empty() || ::send(socket.get(), outgoing.data(), outgoing.size(),
                                                     MSG_NOSIGNAL) == std::ssize(outgoing);
+
     if (state == tls_state::failed)
       reject(std::move(client));
     else if (!is_sent)
@@ -255,23 +326,35 @@ class tls_acceptor::worker {
     return is_sent && state == tls_state::handshaking;
   }
 
+  /// Attaches the login from the client's certificate, and passes the connection to the server.
   void hand_over(tls_connection connection) {
     (void)::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, connection.socket.get(), nullptr);
+
     // The login is checked for each request, because the users may change meanwhile.
     const auto named = connection.channel->peer_user(node_->cluster);
     const auto users = node_->access.users->current();
-    if (named && users && (users->is_pending() || users->find(*named) != nullptr))
-      connection.client = *named;
-    else if (users && connection.channel->peer_has_certificate())
-      log(peer_address_text(connection.socket.get()), "client_certificate_ignored",
-          !named ? "the certificate has no DNS name of the form USER" +
-                       user_certificate_name(node_->cluster, "") +
-                       ", or comes from the cluster's own authority; run `certs user`"
-          : users->find({named->user}) == nullptr
-              ? "the certificate names the unknown user " + named->user + "; check `users list`"
-              : "the certificate belongs to a removed user " + named->user + "; run `certs user`");
+    if (users) {
+      if (named && (users->is_pending() || users->find(*named) != nullptr))
+        connection.client = *named;
+      else if (connection.channel->peer_has_certificate())
+        log(peer_address_text(connection.socket.get()), "client_certificate_ignored",
+            explain_ignored_certificate(*users, named));
+    }
+
     count("established");
     options_.on_established(std::make_shared<tls_connection>(std::move(connection)));
+  }
+
+  /// Tells the operator why a certificate that names the user `named`, or none, is no login.
+  std::string explain_ignored_certificate(const user_table& users,
+                                          const std::optional<login>& named) const {
+    if (!named)
+      return "the certificate has no DNS name of the form USER" +
+             user_certificate_name(node_->cluster, "") +
+             ", or comes from the cluster's own authority; run `certs user`";
+    if (users.find({named->user}) == nullptr)
+      return "the certificate names the unknown user " + named->user + "; check `users list`";
+    return "the certificate belongs to a removed user " + named->user + "; run `certs user`";
   }
 
   /// Starts a lingering close, because a reset could make the client lose the alert or the reply.
@@ -288,6 +371,7 @@ class tls_acceptor::worker {
     drop_oldest(from, "evicted", "too many TLS handshakes are unfinished; look for a flood");
   }
 
+  /// Returns true if the oldest connection has been in `from` for longer than `limit`.
   bool is_overdue(const queue& from, milliseconds limit) const {
     return !from.empty() && now() - from.begin()->second.since > limit;
   }
@@ -300,6 +384,7 @@ class tls_acceptor::worker {
 
   void drop_oldest(queue& from, const char* outcome, const char* reason) {
     const auto dropped = from.extract(from.begin());
+    // reject() has already counted and logged such a connection.
     if (dropped.mapped().is_rejected) return;
     count(outcome);
     log(dropped.mapped().peer, "client_handshake_failed", reason);

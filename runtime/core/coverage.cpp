@@ -6,6 +6,7 @@ namespace understudy {
 
 namespace {
 
+/// The names in the order of the enumerators.
 constexpr std::array<std::string_view, coverage_point_count> coverage_point_names{
     "leader_busy",
     "timeout_now_sent",
@@ -40,7 +41,7 @@ constexpr std::array<std::string_view, coverage_point_count> coverage_point_name
     "disk_rolled_back",
     "committed_log_diverged",
 };
-static_assert(!coverage_point_names.back().empty());
+static_assert(!coverage_point_names.back().empty(), "each coverage point needs a name");
 
 }  // namespace
 

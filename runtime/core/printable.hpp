@@ -25,21 +25,33 @@ struct utf8_character {
 inline utf8_character first_character(std::string_view text) {
   const char32_t lead = static_cast<unsigned char>(text[0]);
   if (lead < 0x80) return {lead, 1};
-  const std::size_t size = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return {};
+
+  // The lead byte gives the length, and holds the highest bits of the code point.
+  if (lead < 0xc2 || lead > 0xf4) return {};
+  std::size_t size = 2;
+  if (lead >= 0xe0) size = 3;
+  if (lead >= 0xf0) size = 4;
+  if (text.size() < size) return {};
   char32_t value = lead & (0x7fu >> size);
+
+  // Each further byte has the form 10xxxxxx, and adds six bits.
   for (const char next : text.substr(1, size - 1)) {
     if ((next & 0xc0) != 0x80) return {};
     value = value << 6 | static_cast<char32_t>(next & 0x3f);
   }
+
   const bool is_overlong = (size == 3 && value < 0x800) || (size == 4 && value < 0x10000);
-  if (is_overlong || (value >= 0xd800 && value <= 0xdfff) || value > 0x10ffff) return {};
+  const bool is_surrogate = value >= 0xd800 && value <= 0xdfff;
+  if (is_overlong || is_surrogate || value > 0x10ffff) return {};
   return {value, size};
 }
 
 inline bool is_utf8(std::string_view text) {
-  for (std::size_t size = 0; !text.empty(); text.remove_prefix(size))
-    if (size = first_character(text).size; size == 0) return false;
+  while (!text.empty()) {
+    const auto size = first_character(text).size;
+    if (size == 0) return false;
+    text.remove_prefix(size);
+  }
   return true;
 }
 

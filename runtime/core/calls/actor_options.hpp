@@ -12,12 +12,12 @@ inline constexpr std::string_view any_node = "any";
 /// Returns the name of a setting in `options` that needs a replicated state, or null. If such a
 /// setting were ignored, a retry with an idempotency key would run the handler twice.
 inline const char* find_replication_option(const submit_options& options) {
-  return options.idempotency_key != 0     ? "idempotency_key"
-         : options.if_match != 0          ? "if_match"
-         : options.acknowledge            ? "acknowledge"
-         : options.read_only              ? "read_only"
-         : options.reads != read_policy{} ? "reads"
-                                          : nullptr;
+  if (options.idempotency_key != 0) return "idempotency_key";
+  if (options.if_match != 0) return "if_match";
+  if (options.acknowledge) return "acknowledge";
+  if (options.read_only) return "read_only";
+  if (options.reads != read_policy{}) return "reads";
+  return nullptr;
 }
 
 /// Throws `rejected` if `options` has a setting that needs a replicated state.

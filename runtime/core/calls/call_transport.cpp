@@ -12,9 +12,21 @@
 
 namespace understudy::detail {
 
+namespace {
+
+constexpr std::size_t open_request_id_bytes_max = 32;
+constexpr std::size_t rejection_code_bytes_max = 64;
+
+/// Unlike std::isalnum() alone, gives the same answer in every locale.
+bool is_ascii_letter_or_digit(unsigned char c) {
+  return c < 128 && std::isalnum(c) != 0;
+}
+
+}  // namespace
+
 void check_request_id(std::string_view id) {
-  const auto is_valid = [](unsigned char c) { return c < 128 && std::isalnum(c) != 0; };
-  if (id.empty() || id.size() > 32 || !std::ranges::all_of(id, is_valid))
+  const bool has_valid_size = !id.empty() && id.size() <= open_request_id_bytes_max;
+  if (!has_valid_size || !std::ranges::all_of(id, is_ascii_letter_or_digit))
     throw rejected{
         "the id of an open request has 1 to 32 letters and digits; pass the id of an "
         "accepted call"};
@@ -28,9 +40,9 @@ void check_timeout(std::chrono::milliseconds timeout) {
 
 std::string checked_error_code(std::string code) {
   const auto is_valid = [](unsigned char c) {
-    return (c < 128 && std::isalnum(c) != 0) || c == '_' || c == '-' || c == '.';
+    return is_ascii_letter_or_digit(c) || c == '_' || c == '-' || c == '.';
   };
-  if (code.size() <= 64 && std::ranges::all_of(code, is_valid)) return code;
+  if (code.size() <= rejection_code_bytes_max && std::ranges::all_of(code, is_valid)) return code;
   throw std::invalid_argument{"the code " + quote_key(code) +
                               " of a rejection must have at most 64 letters, digits, '_', '-' and "
                               "'.'; pass the text first, and the code second"};
@@ -39,8 +51,11 @@ std::string checked_error_code(std::string code) {
 void call_state::complete(call_outcome&& result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;
+  // result() reads the outcome without the lock, so store it before setting the flag.
   result_.emplace(std::move(result));
   is_complete_ = true;
+
+  // Run the callbacks without the lock, because they usually read this call's reply.
   const auto first = std::move(first_);
   const auto further = std::move(further_);
   lock.unlock();
@@ -67,6 +82,7 @@ bool call_state::add_callback_if_pending(shared_function<void()>& callback) {
 }
 
 void call_state::drop_callback() {
+  // Destroy the callbacks after unlocking, because their captures may use this call.
   std::unique_lock lock{mutex_};
   const auto first = std::move(first_);
   const auto further = std::move(further_);
@@ -85,6 +101,7 @@ void call_state::wait() {
 }
 
 const call_outcome& call_state::result() const {
+  // Never destroyed, because another thread may still ask while the process exits.
   static const auto& pending = *new call_outcome{};
   return is_complete_ ? *result_ : pending;
 }
@@ -93,20 +110,28 @@ capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
   if (result_->kind != outcome_kind::done)
     throw std::logic_error{"the call is not done: " + result_->text};
+
   const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
   if (!reader_) reader_.emplace(as_words(result_->reply), record_reader_options());
   return reader_->getRoot<capnp::AnyPointer>();
 }
 
 void watch_state::settle() {
-  if (on_settled) std::exchange(on_settled, nullptr)();
+  // Take the function first, so that it runs only once even if it cancels the watch.
+  const auto callback = std::exchange(on_settled, nullptr);
+  if (callback) callback();
 }
 
 void watch_state::deliver(std::string_view bytes, bool is_stale) {
   const std::lock_guard lock{delivery_mutex};
   if (is_cancelled) return;
+
+  // A callback that takes only a Reader does not run for a stale state.
   if (!is_stale || sees_ending) settle();
-  if (bytes.empty()) return notify({}, is_stale, nullptr);
+  if (bytes.empty()) {
+    notify({}, is_stale, nullptr);
+    return;
+  }
   capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
   notify(reader.getRoot<capnp::AnyPointer>(), is_stale, nullptr);
 }
@@ -116,12 +141,15 @@ void watch_state::end(const call_outcome& rejection,
   const std::lock_guard lock{delivery_mutex};
   if (is_cancelled.exchange(true)) return;
   settle();
-  if (sees_ending) return notify({}, /*is_stale=*/true, &rejection);
-  log("the watch of " + class_name(read.to.receiver_class) + " " + quote_key(read.to.key) +
-      " has ended: " + rejection.text);
+  if (sees_ending)
+    notify({}, /*is_stale=*/true, &rejection);
+  else
+    log("the watch of " + class_name(read.to.receiver_class) + " " + quote_key(read.to.key) +
+        " has ended: " + rejection.text);
 }
 
 void watch_state::cancel() {
+  // Set the flag first, so that no delivery starts. The lock then waits for a running one.
   is_cancelled = true;
   const std::lock_guard lock{delivery_mutex};
   settle();

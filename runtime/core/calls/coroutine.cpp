@@ -5,6 +5,7 @@
 namespace understudy::detail {
 
 void coroutine_promise::unhandled_exception() {
+  // The awaiting coroutine rethrows the exception at its `co_await`. A root has none.
   if (awaiting_frame_)
     thrown_ = std::current_exception();
   else
@@ -13,6 +14,7 @@ void coroutine_promise::unhandled_exception() {
 
 void coroutine_promise::keep_result(int line, std::shared_ptr<const void> result) {
   auto& latest = kept_results_[line];
+  // The oldest result of the line drops out at the end.
   std::shift_right(latest.begin(), latest.end(), 1);
   latest.front() = std::move(result);
 }
@@ -22,6 +24,8 @@ bool coroutine_promise::run_for(coroutine_promise& awaiting, std::coroutine_hand
   stack_ = awaiting.stack_;
   awaiting_frame_ = awaiting_frame;
   own.resume();
+
+  // If the coroutine has ended already, the awaiting one goes on without suspending.
   const bool has_ended = is_half_done_.exchange(true);
   return !has_ended;
 }
@@ -31,6 +35,8 @@ std::coroutine_handle<> coroutine_promise::on_end() noexcept {
     stack_->on_root_end();  // Destroys this object.
     return std::noop_coroutine();
   }
+
+  // If run_for() has not returned yet, it continues the awaiting coroutine itself.
   const bool is_awaiting_suspended = is_half_done_.exchange(true);
   if (is_awaiting_suspended) return awaiting_frame_;
   return std::noop_coroutine();

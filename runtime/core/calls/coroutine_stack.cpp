@@ -19,7 +19,9 @@ class coroutine_stack::resumption {
   }
 
   void run() {
+    // Forget the stack first, so that the destructor leaves the frames alone.
     const auto stack = std::exchange(stack_, {}).lock();
+    // The frames are gone if the actor has ended in the meantime.
     if (stack && stack->root_) stack->resume(innermost_);
   }
   void cancel() { stack_.reset(); }
@@ -32,8 +34,11 @@ class coroutine_stack::resumption {
 void coroutine_stack::start(coroutine<void> root) {
   // The actor's destructor is running, so nothing would ever resume or destroy the frames.
   if (running_actor != nullptr && running_actor->stop_requested()) return;
+
+  // The stack owns itself while it waits, because nobody else may hold it.
   root_ = root.release_as_root_of(*this);
   self_ = shared_from_this();
+
   // The local variables may refer to the actor's members, and so must end before those do.
   if (running_actor != nullptr)
     on_actor_end_.emplace(running_actor->get_token(), [this] { destroy_frames(); });
@@ -44,6 +49,8 @@ bool coroutine_stack::resume_on_completion(call_state& call, std::coroutine_hand
   const auto pending = std::make_shared<resumption>(weak_from_this(), innermost);
   shared_function<void()> callback = [pending] { pending->run(); };
   if (call.add_callback_if_pending(callback)) return true;
+
+  // The call is complete, so the frame goes on by itself, and must survive the callback.
   pending->cancel();
   return false;
 }
@@ -56,6 +63,7 @@ void coroutine_stack::resume(std::coroutine_handle<> innermost) {
     try {
       innermost.resume();
     } catch (...) {
+      // A coroutine whose exception has left resume() never reaches its end, so clean up here.
       destroy_frames();
       throw;
     }
@@ -63,19 +71,22 @@ void coroutine_stack::resume(std::coroutine_handle<> innermost) {
 }
 
 void coroutine_stack::on_root_exception() {
+  // Throw the current exception again inside a step, where a subclass can handle it.
   run_step([] { throw; });
 }
 
 void coroutine_stack::on_root_end() noexcept {
   has_root_ended_ = true;
+  // An empty step lets a subclass see the end, even if no step of this stack is running.
   run_step([] {});
   destroy_frames();
 }
 
 void coroutine_stack::destroy_frames() {
+  // The frames may use this object while they are destroyed, so it ends last.
   const auto last_owner = std::move(self_);
   on_actor_end_.reset();
-  if (root_) std::exchange(root_, {}).destroy();
+  if (const auto root = std::exchange(root_, {})) root.destroy();
 }
 
 }  // namespace understudy::detail

@@ -13,10 +13,12 @@ void check_entity_key(std::string_view key) {
   if (key.size() > entity_key_bytes_max)
     throw rejected{"the key of an entity has " + std::to_string(key.size()) +
                    " bytes; the maximum is " + std::to_string(entity_key_bytes_max)};
-  // Handlers copy keys into Text fields, which end at a zero byte and must hold UTF-8.
+
+  // Handlers copy keys into Text fields, which end at a zero byte and must hold UTF-8. Decoding
+  // allocates, so the usual ASCII key skips it.
   const bool is_ascii = std::ranges::all_of(key, [](char c) { return (c & 0x80) == 0; });
-  if (key.find('\0') != std::string_view::npos ||
-      (!is_ascii && kj::encodeUtf32({key.data(), key.size()}).hadErrors))
+  const bool is_valid_utf8 = is_ascii || !kj::encodeUtf32({key.data(), key.size()}).hadErrors;
+  if (!is_valid_utf8 || key.find('\0') != std::string_view::npos)
     throw rejected{"the key of an entity must be UTF-8 text without a zero byte, but is " +
                    quote_key(key)};
 }
@@ -28,6 +30,8 @@ capnp::AnyPointer::Reader staged_state::read() {
 
 capnp::AnyPointer::Builder staged_state::edit() {
   if (is_edited_) return edited_->getRoot<capnp::AnyPointer>();
+
+  // Copy on write: the stored bytes must stay unchanged in case the handler throws.
   const auto current = read();
   auto root = replace();
   root.set(current);
@@ -35,7 +39,10 @@ capnp::AnyPointer::Builder staged_state::edit() {
 }
 
 capnp::AnyPointer::Builder staged_state::replace() {
-  auto root = (edited_ ? *edited_ : edited_.emplace()).getRoot<capnp::AnyPointer>();
+  if (!edited_) edited_.emplace();
+  auto root = edited_->getRoot<capnp::AnyPointer>();
+
+  // The handler may still hold a Reader of the previous root, so keep that root as an orphan.
   if (!root.isNull()) retired_.push_back(root.disown());
   is_edited_ = true;
   return root;
@@ -47,6 +54,7 @@ void staged_state::erase() {
 }
 
 std::optional<std::string> staged_state::edited_bytes() {
+  // Dropping the orphans zeroes them, so that no replaced state reaches the disk.
   retired_.clear();
   return is_edited_ ? std::optional{to_bytes(*edited_)} : std::nullopt;
 }

@@ -12,6 +12,14 @@ using namespace std::chrono_literals;
 
 constexpr duration staleness_max = 1h;
 
+/// Returns false unless all of `digits` is one number in `base`.
+template <class Number>
+bool parse_token_digits(std::string_view digits, Number& number, int base) {
+  const auto* last = digits.data() + digits.size();
+  const auto [end, error] = std::from_chars(digits.data(), last, number, base);
+  return error == std::errc{} && end == last;
+}
+
 }  // namespace
 
 std::optional<read_policy> parse_read_policy(std::string_view text) {
@@ -20,6 +28,8 @@ std::optional<read_policy> parse_read_policy(std::string_view text) {
   if (text == "quorum") return read_policy{.mode = read_policy::kind::quorum};
   if (text == "all") return read_policy{.mode = read_policy::kind::all};
   if (text == "local") return read_policy{.mode = read_policy::kind::local};
+
+  // Anything else must be a staleness bound, such as "500ms" or "2s".
   std::uint32_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc{}) return std::nullopt;
@@ -51,16 +61,15 @@ std::string format_read_token(log_index index, std::string_view vector) {
 }
 
 bool apply_read_token(std::string_view text, read_policy& policy) {
-  const auto parse = [](std::string_view from, auto& number, int base) {
-    const auto [end, error] = std::from_chars(from.data(), from.data() + from.size(), number, base);
-    return !from.empty() && error == std::errc{} && end == from.data() + from.size();
-  };
-  if (!text.starts_with('v')) return parse(text, policy.min_index.value, 10);
-  if (text.size() < 3 || text.size() % 2 == 0) return false;
+  if (!text.starts_with('v')) return parse_token_digits(text, policy.min_index.value, 10);
+
+  // A version vector has two hexadecimal digits for each of its bytes.
+  const auto digits = text.substr(1);
+  if (digits.empty() || digits.size() % 2 != 0) return false;
   std::string vector;
-  for (std::size_t offset = 1; offset < text.size(); offset += 2) {
+  for (std::size_t offset = 0; offset < digits.size(); offset += 2) {
     unsigned char byte = 0;
-    if (!parse(text.substr(offset, 2), byte, 16)) return false;
+    if (!parse_token_digits(digits.substr(offset, 2), byte, 16)) return false;
     vector += static_cast<char>(byte);
   }
   policy.min_vector = std::move(vector);

@@ -15,6 +15,7 @@ bool is_valid_receiver_name(std::string_view name) {
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
 }
 
+/// Checks that each of `parts` has a name of its own. `noun` names their kind in the error.
 template <class Part>
 status check_unique_names(const receiver_info& receiver, const std::string& noun,
                           const std::vector<Part>& parts) {
@@ -50,6 +51,8 @@ std::string class_name(std::string_view class_id) {
   const std::unique_ptr<char, void (*)(void*)> readable{
       abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free};
   const std::string name = readable ? readable.get() : mangled;
+
+  // Drop the namespaces and the enclosing classes.
   const auto scope_end = name.rfind("::");
   return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
 }
@@ -57,9 +60,10 @@ std::string class_name(std::string_view class_id) {
 std::string actor_address_error(const std::string& name, std::string_view class_id,
                                 bool is_singleton) {
   const auto reference = "ref<" + class_name(class_id) + ">";
-  return is_singleton ? name + " is a singleton: call it through " + reference + "{}, without a key"
-                      : name + " runs on each node: call it through " + reference +
-                            "{}, or name the node, as in " + reference + "{\"a\"}";
+  if (is_singleton)
+    return name + " is a singleton: call it through " + reference + "{}, without a key";
+  return name + " runs on each node: call it through " + reference +
+         "{}, or name the node, as in " + reference + "{\"a\"}";
 }
 
 status validate_parts(const receiver_info& receiver) {
@@ -69,13 +73,18 @@ status validate_parts(const receiver_info& receiver) {
                      "the final step \"" + step.name + "\" of " + receiver.name +
                          " has an undo, which would never run: remove the undo or as_final()"};
   }
-  for (const auto& each : receiver.steps)
-    if (each.stored_name != each.name &&
-        (each.stored_name.empty() ||
-         std::ranges::count(receiver.steps, each.stored_name, &step_info::stored_name) > 1))
+
+  // Stored flows name their step by its first name, so no other step may take that name.
+  for (const auto& each : receiver.steps) {
+    const bool is_renamed = each.stored_name != each.name;
+    const bool is_repeated =
+        std::ranges::count(receiver.steps, each.stored_name, &step_info::stored_name) > 1;
+    if (is_renamed && (each.stored_name.empty() || is_repeated))
       return failure{errc::invalid_config,
                      receiver.name + " has a step with the empty or repeated former name \"" +
                          each.stored_name + "\": a name in formerly() stays reserved for its step"};
+  }
+
   if (auto unique = check_unique_names(receiver, "table", receiver.tables); !unique) return unique;
   return check_unique_names(receiver, "step", receiver.steps);
 }
@@ -91,6 +100,8 @@ status validate_receivers(const std::vector<receiver_info>& receivers) {
       return failure{errc::invalid_config, "two classes are named \"" + receiver.name +
                                                "\": give each class its own name"};
     if (auto valid = validate_parts(receiver); !valid) return valid;
+
+    // A search finds the first match, so finding another handler reveals a duplicate.
     for (const auto& handler : receiver.handlers) {
       if (receiver.find(handler.type(), handler.is_answer) != &handler)
         return failure{errc::invalid_config, receiver.name + " lists " + handler.name() +

@@ -10,8 +10,14 @@ namespace understudy {
 
 namespace {
 
+/// The budgets of one thread form a stack, which each budget links through `outer_`.
 constinit thread_local request_budget* innermost_budget = nullptr;
 constinit std::atomic<std::uint64_t> last_budget_id = 0;
+
+/// The limits on reads and on buffers, as multiples of request_limits::bytes_max, which gives the
+/// reasons.
+constexpr std::size_t read_limit_factor = 16;
+constexpr std::size_t buffer_limit_factor = 3;
 
 }  // namespace
 
@@ -30,6 +36,8 @@ request_budget::request_budget(const request_limits& limits, const capnp::Messag
 
 request_budget::request_budget(std::size_t bytes_max) : request_budget(request_limits{bytes_max}) {
   if (outer_ == nullptr) return;
+
+  // A part of a request may have less than the whole request, but never more.
   reply_ = outer_->reply_;
   limits_.bytes_max = std::min(bytes_max, outer_->limits_.bytes_max);
   limits_.reply_room = outer_->limits_.reply_room;
@@ -56,14 +64,15 @@ void request_budget::charge_change(std::size_t bytes) {
 
 void request_budget::charge_read(std::size_t bytes) {
   read_bytes_ += bytes;
-  check("reads", read_bytes_, 16 * limits_.bytes_max);
+  check("reads", read_bytes_, read_limit_factor * limits_.bytes_max);
 }
 
 void request_budget::resize_buffer(std::size_t old_bytes, std::size_t new_bytes) {
+  // Only growth is checked. A buffer may shrink in a destructor, which must not throw.
   const auto total = buffer_bytes_ - old_bytes + new_bytes;
   if (new_bytes > old_bytes)
     check("open records and unfinished messages", total,
-          3 * limits_.bytes_max + limits_.free_buffer_bytes);
+          buffer_limit_factor * limits_.bytes_max + limits_.free_buffer_bytes);
   buffer_bytes_ = total;
 }
 
@@ -75,6 +84,8 @@ void request_budget::keep(std::shared_ptr<capnp::MessageBuilder> message) {
 void request_budget::check_message(const capnp::MessageBuilder& message, std::size_t bytes) {
   const bool is_reply = &message == reply_;
   check("changes and reply", is_reply ? change_bytes_ + bytes : bytes, limits_.bytes_max);
+
+  // A reply may be within its limit, and still not fit at the moment. The client may then retry.
   if (is_reply && bytes > limits_.reply_room)
     stop(std::make_exception_ptr(overload_error{
         "the replies that wait at this node have reached their limit, which follows memory_max: "
@@ -82,6 +93,8 @@ void request_budget::check_message(const capnp::MessageBuilder& message, std::si
 }
 
 void request_budget::stop(std::exception_ptr cause) {
+  // Keep the first cause, so that a handler cannot hide it by catching it and hitting another
+  // limit.
   if (!stopped_by_) stopped_by_ = std::move(cause);
   std::rethrow_exception(stopped_by_);
 }

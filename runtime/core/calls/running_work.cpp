@@ -18,9 +18,9 @@ class content_hasher {
  public:
   void add(capnp::AnyPointer::Reader pointer) {
     switch (pointer.getPointerType()) {
-      case capnp::PointerType::STRUCT: return add(pointer.getAs<capnp::AnyStruct>());
-      case capnp::PointerType::LIST: return add(pointer.getAs<capnp::AnyList>());
-      default: return add_bytes({});
+      case capnp::PointerType::STRUCT: add(pointer.getAs<capnp::AnyStruct>()); break;
+      case capnp::PointerType::LIST: add(pointer.getAs<capnp::AnyList>()); break;
+      default: add_bytes({});  // A null pointer still takes its place in the hash.
     }
   }
   std::uint64_t hash() const { return hash_; }
@@ -38,8 +38,9 @@ class content_hasher {
       case capnp::ElementSize::INLINE_COMPOSITE:
         // A list of pointers also reads as a list of structs with one field.
         add_bytes({});
-        return add_each(list.as<capnp::List<capnp::AnyStruct>>());
-      default: return add_bytes(text_of(list.getRawBytes()));
+        add_each(list.as<capnp::List<capnp::AnyStruct>>());
+        break;
+      default: add_bytes(text_of(list.getRawBytes()));
     }
   }
   template <class List>
@@ -55,6 +56,7 @@ class content_hasher {
   unsigned object_count_ = 0;
 };
 
+/// Returns the hash of the part of `body` that can be read.
 std::uint64_t hash_content(capnp::AnyPointer::Reader body) {
   content_hasher hasher;
   try {
@@ -69,9 +71,13 @@ std::uint64_t hash_content(capnp::AnyPointer::Reader body) {
 
 std::string client_address_of(std::string_view peer) {
   if (!peer.starts_with('[')) return std::string{peer.substr(0, peer.find(':'))};
+
+  // An IPv6 address stands in brackets, and may have a zone, as in "[fe80::1%eth0]:50568".
   std::string host{peer.substr(1, peer.find_first_of("%]") - 1)};
   std::array<unsigned char, 16> address{};
   if (::inet_pton(AF_INET6, host.c_str(), address.data()) != 1) return host;
+
+  // Keep only the first 64 bits.
   std::fill(address.begin() + 8, address.end(), 0);
   std::array<char, INET6_ADDRSTRLEN> prefix{};
   ::inet_ntop(AF_INET6, address.data(), prefix.data(), prefix.size());
@@ -94,6 +100,7 @@ const char* intern_handler_label(const std::string& label) {
 
 void work_subject::set_key(std::string_view key) {
   key.copy(key_start.data(), key_start.size());
+  // One more than the array's size marks a key that was cut.
   key_size = static_cast<std::uint8_t>(std::min(key.size(), key_start.size() + 1));
 }
 

@@ -20,8 +20,10 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
   for (const auto& text : from.strings_or("addresses", {})) {
     auto address = parse_ip_prefix(text);
     if (!address) from.fail("addresses", address.error().text);
-    if (std::ranges::any_of(addresses,
-                            [&](const auto& each) { return is_same_address(each, *address); }))
+    const auto is_duplicate = [&](const auto& earlier) {
+      return is_same_address(earlier, *address);
+    };
+    if (std::ranges::any_of(addresses, is_duplicate))
       from.fail("addresses", text + " is listed twice");
     addresses.push_back(*address);
   }
@@ -31,24 +33,30 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
 }
 
 std::chrono::milliseconds read_startup_listen(const toml_reader& from, bool applies) {
-  if (!applies && from.has("startup_listen_ms"))
-    from.fail("startup_listen_ms",
-              "has no effect here, because a starting node needs the lease; remove this key");
-  if (!applies) return {};
+  if (!applies) {
+    // Reject the key rather than ignore it, so that the operator does not rely on it.
+    if (from.has("startup_listen_ms"))
+      from.fail("startup_listen_ms",
+                "has no effect here, because a starting node needs the lease; remove this key");
+    return {};
+  }
   return std::chrono::milliseconds{
-      from.integer_or("startup_listen_ms", 0, 3'600'000, address_config{}.startup_listen.count())};
+      from.integer_or("startup_listen_ms", 0, hour_ms, address_config{}.startup_listen.count())};
 }
 
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<node_config>& nodes) {
+  // A host name cannot be compared, so only a literal IP address is checked.
   const auto check = [&](const std::string& node, const std::string& key, const endpoint& bound) {
     const auto node_address = parse_ip_prefix(bound.host);
+    if (!node_address) return;
     for (const auto& address : addresses)
-      if (node_address && is_same_address(*node_address, address))
+      if (is_same_address(*node_address, address))
         from.fail("addresses", address_text(address) + " is node " + node + "'s " + key +
                                    " already; a virtual address moves between machines and must "
                                    "not be the permanent address of a node");
   };
+
   for (const auto& node : nodes) {
     check(node.name, "address", node.address);
     check(node.name, "listen", node.listen);
@@ -58,6 +66,7 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
 }
 
 address_config read_address_group(const toml_reader& from, const timing& timings) {
+  // Read the shared keys first, because `safety` decides whether a starting node must listen.
   address_config config{default_group(timings, address_lease_heartbeats), read_addresses(from)};
   read_group(from, config);
   config.startup_listen = read_startup_listen(from, !config.uses_lease);

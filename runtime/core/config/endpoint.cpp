@@ -27,9 +27,11 @@ std::string canonical_ipv6(const std::string& host) {
   in6_addr parsed{};
   (void)inet_pton(AF_INET6, host.c_str(), &parsed);
   std::array<char, INET6_ADDRSTRLEN> text{};
-  return IN6_IS_ADDR_V4MAPPED(&parsed)
-             ? inet_ntop(AF_INET, &parsed.s6_addr[12], text.data(), INET6_ADDRSTRLEN)
-             : inet_ntop(AF_INET6, &parsed, text.data(), INET6_ADDRSTRLEN);
+
+  // A mapped address, such as ::ffff:10.0.0.1, has the IPv4 address in its last four bytes.
+  if (IN6_IS_ADDR_V4MAPPED(&parsed))
+    return inet_ntop(AF_INET, &parsed.s6_addr[12], text.data(), INET6_ADDRSTRLEN);
+  return inet_ntop(AF_INET6, &parsed, text.data(), INET6_ADDRSTRLEN);
 }
 
 bool is_name_character(char c) {
@@ -37,11 +39,14 @@ bool is_name_character(char c) {
          c == '.' || c == '_';  // Container engines allow underscores in names.
 }
 
-// A host that consists only of digits and dots is a mistyped IPv4 address, not a DNS name.
 bool is_dns_name(const std::string& host) {
-  if (host.empty() || host.size() > 253 || host.front() == '-' || host.front() == '.') return false;
+  constexpr std::size_t name_length_max = 253;  // RFC 1035, 2.3.4.
+  if (host.empty() || host.size() > name_length_max) return false;
+  if (host.front() == '-' || host.front() == '.') return false;
   if (host.find("..") != std::string::npos) return false;
   if (!std::all_of(host.begin(), host.end(), is_name_character)) return false;
+
+  // A host that consists only of digits and dots is a mistyped IPv4 address, not a DNS name.
   return host.find_first_not_of("0123456789.") != std::string::npos;
 }
 
@@ -54,6 +59,7 @@ failure invalid_endpoint(std::string_view text, const char* reason) {
 
 bool endpoint::is_loopback() const {
   if (host == "localhost" || host == "::1") return true;
+  // All of 127.0.0.0/8 is loopback.
   in_addr parsed{};
   return inet_pton(AF_INET, host.c_str(), &parsed) == 1 && (ntohl(parsed.s_addr) >> 24) == 127;
 }
@@ -64,6 +70,7 @@ std::string to_string(const endpoint& e) {
 }
 
 result<endpoint> parse_endpoint(std::string_view text) {
+  // The port follows the last colon, because an IPv6 address has colons too.
   auto colon = text.rfind(':');
   if (colon == std::string_view::npos) return invalid_endpoint(text, "the port is missing");
   std::string host{text.substr(0, colon)};
@@ -72,7 +79,10 @@ result<endpoint> parse_endpoint(std::string_view text) {
   auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
   if (error != std::errc{} || end != digits.data() + digits.size() || port == 0)
     return invalid_endpoint(text, "the port must be 1 to 65535");
-  if (host.size() > 2 && host.front() == '[' && host.back() == ']') {
+
+  // Endpoints are compared as text, so each host is brought into one canonical form.
+  const bool is_in_brackets = host.size() > 2 && host.front() == '[' && host.back() == ']';
+  if (is_in_brackets) {
     host = host.substr(1, host.size() - 2);
     if (!is_ipv6(host))
       return invalid_endpoint(text, "the host in brackets is not an IPv6 address");
@@ -82,6 +92,8 @@ result<endpoint> parse_endpoint(std::string_view text) {
     return invalid_endpoint(text, "an IPv6 address must be in brackets");
   if (!is_ipv4(host) && !is_dns_name(host))
     return invalid_endpoint(text, "the host is neither an address nor a DNS name");
+
+  // DNS names ignore case. std::tolower() would depend on the locale.
   for (auto& c : host)
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   return endpoint{host, port};
@@ -89,8 +101,10 @@ result<endpoint> parse_endpoint(std::string_view text) {
 
 bool may_be_same_endpoint(const endpoint& x, const endpoint& y) {
   if (x.port != y.port) return false;
-  return without_final_dot(x.host) == without_final_dot(y.host) ||
-         has_host_name(x) != has_host_name(y);
+  if (without_final_dot(x.host) == without_final_dot(y.host)) return true;
+
+  // Without a lookup, nothing tells whether a name stands for an IP address.
+  return has_host_name(x) != has_host_name(y);
 }
 
 bool is_wildcard(const endpoint& address) {

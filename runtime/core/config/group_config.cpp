@@ -8,9 +8,10 @@ namespace {
 
 using std::chrono::milliseconds;
 
+/// Returns the duration at `key`, which must be from `minimum` ms to one hour, or else `fallback`.
 milliseconds read_ms(const toml_reader& from, const char* key, milliseconds fallback,
                      std::int64_t minimum) {
-  return milliseconds{from.integer_or(key, minimum, 3'600'000, fallback.count())};
+  return milliseconds{from.integer_or(key, minimum, hour_ms, fallback.count())};
 }
 
 }  // namespace
@@ -29,10 +30,13 @@ void read_group(const toml_reader& from, group_config& out) {
   out.heartbeat = read_ms(from, "heartbeat_ms", out.heartbeat, 5);
   out.missed_heartbeats =
       static_cast<unsigned>(from.integer_or("missed_heartbeats", 2, 100, out.missed_heartbeats));
+
+  // The default lease follows the heartbeat interval, which the table may just have changed.
   out.lease_duration = read_ms(from, "lease_ms", out.heartbeat * out.lease_heartbeats, 15);
   if (out.lease_duration < 3 * out.heartbeat)
     from.fail("lease_ms",
               "must be at least three times heartbeat_ms, so that two renewals may fail");
+
   out.drift_ppm = from.integer_or("drift_ppm", 0, 500'000, out.drift_ppm);
 }
 

@@ -16,13 +16,19 @@ failure invalid_prefix(std::string_view text, const char* reason) {
                                     reason + "), such as \"10.0.0.100/24\" or \"fd00::100/64\""};
 }
 
-bool is_reserved(const ip_prefix& a) {
-  const auto zero_until = [&a](std::size_t end) {
-    return std::all_of(a.bytes.begin(), a.bytes.begin() + static_cast<std::ptrdiff_t>(end),
-                       [](unsigned char byte) { return byte == 0; });
-  };
-  if (a.v6) return a.bytes[0] == 0xff || (zero_until(15) && a.bytes[15] <= 1);
-  return a.bytes[0] == 0 || a.bytes[0] == 127 || a.bytes[0] >= 224;
+/// Returns true if `address` is unspecified, loopback or multicast, so that no client could use it.
+bool is_reserved(const ip_prefix& address) {
+  const auto& bytes = address.bytes;
+  if (!address.v6) {
+    // The multicast addresses start at 224.0.0.0, and everything above them is reserved too.
+    return bytes[0] == 0 || bytes[0] == 127 || bytes[0] >= 224;
+  }
+
+  // The unspecified address :: and the loopback address ::1 differ only in the last byte.
+  const bool is_multicast = bytes[0] == 0xff;
+  const bool starts_with_zeros =
+      std::all_of(bytes.begin(), bytes.end() - 1, [](unsigned char byte) { return byte == 0; });
+  return is_multicast || (starts_with_zeros && bytes.back() <= 1);
 }
 
 }  // namespace
@@ -44,16 +50,20 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
   parsed.v6 = host.find(':') != std::string::npos;
   if (::inet_pton(parsed.v6 ? AF_INET6 : AF_INET, host.c_str(), parsed.bytes.data()) != 1)
     return invalid_prefix(text, "not an IP address");
+
+  // Without a prefix length, the address stands for one host.
   const unsigned length_max = parsed.v6 ? 128 : 32;
   parsed.length = length_max;
   if (slash != std::string_view::npos) {
     const auto digits = text.substr(slash + 1);
     const auto* last = digits.data() + digits.size();
     const auto [end, error] = std::from_chars(digits.data(), last, parsed.length);
-    if (error != std::errc{} || end != last || parsed.length == 0 || parsed.length > length_max)
+    const bool is_number = error == std::errc{} && end == last;
+    if (!is_number || parsed.length == 0 || parsed.length > length_max)
       return invalid_prefix(
           text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
   }
+
   if (is_reserved(parsed))
     return invalid_prefix(text, "multicast, loopback and unspecified addresses are not allowed");
   return parsed;

@@ -28,7 +28,7 @@ singleton_config read_singleton(std::string name, const toml_reader& from, const
   auto config = default_singleton(std::move(name), timings);
   read_group(from, config);
   config.drain_timeout =
-      milliseconds{from.integer_or("drain_ms", 1, 3'600'000, config.drain_timeout.count())};
+      milliseconds{from.integer_or("drain_ms", 1, hour_ms, config.drain_timeout.count())};
   config.requests_max = static_cast<std::uint64_t>(from.integer_or(
       "requests_max", 1, 1'000'000, static_cast<std::int64_t>(config.requests_max)));
   return config;

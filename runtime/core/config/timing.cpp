@@ -7,11 +7,13 @@ namespace understudy {
 using std::chrono::milliseconds;
 
 milliseconds timing::handler_timeout() const {
+  // Code may also assign the timeout directly, without setting the flag.
   if (is_stall_timeout_set || stall_timeout != timing{}.stall_timeout) return stall_timeout;
   return std::max(2 * request_timeout, milliseconds{10'000});
 }
 
 std::optional<timing> timing::profile(std::string_view name) {
+  // The defaults of the struct are the profile for one machine.
   if (name == "local") return timing{};
   if (name == "fast")
     return timing{.heartbeat = milliseconds{10},

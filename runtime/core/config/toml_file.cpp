@@ -12,10 +12,13 @@ result<std::string> load_text(const std::string& file) {
   const auto unreadable = [&file](const char* reason) {
     return failure{errc::invalid_config, file + ": cannot be read: " + reason};
   };
+  // Opening a directory succeeds, so test for that case first.
   std::error_code ignored;
   if (std::filesystem::is_directory(file, ignored)) return unreadable("it is a directory");
   std::ifstream in{file, std::ios::binary};
   if (!in) return unreadable(std::strerror(errno));
+
+  // Inserting an empty stream would set the error flag, but an empty file is no error.
   std::ostringstream text;
   if (in.peek() != std::ifstream::traits_type::eof()) text << in.rdbuf();
   if (in.bad() || !text) return unreadable("the disk reports an error");

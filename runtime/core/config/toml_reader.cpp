@@ -12,16 +12,21 @@ namespace understudy {
 
 namespace {
 
+/// Returns the Levenshtein distance: the fewest insertions, deletions and replacements that turn
+/// `a` into `b`.
 std::size_t edit_distance(std::string_view a, std::string_view b) {
+  // After round i, row[j] is the distance between the first i letters of a and the first j of b.
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
   for (std::size_t i = 1; i <= a.size(); ++i) {
-    auto diagonal = row[0];
+    auto diagonal = row[0];  // The value of row[j - 1] in the previous round.
     row[0] = i;
     for (std::size_t j = 1; j <= b.size(); ++j) {
-      auto replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
+      const auto deleted = row[j] + 1;
+      const auto inserted = row[j - 1] + 1;
+      const auto replaced = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
       diagonal = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, replaced});
+      row[j] = std::min({deleted, inserted, replaced});
     }
   }
   return row[b.size()];
@@ -42,7 +47,7 @@ const char* type_name(const toml::node& node) {
   }
 }
 
-// Formats `number` without trailing zeros, for example "1" or "0.5".
+/// Formats `number` without trailing zeros, for example "1" or "0.5".
 std::string format_number(double number) {
   auto text = std::to_string(number);
   text.erase(text.find_last_not_of('0') + 1);
@@ -69,6 +74,8 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
   std::uint64_t count = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
   if (error != std::errc{}) return std::nullopt;
+
+  // What remains is the unit. A size that overflows is invalid.
   text.remove_prefix(static_cast<std::size_t>(end - text.data()));
   if (text.starts_with(' ')) text.remove_prefix(1);
   if (text.ends_with('B')) text.remove_suffix(1);
@@ -77,6 +84,7 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
   return std::nullopt;
 }
 
+/// Replaces the variables in all strings below `value`. Keeps a string whose replacement fails.
 void expand_all_variables(toml::node& value) {
   if (auto* text = value.as_string()) {
     if (const auto expanded = expand_variables(text->get())) text->get() = *expanded;
@@ -95,6 +103,7 @@ void config_location::fail(const std::string& problem) const {
 }
 
 std::string closest_match(std::string_view word, const std::vector<std::string>& candidates) {
+  // A match may differ in a third of the letters, and always in one.
   std::string best;
   auto best_distance = std::max<std::size_t>(1, word.size() / 3) + 1;
   for (const auto& candidate : candidates) {
@@ -129,10 +138,12 @@ toml_reader toml_reader::with_variables() const {
 
 toml_reader toml_reader::tolerating_unset_variables(std::string_view key) const {
   auto view = *this;
-  if (const auto* node = find(key); node != nullptr && node->is_string())
-    if (const auto value = expand_variables(node->as_string()->get());
-        !value && value.error().code == errc::not_found)
-      view.expands_variables_ = false;
+  const auto* node = find(key);
+  if (node == nullptr || !node->is_string()) return view;
+
+  // A malformed reference remains an error.
+  const auto value = expand_variables(node->as_string()->get());
+  if (!value && value.error().code == errc::not_found) view.expands_variables_ = false;
   return view;
 }
 
@@ -150,9 +161,15 @@ std::string toml_reader::expand(std::string_view key, const std::string& text) c
 }
 
 std::uint32_t toml_reader::line_of(std::string_view key) const {
-  for (const auto& [name, node] : *table_)
-    if (name.str() == key)
-      return name.source().begin.line != 0 ? name.source().begin.line : node.source().begin.line;
+  for (const auto& [name, node] : *table_) {
+    if (name.str() != key) continue;
+
+    // The line 0 means that the parser has recorded no position.
+    const auto key_line = name.source().begin.line;
+    return key_line != 0 ? key_line : node.source().begin.line;
+  }
+
+  // A missing key is reported at the head of its table.
   return std::max<std::uint32_t>(1, table_->source().begin.line);
 }
 
@@ -170,13 +187,15 @@ void toml_reader::fail_wrong_type(std::string_view key, const toml::node& actual
 }
 
 void toml_reader::allow_only(const std::vector<std::string>& keys) const {
+  // The table is sorted by name, but the error should name the first unknown key in the file.
   const toml::key* first = nullptr;
   for (const auto& [name, node] : *table_) {
-    auto known = std::find(keys.begin(), keys.end(), name.str()) != keys.end();
-    if (!known && (first == nullptr || name.source().begin.line < first->source().begin.line))
-      first = &name;
+    const bool is_known = std::find(keys.begin(), keys.end(), name.str()) != keys.end();
+    if (is_known) continue;
+    if (first == nullptr || name.source().begin.line < first->source().begin.line) first = &name;
   }
   if (first == nullptr) return;
+
   auto suggestion = closest_match(first->str(), keys);
   fail(first->str(), suggestion.empty() ? "unknown key; known are " + join_with_or(keys)
                                         : "unknown key (did you mean " + suggestion + "?)");
@@ -234,9 +253,10 @@ std::uint64_t toml_reader::size_or(std::string_view key, std::uint64_t low,
                                    std::uint64_t fallback) const {
   const auto* value = find(key);
   if (value == nullptr) return fallback;
-  const auto text = value->is_string()    ? string(key)
-                    : value->is_integer() ? std::to_string(value->as_integer()->get())
-                                          : "";
+
+  // A value of any other type leaves the text empty, which parse_size() rejects.
+  std::string text;
+  if (value->is_string() || value->is_integer()) text = scalar_text(key);
   const auto bytes = parse_size(text);
   if (!bytes) fail(key, "must be a whole number with a unit, such as \"512MiB\" or \"2GiB\"");
   if (*bytes < low) fail(key, "must be at least " + std::to_string(low >> 20) + "MiB, is " + text);
@@ -299,6 +319,8 @@ std::vector<std::pair<std::string, toml_reader>> toml_reader::tables_of(
   if (!parent) return found;
   for (const auto& [name, node] : *parent->table_)
     found.emplace_back(std::string{name.str()}, *parent->table(name.str()));
+
+  // The table is sorted by name, so restore the order of the file.
   std::stable_sort(found.begin(), found.end(), [](const auto& a, const auto& b) {
     return a.second.table_->source().begin.line < b.second.table_->source().begin.line;
   });

@@ -55,11 +55,11 @@ std::string display_name(capnp::StructSchema schema) {
 std::string describe_fields(capnp::StructSchema schema) {
   std::string text;
   const auto fields = schema.getFields();
-  for (unsigned i = 0; i < fields.size(); ++i)
-    text.append(i == 0                   ? ""
-                : i + 1 == fields.size() ? " and "
-                                         : ", ")
-        .append(json_format::name_of(fields[i]));
+  for (unsigned i = 0; i < fields.size(); ++i) {
+    const bool is_last = i + 1 == fields.size();
+    if (i > 0) text += is_last ? " and " : ", ";
+    text += json_format::name_of(fields[i]);
+  }
   return text.empty() ? "has no fields" : "has " + text;
 }
 
@@ -92,6 +92,7 @@ std::string describe_type(capnp::Type type, data_encoding encoding) {
 
 /// Returns the field with this JSON name. A zero byte must follow `name`.
 std::optional<schema_field> find_field(capnp::StructSchema schema, std::string_view name) {
+  // Most fields have the same name in JSON, and the schema finds those by a binary search.
   KJ_IF_MAYBE (field, schema.findFieldByName({name.data(), name.size()}))
     if (json_format::name_of(*field) == name) return *field;
   for (const auto renamed : schema.getFields())
@@ -99,6 +100,7 @@ std::optional<schema_field> find_field(capnp::StructSchema schema, std::string_v
   return std::nullopt;
 }
 
+/// Returns nullopt unless all of `text` is one number that fits the type.
 template <class Number>
 std::optional<Number> parse_number(std::string_view text) {
   Number number{};
@@ -115,6 +117,8 @@ class json_decoder {
 
   status decode(capnp::DynamicStruct::Builder out) {
     if (read_struct(0, out)) return done{};
+
+    // The path starts with a dot, which the message omits.
     const auto where = path_.empty() ? "the request" : path_.substr(1);
     return failure{errc::invalid_input, names_path_ ? where + ": " + error_ : error_};
   }
@@ -126,17 +130,22 @@ class json_decoder {
   bool read_struct(std::size_t position, capnp::DynamicStruct::Builder out) {
     const auto schema = out.getSchema();
     if (document_[position].type != kind::object) return mismatch(position, schema);
+
+    // Names and values alternate, so the value of the name at `at` follows at `at + 1`.
     const auto siblings_begin = assigned_.size();
     for (auto at = position + 1; at < document_[position].end; at = document_.after(at + 1)) {
       const auto name = document_.string(at);
       const auto field = find_field(schema, name);
-      if (unknown_ == unknown_fields::skip && (!field || json_format::is_embedded(*field)))
-        continue;
+      const bool is_skipped =
+          unknown_ == unknown_fields::skip && (!field || json_format::is_embedded(*field));
+      if (is_skipped) continue;
       if (!field) return unknown_field(schema, name);
       if (!assign_once(*field, siblings_begin)) return false;
       if (!read_value(at + 1, field->getType(), out, *field))
         return within(fmt::format(".{}", name));
     }
+
+    // This object is finished, so only the fields of the enclosing objects remain.
     assigned_.resize(siblings_begin);
     return true;
   }
@@ -159,15 +168,19 @@ class json_decoder {
   template <class Parent, class Slot>
   bool read_value(std::size_t position, capnp::Type type, Parent& parent, const Slot& slot) {
     if (type.isStruct()) return read_nested(position, type.asStruct(), parent, slot);
+
     if (type.isList()) {
       const auto element = type.asList().getElementType();
       const auto size = document_[position].size;
       if (element.isAnyPointer() || element.isInterface()) return mismatch(position, element);
       if (document_[position].type != kind::array) return mismatch(position, type);
+
+      // Each `{}` becomes a whole struct, so a short text could allocate much memory.
       if (element.isStruct() && !charge(element.asStruct(), size)) return false;
       return read_list(position, element,
                        parent.init(slot, size).template as<capnp::DynamicList>());
     }
+
     const auto encoding = type.isData() ? json_format::encoding_of(slot) : data_encoding::plain;
     const auto value = read_scalar(position, type, encoding);
     if (!value) return mismatch(position, type, encoding);
@@ -175,18 +188,23 @@ class json_decoder {
     return true;
   }
 
+  /// Reads a struct or a group into a field of `parent`.
   bool read_nested(std::size_t position, capnp::StructSchema schema,
                    capnp::DynamicStruct::Builder& parent, const schema_field& field) {
+    // A union may select a member whose pointer is null.
     const bool is_pointer = field.getProto().isSlot();
-    if (is_pointer && document_[position].type == kind::null &&
-        json_format::is_union_member(field)) {
+    const bool is_null = document_[position].type == kind::null;
+    if (is_pointer && is_null && json_format::is_union_member(field)) {
       parent.clear(field);  // Also selects the member.
       return true;
     }
-    return (!is_pointer || charge(schema, 1)) &&
-           read_struct(position, parent.init(field).as<capnp::DynamicStruct>());
+
+    // A group lies inside its parent, and so takes no further memory.
+    if (is_pointer && !charge(schema, 1)) return false;
+    return read_struct(position, parent.init(field).as<capnp::DynamicStruct>());
   }
 
+  /// Reads a struct into an element of a list, which read_value() has already charged.
   bool read_nested(std::size_t position, capnp::StructSchema, capnp::DynamicList::Builder& parent,
                    unsigned index) {
     return read_struct(position, parent[index].as<capnp::DynamicStruct>());
@@ -194,8 +212,10 @@ class json_decoder {
 
   bool read_list(std::size_t position, capnp::Type element, capnp::DynamicList::Builder out) {
     auto at = position + 1;
-    for (unsigned i = 0; i < out.size(); ++i, at = document_.after(at))
+    for (unsigned i = 0; i < out.size(); ++i) {
       if (!read_value(at, element, out, i)) return within(fmt::format("[{}]", i));
+      at = document_.after(at);
+    }
     return true;
   }
 
@@ -217,9 +237,13 @@ class json_decoder {
     if (type.isData()) return read_data(position, encoding);
     if (type.isEnum()) return read_enum(position, type.asEnum());
     if (type.isFloat32() || type.isFloat64()) return read_float(position, type);
+
     const auto range = integer_range_of(type);
     if (!range) return std::nullopt;
     if (value.type != kind::string) return read_integer(position, *range);
+
+    // An integer may come as a string, which keeps all 64 bits exact. No one type holds both the
+    // largest and the smallest value, so try both.
     const auto digits = document_.string(position);
     if (const auto n = parse_number<std::uint64_t>(digits); n && *n <= range->max)
       return scalar{*n};
@@ -238,23 +262,33 @@ class json_decoder {
   }
 
   scalar read_float(std::size_t position, capnp::Type type) const {
-    constexpr double float32_overflow =
-        0x1.ffffffp127;  // The least number that rounds to infinity.
+    // The least number that rounds to infinity as a Float32.
+    constexpr double float32_overflow = 0x1.ffffffp127;
+    const auto& value = document_[position];
     std::optional<double> number;
-    if (document_[position].type == kind::integer)
-      number = static_cast<double>(document_[position].integer);
-    if (document_[position].type == kind::number) number = document_[position].number;
-    if (document_[position].type == kind::null && unknown_ == unknown_fields::skip)
-      number = std::numeric_limits<double>::quiet_NaN();  // See to_json_document().
-    if (document_[position].type == kind::string)         // For "NaN", "Infinity" and "-Infinity".
-      number = parse_number<double>(document_.string(position));
-    if (number && type.isFloat32() && std::isfinite(*number) &&
-        std::abs(*number) >= float32_overflow)
-      return std::nullopt;
+    switch (value.type) {
+      case kind::integer: number = static_cast<double>(value.integer); break;
+      case kind::number: number = value.number; break;
+      case kind::string:
+        // JSON has no numbers for "NaN", "Infinity" and "-Infinity".
+        number = parse_number<double>(document_.string(position));
+        break;
+      case kind::null:
+        // to_json_document() writes NaN as null.
+        if (unknown_ == unknown_fields::skip) number = std::numeric_limits<double>::quiet_NaN();
+        break;
+      default: break;
+    }
+    if (!number) return std::nullopt;
+
+    // A finite number must not silently become infinite.
+    const bool exceeds_float32 = std::isfinite(*number) && std::abs(*number) >= float32_overflow;
+    if (type.isFloat32() && exceeds_float32) return std::nullopt;
     return number;
   }
 
   scalar read_enum(std::size_t position, capnp::EnumSchema schema) const {
+    // A number can stand for an enumerant that only a newer schema has.
     if (const auto number = read_integer(position, range_of<std::uint16_t>))
       return scalar{capnp::DynamicEnum{schema, static_cast<std::uint16_t>(*number)}};
     if (document_[position].type != kind::string) return std::nullopt;
@@ -297,6 +331,8 @@ class json_decoder {
     return scalar{capnp::Data::Reader{kj::arrayPtr(bytes->data(), bytes->size()).asBytes()}};
   }
 
+  // -- Errors. Each function returns false, so that its caller can return the result.
+
   bool fail(std::string text) {
     error_ = std::move(text);
     return false;
@@ -327,6 +363,7 @@ class json_decoder {
   bool names_path_ = true;
 };
 
+/// Returns true if the root of `document`, which must be an object, has the member `name`.
 bool has_member(const json_document& document, std::string_view name) {
   for (std::size_t at = 1; at < document[0].end; at = document.after(at + 1))
     if (document.string(at) == name) return true;
@@ -348,11 +385,15 @@ std::optional<capnp::DynamicValue::Reader> probe_value(capnp::Type type) {
 status check_key_fields(const service::request_type& type, capnp::AnyPointer::Reader request,
                         const std::function<bool(const schema_field&)>& is_given) {
   if (!type.keys_of) return done{};
+
+  // The key function is opaque, so find the fields that it reads by experiment: if another value in
+  // an omitted field changes the key, the client has forgotten that field.
   const auto keys = type.keys_of(request).keys;
   for (const auto field : type.request.getNonUnionFields()) {
     const auto name = json_format::name_of(field);
     const auto probe = probe_value(field.getType());
     if (!probe || is_given(field)) continue;
+
     capnp::MallocMessageBuilder other;
     other.setRoot(request);
     other.getRoot<capnp::DynamicStruct>(type.request).set(field, *probe);
@@ -387,6 +428,8 @@ status request_from_json(std::string_view text, const service::request_type& typ
   const auto root = out.initRoot<capnp::DynamicStruct>(type.request);
   if (auto decoded = json_decoder{*document, unknown_fields::reject}.decode(root); !decoded)
     return decoded;
+
+  // Only the JSON text tells an omitted field from one that has its default value.
   return check_key_fields(type, out.getRoot<capnp::AnyPointer>(), [&](const auto& field) {
     return has_member(*document, json_format::name_of(field));
   });

@@ -13,10 +13,12 @@ namespace understudy {
 
 namespace {
 
+/// The length after which excerpt() cuts a value.
 constexpr std::size_t excerpt_bytes_max = 60;
 
 /// Returns the value of the valid JSON number `text`, unless it has a fraction or is too large.
 std::optional<std::int64_t> exact_integer_of(std::string_view text) {
+  // Zero is an integer with any exponent.
   const auto mantissa = text.substr(0, text.find_first_of("eE"));
   if (mantissa.find_first_of("123456789") == mantissa.npos) return 0;
 
@@ -67,6 +69,7 @@ class json_document::builder {
   bool string(const std::string& text) { return add(store(text)); }
   bool binary(const nlohmann::json::binary_t&) { return false; }
   bool key(const std::string& name) {
+    // A name does not count as a member, so it bypasses add().
     document_.values_.push_back(store(name));
     return true;
   }
@@ -89,10 +92,12 @@ class json_document::builder {
 
  private:
   bool add(const value& next) {
+    // The value counts as an element or a member of the innermost open container.
     if (!open_.empty()) ++open_.back()->size;
     document_.values_.push_back(next);
     return true;
   }
+  /// Appends `text` and its zero byte to the strings, and returns the value that refers to it.
   value store(const std::string& text) {
     const auto offset = document_.strings_.size();
     document_.strings_.append(text.c_str(), text.size() + 1);
@@ -104,6 +109,8 @@ class json_document::builder {
       return false;
     }
     add({type, 0, {}});
+
+    // The pointer stays valid, because a deque never moves its elements.
     open_.push_back(&document_.values_.back());
     return true;
   }
@@ -126,6 +133,7 @@ result<json_document> json_document::parse(std::string_view text, std::size_t de
   if (const auto zero = text.find('\0'); zero != text.npos)
     return failure{errc::invalid_input,
                    fmt::format("byte {}: a zero byte must be written as \\u0000", zero + 1)};
+
   json_document document;
   builder events{document, depth_max};
   if (nlohmann::json::sax_parse(text, &events)) return document;
@@ -144,6 +152,7 @@ std::string_view json_document::string(std::size_t position) const {
 std::optional<std::int64_t> json_document::integer(std::size_t position) const {
   const auto& found = values_[position];
   if (found.type == kind::integer) return found.integer;
+  // The double may be rounded, so decide by the text, whose position is in `size`.
   if (found.type == kind::number) return exact_integer_of(strings_.c_str() + found.size);
   return std::nullopt;
 }
@@ -152,8 +161,10 @@ std::string json_document::excerpt(std::size_t position) const {
   std::string text;
   append_excerpt(position, text);
   if (text.size() <= excerpt_bytes_max) return text;
+
+  // Do not split a UTF-8 character, whose further bytes have the form 10xxxxxx.
   auto end = excerpt_bytes_max;
-  while ((text[end] & 0xc0) == 0x80) --end;  // Do not split a UTF-8 character.
+  while ((text[end] & 0xc0) == 0x80) --end;
   return text.substr(0, end) + "...";
 }
 
@@ -168,12 +179,17 @@ void json_document::append_excerpt(std::size_t position, std::string& out) const
     case kind::array:
     case kind::object: break;
   }
+
+  // Stop early, because excerpt() cuts the text anyway.
   const bool is_object = found.type == kind::object;
   out += is_object ? '{' : '[';
-  std::size_t count = 0;
+  std::size_t written = 0;
   for (auto at = position + 1; at < found.end && out.size() <= excerpt_bytes_max; at = after(at)) {
-    if (count++ > 0) out += is_object && count % 2 == 0 ? ':' : ',';
+    // In an object, names and values alternate.
+    const bool follows_name = is_object && written % 2 == 1;
+    if (written > 0) out += follows_name ? ':' : ',';
     append_excerpt(at, out);
+    ++written;
   }
   out += is_object ? '}' : ']';
 }

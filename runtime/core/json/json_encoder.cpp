@@ -19,23 +19,35 @@ bool needs_no_escape(char c) {
   return c >= ' ' && c <= '~' && c != '"' && c != '\\';
 }
 
+/// Unwinds the recursion of the encoder when the output exceeds its limit.
 struct json_too_large {};
 
-/// Also escapes the control characters that JSON allows, so that a terminal can show the output.
+/// Appends `text` as a JSON string. Also escapes the control characters that JSON allows, so that a
+/// terminal can show the output.
 void append_string(std::string_view text, std::string& out, std::size_t bytes_max = SIZE_MAX) {
+  // The characters with a short escape, and the letter that follows the backslash for each.
   constexpr std::string_view escaped = "\"\\\b\f\n\r\t";
   constexpr std::string_view letters = "\"\\bfnrt";
-  if (text.size() >= 4096) out.reserve(out.size() + text.size() + 256);
+  constexpr std::string_view replacement_character = "\xef\xbf\xbd";  // U+FFFD
+
+  // Leave room for some escapes and for what follows, so that a long text is not copied again.
+  constexpr std::size_t long_text_bytes = 4096;
+  constexpr std::size_t spare_bytes = 256;
+  if (text.size() >= long_text_bytes) out.reserve(out.size() + text.size() + spare_bytes);
+
   out += '"';
   for (;;) {
+    // Copy a whole run of plain characters at once.
     const auto plain = std::ranges::find_if_not(text, needs_no_escape);
     out.append(text.begin(), plain);
     if (out.size() > bytes_max) throw json_too_large{};
     text = {plain, text.end()};
     if (text.empty()) break;
+
+    // Handle one other character. An invalid byte has the size 0, and is replaced alone.
     const auto next = first_character(text);
     if (next.size == 0)
-      out += "\xef\xbf\xbd";
+      out += replacement_character;
     else if (const auto found = escaped.find(text[0]); found != escaped.npos)
       out += {'\\', letters[found]};
     else if (next.is_control())
@@ -47,6 +59,7 @@ void append_string(std::string_view text, std::string& out, std::size_t bytes_ma
   out += '"';
 }
 
+/// Writes one struct as JSON. Throws json_too_large once the output exceeds `bytes_max`.
 class json_encoder {
  public:
   explicit json_encoder(std::size_t bytes_max, bool is_document = false)
@@ -66,6 +79,7 @@ class json_encoder {
     out_ += '{';
     for (const auto each : value.getSchema().getNonUnionFields())
       if (is_shown(value, each)) write_field(value, each, depth);
+    // The selected member of a union is always written, because its name is the information.
     KJ_IF_MAYBE (member, value.which()) write_field(value, *member, depth);
     out_ += '}';
   }
@@ -79,6 +93,7 @@ class json_encoder {
     if (out_.back() != '{') out_ += ',';
     append_string(json_format::name_of(each), out_);
     out_ += ':';
+
     // The defaults of a null struct would never end if the struct is a member of its own union.
     if (each.getType().isStruct() && !is_shown(parent, each))
       out_ += "null";
@@ -95,20 +110,21 @@ class json_encoder {
     switch (value.getType()) {
       case type::VOID: out_ += "null"; return;
       case type::BOOL: out_ += value.as<bool>() ? "true" : "false"; return;
-      case type::INT: return write_integer(value.as<std::int64_t>());
-      case type::UINT: return write_integer(value.as<std::uint64_t>());
-      case type::FLOAT: return write_float(value.as<double>());
-      case type::TEXT: return write_text(value.as<capnp::Text>());
-      case type::DATA: return write_bytes(value.as<capnp::Data>(), encoding);
-      case type::ENUM: return write_enum(value.as<capnp::DynamicEnum>());
-      case type::LIST: return write_list(value.as<capnp::DynamicList>(), depth + 1);
-      case type::STRUCT: return write_struct(value.as<capnp::DynamicStruct>(), depth + 1);
+      case type::INT: write_integer(value.as<std::int64_t>()); return;
+      case type::UINT: write_integer(value.as<std::uint64_t>()); return;
+      case type::FLOAT: write_float(value.as<double>()); return;
+      case type::TEXT: write_text(value.as<capnp::Text>()); return;
+      case type::DATA: write_bytes(value.as<capnp::Data>(), encoding); return;
+      case type::ENUM: write_enum(value.as<capnp::DynamicEnum>()); return;
+      case type::LIST: write_list(value.as<capnp::DynamicList>(), depth + 1); return;
+      case type::STRUCT: write_struct(value.as<capnp::DynamicStruct>(), depth + 1); return;
       default: KJ_FAIL_REQUIRE("an AnyPointer or an interface has no JSON form");
     }
   }
 
   template <class Integer>
   void write_integer(Integer value) {
+    // JavaScript would round a larger integer, so it becomes a string.
     const bool is_quoted = std::cmp_greater(value, json_format::number_max) ||
                            std::cmp_less(value, -json_format::number_max);
     const fmt::format_int digits{value};
@@ -118,39 +134,55 @@ class json_encoder {
   }
 
   void write_float(double value) {
+    // JSON has no numbers for NaN and the infinities.
     if (std::isfinite(value))
       fmt::format_to(std::back_inserter(out_), "{}", value);
     else if (is_document_)
       out_ += "null";
+    else if (std::isnan(value))
+      append_string("NaN", out_);
     else
-      append_string(std::isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity", out_);
+      append_string(value < 0 ? "-Infinity" : "Infinity", out_);
   }
 
   void write_text(capnp::Text::Reader text) {
-    if (is_document_) return append_string({text.begin(), text.size()}, out_);
-    write_bytes(text.asBytes(), data_encoding::plain);
+    // An application's text must survive unchanged, even if it is not valid UTF-8.
+    if (is_document_)
+      append_string({text.begin(), text.size()}, out_);
+    else
+      write_bytes(text.asBytes(), data_encoding::plain);
   }
 
   void write_bytes(kj::ArrayPtr<const kj::byte> bytes, data_encoding encoding) {
-    if (encoding == data_encoding::base64)
-      return append_string(kj::encodeBase64(bytes).cStr(), out_);
-    if (encoding == data_encoding::hex) return append_string(kj::encodeHex(bytes).cStr(), out_);
     const std::string_view text{bytes.asChars().begin(), bytes.size()};
-    if (is_utf8(text)) return append_string(text, out_, bytes_max_);
+    if (encoding == data_encoding::base64)
+      append_string(kj::encodeBase64(bytes).cStr(), out_);
+    else if (encoding == data_encoding::hex)
+      append_string(kj::encodeHex(bytes).cStr(), out_);
+    else if (is_utf8(text))
+      append_string(text, out_, bytes_max_);
+    else
+      write_byte_array(bytes);
+  }
+
+  /// Writes bytes that no JSON string can hold. `bytes` must not be empty.
+  void write_byte_array(kj::ArrayPtr<const kj::byte> bytes) {
     out_ += '[';
     for (const unsigned each : bytes) {
       check_size();
       write_integer(each);
       out_ += ',';
     }
-    out_.back() = ']';
+    out_.back() = ']';  // Replaces the last comma.
   }
 
   /// An enumerant of a newer schema has no name, and is written as its number.
   void write_enum(capnp::DynamicEnum value) {
-    KJ_IF_MAYBE (known, value.getEnumerant())
-      return append_string(json_format::name_of(*known), out_);
-    write_integer(unsigned{value.getRaw()});
+    KJ_IF_MAYBE (known, value.getEnumerant()) {
+      append_string(json_format::name_of(*known), out_);
+    } else {
+      write_integer(unsigned{value.getRaw()});
+    }
   }
 
   void write_list(capnp::DynamicList::Reader list, std::size_t depth) {
@@ -185,7 +217,7 @@ std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
 }
 
 std::string to_json_document(capnp::DynamicStruct::Reader value) {
-  return json_encoder{SIZE_MAX, true}.encode(value);
+  return json_encoder{SIZE_MAX, /*is_document=*/true}.encode(value);
 }
 
 std::string to_json(std::string_view text) {

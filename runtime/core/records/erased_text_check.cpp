@@ -12,6 +12,7 @@ namespace understudy {
 
 namespace {
 
+/// The checks of one thread form a stack, which each check links through `outer_`.
 thread_local erased_text_check* innermost_text_check = nullptr;
 
 using text_visitor = std::function<void(capnp::StructSchema::Field, std::string_view)>;
@@ -21,6 +22,8 @@ bool may_hold_text(capnp::Type type) {
   return type.isText() || type.isStruct();
 }
 
+/// Calls `visit` for each text in `value`, whose type must satisfy may_hold_text(). A text in a
+/// list is reported with the list's `field`.
 void visit_texts(capnp::StructSchema::Field field, const capnp::DynamicValue::Reader& value,
                  const text_visitor& visit) {
   if (value.getType() == capnp::DynamicValue::TEXT) {
@@ -36,6 +39,7 @@ void visit_texts(capnp::StructSchema::Field field, const capnp::DynamicValue::Re
   }
 }
 
+/// Calls `visit` for each text of the message `root`. Does nothing if its `type` is not known.
 void for_each_text(capnp::StructSchema type, capnp::AnyPointer::Reader root,
                    const text_visitor& visit) try {
   if (root.isStruct() && type != capnp::StructSchema{})
@@ -50,7 +54,8 @@ std::vector<std::size_t> nul_runs_in(std::string_view text) {
   std::vector<std::size_t> lengths;
   for (auto start = text.find('\0'); start != text.npos;) {
     const auto end = std::min(text.find_first_not_of('\0', start), text.size());
-    if (end - start > 1 || text.size() == 1) lengths.push_back(end - start);
+    const bool is_separator = end - start == 1 && text.size() > 1;
+    if (!is_separator) lengths.push_back(end - start);
     start = text.find('\0', end);
   }
   return lengths;
@@ -89,7 +94,9 @@ void erased_text_check::add_output(capnp::StructSchema type, capnp::AnyPointer::
 
 void erased_text_check::verify() const {
   for (const auto& [length, field] : written_runs_) {
-    if (!stored_sizes_.contains(length) || supplied_runs_.contains(length)) continue;
+    // An erased text leaves as many zeros as it had bytes. But an input may have supplied them.
+    const bool is_erased_text = stored_sizes_.contains(length) && !supplied_runs_.contains(length);
+    if (!is_erased_text) continue;
     throw std::logic_error{fmt::format(
         "the handler has written {} NUL bytes to {}.{}: setting a field erases its old text, also "
         "for a Reader from after edit(); copy the old text into a std::string before you set the "

@@ -9,7 +9,10 @@ namespace understudy {
 
 void key_set::merge(key_set other) {
   std::ranges::move(other.keys, std::back_inserter(keys));
-  all_records = all_records || other.all_records || other.merge_replies || other.partition;
+
+  // Only lists of keys can be combined. Any other kind of access needs all records.
+  const bool is_only_keys = !other.all_records && !other.merge_replies && !other.partition;
+  if (!is_only_keys) all_records = true;
 }
 
 std::string escape_key(std::string_view key) {
@@ -33,21 +36,27 @@ std::string quote_key(std::string_view key) {
 
 request_route route_of(const key_set& accessed, std::uint32_t partitions,
                        partition_key_function partition_key) {
+  // A single partition has all records, whatever the request accesses.
   if (partitions <= 1) return {};
   if (accessed.all_records)
     return {.error =
                 "the request needs atomic access to all records, but the service is partitioned"};
   if (accessed.merge_replies) return {.merge_replies = accessed.merge_replies};
+
   // A partition index that is out of range is routed to partition 0.
-  if (accessed.partition)
-    return {.partition = *accessed.partition < partitions
-                             ? static_cast<std::uint32_t>(*accessed.partition)
-                             : 0};
+  if (accessed.partition) {
+    const bool exists = *accessed.partition < partitions;
+    return {.partition = exists ? static_cast<std::uint32_t>(*accessed.partition) : 0};
+  }
+
+  // The service may hash only a part of each key, to keep related records together.
   std::vector<std::string_view> partition_keys;
   for (const auto& key : accessed.keys)
     partition_keys.push_back(partition_key != nullptr ? partition_key(key) : key);
   auto route = route_keys(partition_keys, partitions);
   if (route.error.empty()) return route;
+
+  // Name two keys that lie in different partitions, so that the client can find its mistake.
   const auto partition_at = [&](std::size_t i) {
     return partition_of(partition_keys[i], partitions);
   };

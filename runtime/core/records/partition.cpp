@@ -8,6 +8,7 @@ namespace understudy {
 
 namespace {
 
+/// The letters "partitio". The seed makes the partition of a key independent of its slot.
 constexpr std::uint64_t partition_seed = 0x706172746974696f;
 
 }  // namespace
@@ -20,13 +21,15 @@ std::string group_name(std::string_view service, const partition_id& partition) 
 actor_key replica_key(std::string_view service, const partition_id& partition) {
   const auto name = "replica/" + group_name(service, partition);
   if (partition.is_sole()) return actor_key_of(name);
-  const auto count = partition.count;
-  return actor_key_of(name + "/" + std::to_string(count));
+  return actor_key_of(name + "/" + std::to_string(partition.count));
 }
 
 std::uint32_t partition_of(std::string_view key, std::uint32_t partitions) {
   if (partitions <= 1) return 0;
   const auto hash = XXH3_64bits_withSeed(key.data(), key.size(), partition_seed);
+
+  // Scale the hash to the count, instead of taking a remainder. Each partition then covers one
+  // range of hashes, so multiplying the count splits each partition into neighbours.
   __extension__ using wide = unsigned __int128;
   return static_cast<std::uint32_t>((wide{hash} * partitions) >> 64u);
 }

@@ -13,6 +13,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the serialized size of `message`, including the objects that nothing refers to any more.
 std::size_t allocated_bytes(capnp::MessageBuilder& message) {
   return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
 }
@@ -24,6 +25,8 @@ std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
   constexpr std::size_t header_bytes = 16;  // The segment table and the root pointer.
   const auto allocated = allocated_bytes(message);
   if (allocated <= header_bytes + waste_bytes_max) return std::nullopt;
+
+  // Cap'n Proto never reuses the space of a replaced object, so an edited message has holes.
   const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
   const auto live = header_bytes + live_words * sizeof(capnp::word);
   return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
@@ -37,6 +40,7 @@ void check_growth(const capnp::MessageBuilder& message, std::size_t used_words,
                          added_words * sizeof(capnp::word));
 }
 
+/// Returns the words that `message` has filled so far.
 std::size_t used_words_of(capnp::MessageBuilder& message) {
   std::size_t words = 0;
   for (const auto segment : message.getSegmentsForOutput()) words += segment.size();
@@ -59,12 +63,13 @@ std::size_t size_in_bytes(capnp::MessageBuilder& message) {
 void append_bytes(std::string& to, capnp::MessageBuilder& message) {
   const auto segments = message.getSegmentsForOutput();
   if (to.empty()) to.reserve(allocated_bytes(message));
+
+  // The stream format consists of the segment count minus one, the size of each segment, padding to
+  // a word boundary, and the segments.
   const auto put = [&to](std::size_t number) {
     const auto as_stored = static_cast<std::uint32_t>(number);
     to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
   };
-  // The stream format consists of the segment count minus one, the size of each segment, padding to
-  // a word boundary, and the segments.
   put(segments.size() - 1);
   for (const auto segment : segments) put(segment.size());
   if (segments.size() % 2 == 0) put(0);
@@ -75,6 +80,7 @@ void append_bytes(std::string& to, capnp::MessageBuilder& message) {
 std::string to_bytes(capnp::MessageBuilder& message) {
   std::string bytes;
   if (const auto size = compacted_bytes(message)) {
+    // A deep copy leaves the holes behind.
     in_place_builder copy{bytes, *size / sizeof(capnp::word)};
     copy.getRoot<capnp::AnyPointer>().set(message.getRoot<capnp::AnyPointer>().asReader());
     copy.finish();
@@ -89,15 +95,21 @@ kj::ArrayPtr<const capnp::word> as_words(std::string_view bytes) {
 }
 
 memory_charge::~memory_charge() {
+  // Refund only the budget that was charged.
   if (auto* budget = request_budget::current(); budget != nullptr && budget->id() == budget_id_)
     budget->resize_buffer(bytes_, 0);
 }
 
-// Holds the budget's id instead of a pointer, because a buffer may outlive the budget.
 void memory_charge::add(std::size_t bytes) {
   auto* budget = request_budget::current();
   if (budget == nullptr) return;
-  if (std::exchange(budget_id_, budget->id()) != budget->id()) bytes_ = 0;
+
+  // A buffer may outlive its budget, and then starts from zero with the next one. That is also why
+  // the charge holds the budget's id instead of a pointer.
+  if (budget_id_ != budget->id()) {
+    budget_id_ = budget->id();
+    bytes_ = 0;
+  }
   budget->resize_buffer(bytes_, bytes_ + bytes);
   bytes_ += bytes;
 }
@@ -115,18 +127,23 @@ counted_message_builder::counted_message_builder(kj::ArrayPtr<capnp::word> first
 }
 
 kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned words_min) {
+  // The constructor has already charged the first segment.
   const auto used = used_words_of(*this);
   if (used == 0) return MallocMessageBuilder::allocateSegment(words_min);
+
+  // Charge before allocating, so that a handler stops before it takes the memory.
   check_growth(*this, used, words_min);
   const auto words = next_segment_words(used, words_min);
   charge_.add(words * sizeof(capnp::word));
   return MallocMessageBuilder::allocateSegment(static_cast<unsigned>(words));
 }
 
+/// The first segment of a message, which Cap'n Proto requires to be zeroed.
 struct scratch_segment::memory {
   alignas(capnp::word) kj::byte bytes[4096] = {};
 };
 
+/// The unused segments of one thread, which spare most messages an allocation.
 struct scratch_segment::pool {
   static constexpr std::size_t pooled_max = 16;
   /// exit() destroys the calling thread's pool first, and then globals that may still use messages.
@@ -167,6 +184,7 @@ in_place_builder::in_place_builder(std::string& out, std::size_t words_hint)
     : out_(out), words_hint_(words_hint) {}
 
 kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) {
+  // The first segment lies in the output string, so a message that fits needs no copy.
   if (out_.empty()) {
     const auto count = std::max<std::size_t>(words_hint_, words_min);
     // The first word holds the segment table.
@@ -176,6 +194,8 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
     out_.assign(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }
+
+  // The string cannot grow, because the message points into it.
   const auto used = used_words_of(*this);
   check_growth(*this, used, words_min);
   const auto count = next_segment_words(used, words_min);
@@ -185,11 +205,14 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
 }
 
 void in_place_builder::finish() {
+  // A message that has outgrown the string must be copied after all.
   auto segments = getSegmentsForOutput();
   if (segments.size() > 1) {
     out_ = to_bytes(*this);
     return;
   }
+
+  // Fill in the segment table (the count minus one, and the size), and cut off the unused rest.
   const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
   std::memcpy(out_.data(), table, sizeof table);
   out_.resize((segments[0].size() + 1) * sizeof(capnp::word));
@@ -237,12 +260,17 @@ void raw_record::flush() {
   if (auto* texts = erased_text_check::current())
     texts->add_output(type_, builder_->getRoot<capnp::AnyPointer>());
   reader_.reset();  // The reader may point into the bytes that are replaced below.
+
   // Keep the message, because the handler may continue to use its Builder. The next flush stores
   // the message again.
-  overwrites_ ? view_.overwrite(key_, to_bytes(*builder_)) : view_.put(key_, to_bytes(*builder_));
+  if (overwrites_)
+    view_.overwrite(key_, to_bytes(*builder_));
+  else
+    view_.put(key_, to_bytes(*builder_));
 }
 
 capnp::MessageReader* raw_record::reader() {
+  // Load on first use, so that a handler that only overwrites the record never reads it.
   if (!loaded_) {
     stored_ = view_.get(key_);
     if (stored_.is_copy()) charge_.add(stored_->size());
@@ -267,6 +295,7 @@ std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
 }
 
 capnp::MessageBuilder& raw_record::new_builder(bool overwrites, capnp::StructSchema type) {
+  // Stop a read-only request at its first edit, and not only when the change is stored.
   require_write_access();
   type_ = type;
   if (auto* texts = erased_text_check::current(); texts != nullptr && reader_)

@@ -33,12 +33,17 @@ void record_kinds::set_name(capnp::StructSchema type, std::string name) {
 }
 
 void record_kinds::add_name(capnp::StructSchema type, std::string name) {
+  // A copy, because adding an entry may move the others.
   const auto first = find_or_add(type);
-  if (!first.has_name) return set_name(type, std::move(name));
-  kinds_.push_back({.type = type, .name = std::move(name), .has_name = true, .merge = first.merge});
+  if (first.has_name)
+    kinds_.push_back(
+        {.type = type, .name = std::move(name), .has_name = true, .merge = first.merge});
+  else
+    set_name(type, std::move(name));
 }
 
 void record_kinds::set_merge(capnp::StructSchema type, const record_merger& function) {
+  // After add_name(), a type has one entry for each of its names, and all of them merge alike.
   (void)find_or_add(type);
   for (auto& each : kinds_)
     if (each.type == type) each.merge = function;
@@ -56,14 +61,17 @@ std::string record_kinds::kind::prefix() const {
 status record_kinds::validate() const {
   const kind* plain = nullptr;
   for (const auto& each : kinds_) {
-    const auto same = [&](const kind& other) {
+    // Two kinds with one name would have the same prefix.
+    const auto has_same_name = [&](const kind& other) {
       return &other != &each && !each.name.empty() && other.name == each.name;
     };
-    if (const auto other = std::ranges::find_if(kinds_, same); other != kinds_.end())
+    if (const auto other = std::ranges::find_if(kinds_, has_same_name); other != kinds_.end())
       return failure{errc::invalid_config, "the records " + each.display_name() + " and " +
                                                other->display_name() + " are both named \"" +
                                                each.name +
                                                "\": give each type a unique name with kind()"};
+
+    // Only one kind may lack a prefix, unless the service has chosen the empty name on purpose.
     if (each.has_name || !each.is_used) continue;
     if (plain != nullptr)
       return failure{
@@ -82,6 +90,8 @@ record_kinds::parsed_key record_kinds::parse_key(std::string_view stored_key) co
   // In a service without named kinds, such as kv, a key may start with any byte.
   if (!stored_key.starts_with(name_delimiter) || std::ranges::none_of(kinds_, is_named))
     return {{}, stored_key};
+
+  // The key has the form "\0NAME\0KEY".
   const auto name_end = stored_key.find(name_delimiter, 1);
   if (name_end == std::string_view::npos) return {{}, stored_key};
   return {stored_key.substr(1, name_end - 1), stored_key.substr(name_end + 1)};
@@ -93,6 +103,7 @@ std::string record_kinds::display_key(std::string_view stored_key) const {
 }
 
 std::string kind_view::full_key(std::string_view key) const {
+  // Such a key could reach a record of a named kind.
   if (prefix_.empty() && key.starts_with(name_delimiter))
     throw rejected{"keys that begin with a zero byte are reserved for named record kinds"};
   return prefix_ + std::string{key};
@@ -110,6 +121,7 @@ std::uint32_t kind_view::scan(std::uint32_t cursor, scan_budget& budget, const r
 }
 
 void kind_view::scan_all(const record_callback& f) {
+  // The scan is complete when its cursor returns to 0.
   std::uint32_t next = 0;
   do {
     scan_budget budget;
@@ -124,6 +136,7 @@ std::uint64_t kind_view::size() {
 }
 
 void kind_view::clear() {
+  // Collect the keys first, so that no record is erased during the scan.
   std::vector<std::string> keys;
   scan_all([&](std::string_view key, std::string_view) { keys.emplace_back(key); });
   for (const auto& key : keys) erase(key);

@@ -25,16 +25,22 @@ struct footprint {
     pointers[index] = 1;
   }
   void add(const footprint& other) {
-    for (const auto section : {&footprint::data, &footprint::pointers}) {
-      auto& own = this->*section;
-      own.resize(std::max(own.size(), (other.*section).size()));
-      for (std::size_t i = 0; i < (other.*section).size(); ++i) own[i] |= (other.*section)[i];
-    }
+    add_masks(data, other.data);
+    add_masks(pointers, other.pointers);
   }
   void remove(const footprint& other) {
-    for (const auto section : {&footprint::data, &footprint::pointers})
-      for (std::size_t i = 0; i < std::min((this->*section).size(), (other.*section).size()); ++i)
-        (this->*section)[i] &= static_cast<std::uint8_t>(~(other.*section)[i]);
+    remove_masks(data, other.data);
+    remove_masks(pointers, other.pointers);
+  }
+
+  static void add_masks(std::vector<std::uint8_t>& to, const std::vector<std::uint8_t>& added) {
+    to.resize(std::max(to.size(), added.size()));
+    for (std::size_t i = 0; i < added.size(); ++i) to[i] |= added[i];
+  }
+  static void remove_masks(std::vector<std::uint8_t>& from,
+                           const std::vector<std::uint8_t>& removed) {
+    for (std::size_t i = 0; i < std::min(from.size(), removed.size()); ++i)
+      from[i] &= static_cast<std::uint8_t>(~removed[i]);
   }
 };
 
@@ -113,11 +119,14 @@ class layout_cache {
   }
 
  private:
+  /// Adds the fields of a struct or a group to `scope`, and the space that they occupy to `used`.
   void add_fields(capnp::StructSchema group, const std::string& owner, field_scope& scope,
                   footprint& used) {
     for (const auto field : group.getNonUnionFields()) add_field(field, owner, scope, used);
     const auto members = group.getUnionFields();
     if (members.size() == 0) return;
+
+    // The members of a union overlap, so each gets a scope and a footprint of its own.
     field_scope::union_field choice{group.getProto().getStruct().getDiscriminantOffset(),
                                     std::vector<field_scope>(members.size())};
     std::vector<footprint> own(members.size());
@@ -126,11 +135,15 @@ class layout_cache {
       add_field(members[i], owner, choice.members[i], own[i]);
       all.add(own[i]);
     }
+
+    // A newer schema may add a field to a group, in space that only the other members use here.
     for (unsigned i = 0; i < members.size(); ++i) {
       if (!members[i].getProto().isGroup()) continue;
       choice.members[i].spare = all;
       choice.members[i].spare.remove(own[i]);
     }
+
+    // The union occupies the space of all members, and its discriminant of 16 bits.
     used.add(all);
     used.add_bits(std::size_t{choice.offset} * 16, 16);
     scope.unions.push_back(std::move(choice));
@@ -139,18 +152,26 @@ class layout_cache {
   void add_field(capnp::StructSchema::Field field, const std::string& owner, field_scope& scope,
                  footprint& used) {
     const auto type = field.getType();
-    if (field.getProto().isGroup()) return add_fields(type.asStruct(), owner, scope, used);
+    if (field.getProto().isGroup()) {
+      add_fields(type.asStruct(), owner, scope, used);
+      return;
+    }
     const auto slot = field.getProto().getSlot();
     add_slot(type, slot.getOffset(), owner, scope, used);
     if (type.isEnum()) scope.enums.back().default_value = slot.getDefaultValue().getEnum();
   }
 
+  /// Adds one value. `offset` counts in units of the type's size, or in pointers.
   void add_slot(capnp::Type type, std::uint32_t offset, const std::string& owner,
                 field_scope& scope, footprint& used) {
     if (type.isVoid()) return;
     if (type.isEnum()) scope.enums.push_back({offset, 0, type.asEnum()});
-    if (const auto bits = data_bits_of(type); bits > 0)
-      return used.add_bits(std::size_t{offset} * bits, bits);
+    if (const auto bits = data_bits_of(type); bits > 0) {
+      used.add_bits(std::size_t{offset} * bits, bits);
+      return;
+    }
+
+    // Only a struct or a list can hold unknown parts, so the check follows no other pointer.
     used.add_pointer(offset);
     if (type.isStruct()) scope.pointers.push_back({offset, &layout_of(type.asStruct()), false});
     if (type.isList())
@@ -171,6 +192,8 @@ class layout_cache {
   std::unordered_map<capnp::StructSchema, const struct_layout*, schema_hash> by_schema_;
 };
 
+/// Returns true if `pointer` is null, or leads to an empty list or text, or to a struct of
+/// defaults.
 bool is_default_value(capnp::AnyPointer::Reader pointer) {
   if (pointer.isStruct()) {
     auto value = pointer.getAs<capnp::AnyStruct>();
@@ -180,6 +203,8 @@ bool is_default_value(capnp::AnyPointer::Reader pointer) {
     return std::all_of(data.begin(), data.end(), [](kj::byte each) { return each == 0; });
   }
   if (!pointer.isList()) return pointer.isNull();
+
+  // A text is a list of bytes that ends with a zero byte.
   auto list = pointer.getAs<capnp::AnyList>();
   const bool is_empty_text = list.getElementSize() == capnp::ElementSize::BYTE &&
                              list.size() == 1 && list.getRawBytes()[0] == 0;
@@ -190,56 +215,71 @@ bool is_default_value(capnp::AnyPointer::Reader pointer) {
 class layout_checker {
  public:
   bool check_struct(const struct_layout& layout, capnp::AnyStruct::Reader value) {
-    return check_unused(layout, value, layout.known, /*lists_used=*/true) &&
+    return check_unused(layout, value, layout.known, listed_parts::used) &&
            check_scope(layout, layout.fields, value);
   }
   std::string take_finding() { return std::move(finding_); }
 
  private:
+  /// Tells which parts of a struct a footprint lists.
+  enum class listed_parts { used, unused };
+
   bool report(const std::string& part) {
     finding_ = part + " that this version of the program lacks";
     return false;
   }
 
+  /// Returns the 16 bits at `offset`, or 0 if an older, shorter struct lacks them.
   static std::uint16_t read_u16(capnp::AnyStruct::Reader value, std::size_t offset) {
     const auto data = value.getDataSection();
     if (2 * offset + 2 > data.size()) return 0;
     return static_cast<std::uint16_t>(data[2 * offset] | data[2 * offset + 1] << 8);
   }
 
-  /// Checks that the unused parts of `value` hold defaults. `parts` lists either the used or the
-  /// unused parts.
+  /// Checks that the unused parts of `value` hold defaults.
   bool check_unused(const struct_layout& layout, capnp::AnyStruct::Reader value,
-                    const footprint& parts, bool lists_used) {
-    const auto unused = [lists_used](const std::vector<std::uint8_t>& section, std::size_t i) {
-      const unsigned listed = i < section.size() ? section[i] : 0u;
-      return lists_used ? ~listed : listed;
+                    const footprint& parts, listed_parts listed) {
+    // Returns the mask of the unused bits. A footprint lists nothing beyond its end.
+    const auto unused = [listed](const std::vector<std::uint8_t>& section, std::size_t i) {
+      const unsigned mask = i < section.size() ? section[i] : 0u;
+      return listed == listed_parts::used ? ~mask : mask;
     };
+
     const auto data = value.getDataSection();
     for (std::size_t i = 0; i < data.size(); ++i)
       if ((data[i] & unused(parts.data, i)) != 0) return report("a field of " + layout.name);
+
     const auto pointers = value.getPointerSection();
-    for (unsigned i = 0; i < pointers.size(); ++i)
-      if ((unused(parts.pointers, i) & 1) != 0 && !is_default_value(pointers[i]))
-        return report("a field of " + layout.name);
+    for (unsigned i = 0; i < pointers.size(); ++i) {
+      const bool is_unused = (unused(parts.pointers, i) & 1) != 0;
+      if (is_unused && !is_default_value(pointers[i])) return report("a field of " + layout.name);
+    }
     return true;
   }
 
+  /// Checks the known fields of `scope`, whose values may still be unknown.
   bool check_scope(const struct_layout& layout, const field_scope& scope,
                    capnp::AnyStruct::Reader value) {
-    for (const auto& each : scope.enums)
-      if (static_cast<std::size_t>(read_u16(value, each.offset) ^ each.default_value) >=
-          each.enumerants)
+    // An enum is stored XOR its default.
+    for (const auto& each : scope.enums) {
+      const auto number =
+          static_cast<std::size_t>(read_u16(value, each.offset) ^ each.default_value);
+      if (number >= each.enumerants)
         return report(std::string{"an enumerant of "} + each.schema.getShortDisplayName().cStr());
+    }
+
+    // A struct of an older version has fewer pointers.
     const auto pointers = value.getPointerSection();
     for (const auto& each : scope.pointers)
       if (each.index < pointers.size() && !check_pointer(each, pointers[each.index])) return false;
+
+    // Only the selected member of a union counts.
     for (const auto& each : scope.unions) {
-      const auto member = read_u16(value, each.offset);
-      if (member >= each.members.size()) return report("a union member of " + layout.name);
-      if (!check_unused(layout, value, each.members[member].spare, /*lists_used=*/false) ||
-          !check_scope(layout, each.members[member], value))
-        return false;
+      const auto discriminant = read_u16(value, each.offset);
+      if (discriminant >= each.members.size()) return report("a union member of " + layout.name);
+      const auto& member = each.members[discriminant];
+      if (!check_unused(layout, value, member.spare, listed_parts::unused)) return false;
+      if (!check_scope(layout, member, value)) return false;
     }
     return true;
   }
@@ -249,11 +289,15 @@ class layout_checker {
     if (!field.is_list)
       return !pointer.isStruct() || check_struct(*field.target, pointer.getAs<capnp::AnyStruct>());
     if (!pointer.isList()) return true;
+
+    // Skip the lists that can hold nothing unknown: bits, voids, and plain values that the sender
+    // has not replaced by structs.
     auto list = pointer.getAs<capnp::AnyList>();
     const auto size = list.getElementSize();
-    if (size == capnp::ElementSize::BIT || size == capnp::ElementSize::VOID ||
-        (size != capnp::ElementSize::INLINE_COMPOSITE && field.target->fields.is_plain()))
+    if (size == capnp::ElementSize::BIT || size == capnp::ElementSize::VOID) return true;
+    if (size != capnp::ElementSize::INLINE_COMPOSITE && field.target->fields.is_plain())
       return true;
+
     for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
       if (!check_struct(*field.target, element)) return false;
     return true;
@@ -266,6 +310,8 @@ class layout_checker {
 
 std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
   if (!body.isStruct()) return {};
+
+  // A cache for each thread needs no lock.
   thread_local layout_cache layouts;
   layout_checker checker;
   (void)checker.check_struct(layouts.layout_of(schema), body.getAs<capnp::AnyStruct>());

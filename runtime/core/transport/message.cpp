@@ -15,6 +15,7 @@ namespace understudy {
 
 namespace {
 
+/// Converts ASCII to lower case. Unlike std::tolower(), does not depend on the locale.
 constexpr auto lower = [](char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
 };
@@ -26,13 +27,15 @@ std::string percent_encode(std::string_view text) {
 /// Returns true if `target` is a path that decoding and normalizing would not change.
 bool is_plain_path(std::string_view target) {
   const auto is_plain = [](char c) {
-    return (lower(c) >= 'a' && lower(c) <= 'z') || (c >= '0' && c <= '9') || c == '/' || c == ':' ||
-           c == '-' || c == '_';
+    const bool is_letter = lower(c) >= 'a' && lower(c) <= 'z';
+    const bool is_digit = c >= '0' && c <= '9';
+    return is_letter || is_digit || c == '/' || c == ':' || c == '-' || c == '_';
   };
   return target.starts_with('/') && std::ranges::all_of(target, is_plain) &&
          target.find("//") == target.npos;
 }
 
+/// Returns the text after the status code, or an empty text, which HTTP allows (RFC 9112, 4).
 const char* reason_phrase(int status) {
   constexpr std::array<std::pair<int, const char*>, 21> reasons{
       {{200, "OK"},
@@ -93,8 +96,9 @@ http_response http_status(int status, const char* word, const std::string& warni
 }
 
 bool is_open_to_all(const http_request& request) {
-  return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz" ||
-                                     request.path == "/api/v1/node-keys");
+  if (request.method != "GET") return false;
+  return request.path == "/healthz" || request.path == "/readyz" ||
+         request.path == "/api/v1/node-keys";
 }
 
 bool is_service_request(const http_request& request) {
@@ -106,14 +110,20 @@ bool is_service_request(const http_request& request) {
 bool names_media_type(const http_request& request, const char* header, std::string_view type) {
   const auto found = request.headers.find(header);
   if (found == request.headers.end()) return false;
+
+  // The value is a list such as "text/html, application/json;q=0.5", in any case and spacing.
   auto value = found->second;
   std::ranges::transform(value, value.begin(), lower);
   std::erase(value, ' ');
   const auto at = value.find(type);
   if (at == value.npos) return false;
-  const auto range = value.substr(at, value.find(',', at) - at);
-  const auto weight = range.find(";q=");
-  return weight == range.npos || range.find_first_not_of("0.", weight + 3) != range.npos;
+
+  // The entry refuses the type if its weight consists only of zeros, as in "q=0" and "q=0.0".
+  constexpr std::string_view weight_marker = ";q=";
+  const auto entry = value.substr(at, value.find(',', at) - at);
+  const auto weight = entry.find(weight_marker);
+  if (weight == entry.npos) return true;
+  return entry.find_first_not_of("0.", weight + weight_marker.size()) != entry.npos;
 }
 
 http_headers login_challenge() {
@@ -121,12 +131,17 @@ http_headers login_challenge() {
 }
 
 std::string encode_target(const http_request& request) {
+  // KJ also encodes the slashes between the segments, so restore those.
+  constexpr std::string_view encoded_slash = "%2F";
   auto target = is_plain_path(request.path) ? request.path : percent_encode(request.path);
-  for (std::size_t at = 0; (at = target.find("%2F", at)) != target.npos;)
-    target.replace(at, 3, "/");
+  for (auto at = target.find(encoded_slash); at != target.npos; at = target.find(encoded_slash, at))
+    target.replace(at, encoded_slash.size(), "/");
+
   char separator = '?';
-  for (const auto& [name, value] : request.query)
-    target += std::exchange(separator, '&') + percent_encode(name) + '=' + percent_encode(value);
+  for (const auto& [name, value] : request.query) {
+    target += separator + percent_encode(name) + '=' + percent_encode(value);
+    separator = '&';
+  }
   return target;
 }
 
@@ -135,11 +150,14 @@ bool decode_target(const char* target, http_request& request) {
     request.path = target;
     return true;
   }
+
   const bool is_absolute = target[0] != '/';
   const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
   KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
     const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
     if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
+
+    // Join the decoded segments. A slash inside a segment was sent as %2F, so note its position.
     for (const auto& segment : url->path) {
       request.path += '/';
       for (const char c : segment) {
@@ -148,6 +166,7 @@ bool decode_target(const char* target, http_request& request) {
       }
     }
     if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
+
     for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
     return true;
   }
@@ -155,13 +174,16 @@ bool decode_target(const char* target, http_request& request) {
 }
 
 std::string serialize_http_head(const http_response& response, std::string_view framing) {
+  constexpr std::size_t usual_head_bytes = 256;
   std::string head;
-  head.reserve(256);
+  head.reserve(usual_head_bytes);
   head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
   head.append(reason_phrase(response.status)).append("\r\n").append(framing);
+
+  // A line break in a value would let a client inject a header.
   const auto add = [&head](std::string_view name, std::string_view value) {
     head.append(name).append(": ");
-    for (const char c : value) head += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
+    for (const char c : value) head += static_cast<unsigned char>(c) < ' ' ? ' ' : c;
     head.append("\r\n");
   };
   add("Content-Type", response.content_type);

@@ -23,8 +23,10 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t pem_bytes_max = 1u << 20;
+/// Precedes the time in the description of a certificate's subject. See add_issue_time().
 const auto& issue_time_prefix = *new std::string{"issued at Unix ms "};
 
+/// Returns a BIO that reads the text of `file`, which must outlive it.
 openssl_ptr<BIO> open_pem_text(const pem_file& file) {
   ERR_clear_error();
   return {BIO_new_mem_buf(file.text.data(), static_cast<int>(file.text.size())), BIO_vfree};
@@ -35,14 +37,27 @@ int no_passphrase(char*, int, int, void*) {
   return -1;
 }
 
+/// Returns `time` in seconds since the Unix epoch, or 0 if it is invalid.
 std::int64_t seconds_of(const ASN1_TIME* time) {
   std::tm parts{};
   return ASN1_TIME_to_tm(time, &parts) == 1 ? ::timegm(&parts) : 0;
 }
 
+/// Returns a DNS name in lower case. The name comes from a peer and appears in logs, so anything
+/// but visible ASCII becomes '?'.
+std::string dns_name_text(const ASN1_IA5STRING& name) {
+  std::string text(name.data, name.data + name.length);
+  for (auto& c : text) {
+    if (c <= ' ' || c > '~') c = '?';
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  return text;
+}
+
 }  // namespace
 
 result<pem_file> read_pem_file(const std::string& path) {
+  // Without O_NONBLOCK, a named pipe in place of the file would block this thread for ever.
   const owned_socket file{::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
   if (!file) return posix_failure("read", path, errno);
   pem_file read{path, {}};
@@ -61,6 +76,8 @@ result<std::vector<certificate_ptr>> parse_certificates(const pem_file& file) {
   std::vector<certificate_ptr> found;
   while (auto* next = PEM_read_bio_X509(source.get(), nullptr, no_passphrase, nullptr))
     found.emplace_back(next, X509_free);
+
+  // The loop always ends with an error. Only a missing start line means the end of the file.
   const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   ERR_clear_error();
   if (at_end && !found.empty()) return found;
@@ -90,16 +107,15 @@ std::vector<std::string> alternative_names(const X509* certificate) {
   for (int i = 0; i < sk_GENERAL_NAME_num(entries.get()); ++i) {
     const auto* entry = sk_GENERAL_NAME_value(entries.get(), i);
     if (entry->type == GEN_DNS) {
-      const auto* name = entry->d.dNSName;
-      for (auto& c : names.emplace_back(name->data, name->data + name->length)) {
-        if (c <= ' ' || c > '~') c = '?';
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-      }
-    } else if (entry->type == GEN_IPADD &&
-               (entry->d.ip->length == 4 || entry->d.ip->length == 16)) {
+      names.push_back(dns_name_text(*entry->d.dNSName));
+    } else if (entry->type == GEN_IPADD) {
+      // Only its length tells the version of an IP address.
+      const auto* address = entry->d.ip;
+      const bool is_ipv4 = address->length == sizeof(in_addr);
+      const bool is_ipv6 = address->length == sizeof(in6_addr);
+      if (!is_ipv4 && !is_ipv6) continue;
       std::array<char, INET6_ADDRSTRLEN> text{};
-      ::inet_ntop(entry->d.ip->length == 4 ? AF_INET : AF_INET6, entry->d.ip->data, text.data(),
-                  text.size());
+      ::inet_ntop(is_ipv4 ? AF_INET : AF_INET6, address->data, text.data(), text.size());
       names.emplace_back(text.data());
     }
   }
@@ -117,6 +133,7 @@ std::string certificate_hash(const X509* certificate) {
 }
 
 std::string public_key_hash(const EVP_PKEY* key) {
+  // Hash the DER encoding of the public key, which OpenSSL allocates.
   unsigned char* encoded = nullptr;
   const auto size = std::max(i2d_PUBKEY(key, &encoded), 0);
   std::array<unsigned char, 32> digest{};
@@ -144,6 +161,8 @@ std::int64_t issue_time_ms(const X509* certificate) {
   std::array<char, 64> text{};
   X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_description, text.data(),
                             text.size());
+
+  // A certificate from another tool has no such description.
   auto time_ms = validity_of(certificate).not_before * 1000;
   if (std::string_view{text.data()}.starts_with(issue_time_prefix))
     std::from_chars(text.data() + issue_time_prefix.size(), text.data() + text.size(), time_ms);
@@ -162,6 +181,7 @@ std::string utc_text(std::int64_t seconds) {
 std::string describe_verify_error(X509_STORE_CTX* context) {
   const auto* certificate = X509_STORE_CTX_get_current_cert(context);
   const auto code = X509_STORE_CTX_get_error(context);
+  // The depth 0 is the peer's own certificate, and any other depth is an authority above it.
   const auto* subject = X509_STORE_CTX_get_error_depth(context) == 0 ? "" : "has an issuer that ";
   const auto now = utc_text(std::time(nullptr));
   switch (code) {

@@ -19,8 +19,10 @@ namespace understudy {
 
 namespace {
 
+/// The connections that may wait in the kernel for accept().
 constexpr int backlog = 256;
 
+/// Tells the operator why `address`, the value of the key `label`, cannot be bound.
 failure listen_error(const endpoint& address, const std::string& label, int error_number) {
   auto subject = label + " " + to_string(address);
   if (error_number == EADDRINUSE)
@@ -51,32 +53,47 @@ int bind_one(owned_socket& socket, const resolved_address& address, bool stream)
   const int type = stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM;
   socket = owned_socket{::socket(address.storage.ss_family, type | SOCK_CLOEXEC, 0)};
   if (!socket) return errno;
-  if (stream) enable_keepalive(socket);
-  const int descriptor = socket.get(), on = 1, off = 0;
+
+  // A socket on [::] must also serve IPv4, whatever the system's default is.
+  const int descriptor = socket.get();
+  const int on = 1;
+  const int off = 0;
   if (address.storage.ss_family == AF_INET6)
     (void)::setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  // Set SO_REUSEADDR only for TCP. For UDP, the option would let several sockets share the port.
-  if ((stream && ::setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) ||
-      ::bind(descriptor, address.get(), address.size) != 0 ||
-      (stream && ::listen(descriptor, backlog) != 0))
-    return errno;
+
+  if (stream) {
+    enable_keepalive(socket);
+
+    // A restarted node must get its port while old connections are in TIME_WAIT. For UDP, the
+    // option would let several sockets share the port.
+    if (::setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) return errno;
+  }
+
+  if (::bind(descriptor, address.get(), address.size) != 0) return errno;
+  if (stream && ::listen(descriptor, backlog) != 0) return errno;
   return 0;
 }
 
+/// Returns true if the address belongs to another machine, or its IP version is disabled.
 bool means_not_local(int bind_error) {
   return bind_error == EADDRNOTAVAIL || bind_error == EAFNOSUPPORT;
 }
 
+/// Binds a TCP socket if `stream` is true, or else a UDP socket, to each local address of the host.
 result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::string& label,
                                           bool stream) {
   auto resolved = resolve_host(address);
   if (!resolved) return unresolved_address(address, label, resolved.error());
+
   std::vector<owned_socket> sockets;
   int error = 0;
   for (auto& each : *resolved) {
+    // With port 0, all sockets take the port that the kernel has chosen for the first one.
     if (!sockets.empty()) each = with_port(each, bound_port(sockets.front()));
     owned_socket socket;
     error = bind_one(socket, each, stream);
+
+    // A name may also stand for addresses that this machine lacks. Those are skipped.
     if (error == 0)
       sockets.push_back(std::move(socket));
     else if (!means_not_local(error))
@@ -89,6 +106,7 @@ result<std::vector<owned_socket>> bind_to(const endpoint& address, const std::st
 }  // namespace
 
 owned_socket& owned_socket::operator=(owned_socket&& other) noexcept {
+  // The destructor of `other` closes the previous descriptor.
   std::swap(descriptor_, other.descriptor_);
   return *this;
 }
@@ -124,6 +142,8 @@ resolved_address unmapped(const resolved_address& address) {
   sockaddr_in6 v6{};
   std::memcpy(&v6, &address.storage, sizeof v6);
   if (!IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) return address;
+
+  // In ::ffff:10.0.0.1, the IPv4 address takes the last four bytes.
   sockaddr_in v4{};
   v4.sin_family = AF_INET;
   v4.sin_port = v6.sin6_port;
@@ -134,12 +154,14 @@ resolved_address unmapped(const resolved_address& address) {
 }
 
 result<std::vector<resolved_address>> resolve_host(const endpoint& address) {
+  // Without a socket type, the resolver would return each address once for each type.
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   const auto error =
       ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   if (error != 0) return failure{errc::unreachable, ::gai_strerror(error)};
+
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner{found, ::freeaddrinfo};
   std::vector<resolved_address> addresses;
   for (const auto* each = found; each != nullptr; each = each->ai_next) {
@@ -157,6 +179,7 @@ failure unresolved_address(const endpoint& address, const std::string& label,
 }
 
 bool is_local_address(const resolved_address& address) {
+  // A UDP socket on any port tests the address without accepting a connection.
   owned_socket socket;
   return !means_not_local(bind_one(socket, with_port(address, 0), /*stream=*/false));
 }
@@ -173,17 +196,21 @@ result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
 bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other) {
   pollfd watched[2] = {{descriptor, POLLIN, 0}, {other, POLLIN, 0}};
   const auto deadline = std::chrono::steady_clock::now() + limit;
+
+  // After an interruption by a signal, wait only for the rest of the time.
   const auto wait = [&] {
     const auto rest =
-        std::chrono::ceil<decltype(limit)>(deadline - std::chrono::steady_clock::now());
-    return ::poll(watched, 2, limit.count() < 0 ? -1 : std::max(static_cast<int>(rest.count()), 0));
+        std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+    const int timeout_ms = limit.count() < 0 ? -1 : std::max(static_cast<int>(rest.count()), 0);
+    return ::poll(watched, std::size(watched), timeout_ms);
   };
   return retry_interrupted(wait) > 0;
 }
 
 bool send_without_waiting(int descriptor, std::string_view bytes) {
-  return bytes.empty() || ::send(descriptor, bytes.data(), bytes.size(),
-                                 MSG_DONTWAIT | MSG_NOSIGNAL) == static_cast<ssize_t>(bytes.size());
+  if (bytes.empty()) return true;
+  const auto sent = ::send(descriptor, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  return sent == std::ssize(bytes);
 }
 
 std::uint16_t bound_port(const owned_socket& s) {
@@ -198,7 +225,9 @@ std::uint16_t bound_port(const owned_socket& s) {
 std::string peer_address_text(int descriptor) {
   sockaddr_storage socket_address{};
   socklen_t size = sizeof socket_address;
-  // Unlike getpeername(), SO_PEERNAME still works after a reset, but it needs the exact size.
+
+  // Unlike getpeername(), SO_PEERNAME still works after a reset. But it needs the exact size of the
+  // address, which the local address reveals.
   if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&socket_address), &size) != 0 ||
       ::getsockopt(descriptor, SOL_SOCKET, SO_PEERNAME, &socket_address, &size) != 0)
     return "unknown";

@@ -114,6 +114,7 @@ class tls_channel {
 
   void create_connection();
   bool admits_handshake_bytes(std::string_view bytes);
+  void record_peer_certificate();
   void advance(std::string& plaintext);
   void on_interrupted(int outcome);
   void fail(std::string reason);

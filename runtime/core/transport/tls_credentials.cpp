@@ -20,10 +20,13 @@ int verify_with_pinned_authority(X509_STORE_CTX* context, void* authority_hash) 
   const auto* chain = X509_STORE_CTX_get0_untrusted(context);
   const openssl_ptr<STACK_OF(X509)> trusted{sk_X509_new_null(),
                                             [](STACK_OF(X509) * stack) { sk_X509_free(stack); }};
-  for (int i = 0; i < sk_X509_num(chain); ++i)
-    if (auto* each = sk_X509_value(chain, i);
-        certificate_hash(each) == *static_cast<const std::string*>(authority_hash))
-      sk_X509_push(trusted.get(), each);
+
+  // Trust the matching certificate alone. If there is none, the verification fails.
+  const auto& expected_hash = *static_cast<const std::string*>(authority_hash);
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    auto* each = sk_X509_value(chain, i);
+    if (certificate_hash(each) == expected_hash) sk_X509_push(trusted.get(), each);
+  }
   X509_STORE_CTX_set0_trusted_stack(context, trusted.get());
   X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
   return X509_verify_cert(context) == 1 ? 1 : 0;
@@ -48,6 +51,8 @@ std::vector<std::string> node_certificate_names(const cluster_config& cluster,
     const auto host = without_final_dot(given);
     if (std::ranges::find(names, host) == names.end()) names.push_back(host);
   };
+
+  // The node's own ports. A wildcard is no name for a client, but includes the loopback host.
   std::vector<endpoint> listeners{node.address};
   if (node.admin.port != 0) listeners.push_back(node.admin);
   for (const auto& [key, address] : node.frontends) listeners.push_back(address);
@@ -57,6 +62,8 @@ std::vector<std::string> node_certificate_names(const cluster_config& cluster,
     if (is_any || each.is_loopback())
       for (const auto* local : {"localhost", "127.0.0.1", "::1"}) add(local);
   }
+
+  // Clients also arrive through virtual addresses, and through the names of load balancers.
   for (const auto& service : cluster.services)
     if (service.addresses)
       for (const auto& each : service.addresses->addresses) add(address_text(each));
@@ -75,11 +82,13 @@ result<tls_files> read_tls_files(const std::string& directory) {
        {std::pair{"/ca.crt", &files.authorities}, std::pair{"/tls.crt", &files.certificate},
         std::pair{"/tls.key", &files.key}}) {
     auto read = read_pem_file(directory + name);
-    if (!read)
-      return failure{read.error().code,
-                     read.error().text + (read.error().code == errc::not_found
-                                              ? "; create the certificate with the certs command"
-                                              : "; check the file and its permissions")};
+    if (!read) {
+      const auto& error = read.error();
+      const char* advice = error.code == errc::not_found
+                               ? "; create the certificate with the certs command"
+                               : "; check the file and its permissions";
+      return failure{error.code, error.text + advice};
+    }
     *to = std::move(*read);
   }
   return files;
@@ -88,21 +97,29 @@ result<tls_files> read_tls_files(const std::string& directory) {
 tls_credentials::tls_credentials() : context_(SSL_CTX_new(TLS_method()), SSL_CTX_free) {
   auto* context = context_.get();
   ensure(context != nullptr, "OpenSSL provides TLS");
+
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
   SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION);
+
+  // Without resumption, every handshake verifies the peer's current certificate.
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
+
+  // An idle connection keeps no buffers, and the chain is sent exactly as tls.crt has it.
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+
   // The system's configuration may prefer P-384, which makes a handshake ten times as expensive.
   // A system without X25519 keeps its own list.
   SSL_CTX_set1_groups_list(context, "X25519:P-256");
+
   // By default, OpenSSL also accepts a wildcard, or the name in the subject's common name.
   auto* checks = SSL_CTX_get0_param(context);
   X509_VERIFY_PARAM_set_hostflags(
       checks, X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
   // An intermediate authority in ca.crt is trusted without its root.
   X509_VERIFY_PARAM_set_flags(checks, X509_V_FLAG_PARTIAL_CHAIN);
+
   SSL_CTX_set_alpn_select_cb(context, tls_channel::on_protocols_offered, nullptr);
   ERR_clear_error();
 }
@@ -118,19 +135,21 @@ tls_credentials_ptr tls_credentials::for_token(std::string authority_hash) {
 result<tls_credentials_ptr> tls_credentials::for_node(const tls_files& files,
                                                       const std::string& name, bool ignores_dates) {
   std::shared_ptr<tls_credentials> made{new tls_credentials};
-  auto outcome = made->trust(files.authorities);
-  if (outcome) outcome = made->use_certificate(files);
+  if (auto trusted = made->trust(files.authorities); !trusted) return trusted.error();
+  if (auto used = made->use_certificate(files); !used) return used.error();
+
+  // A node both accepts and dials links, so its certificate must pass in both roles.
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT})
-    if (outcome) outcome = made->verify_node_certificate(files, name, purpose, ignores_dates);
-  if (!outcome) return outcome.error();
+    if (auto valid = made->verify_node_certificate(files, name, purpose, ignores_dates); !valid)
+      return valid.error();
   return tls_credentials_ptr{std::move(made)};
 }
 
 result<tls_credentials_ptr> tls_credentials::for_client(const tls_files& files) {
   std::shared_ptr<tls_credentials> made{new tls_credentials};
-  auto outcome = made->trust(files.authorities);
-  if (outcome && !files.certificate.path.empty()) outcome = made->use_certificate(files);
-  if (!outcome) return outcome.error();
+  if (auto trusted = made->trust(files.authorities); !trusted) return trusted.error();
+  if (files.certificate.path.empty()) return tls_credentials_ptr{std::move(made)};
+  if (auto used = made->use_certificate(files); !used) return used.error();
   return tls_credentials_ptr{std::move(made)};
 }
 
@@ -153,6 +172,8 @@ status tls_credentials::use_certificate(const tls_files& files) {
   if (!chain) return chain.error();
   const auto key = parse_private_key(files.key);
   if (!key) return key.error();
+
+  // A key that does not match is the usual mistake, so it gets a message of its own.
   auto* own = (*chain).front().get();
   if (X509_check_private_key(own, (*key).get()) != 1) {
     ERR_clear_error();
@@ -160,6 +181,8 @@ status tls_credentials::use_certificate(const tls_files& files) {
                    files.key.path + " is not the key of " + files.certificate.path +
                        "; install the key that was created with the certificate"};
   }
+
+  // The further certificates of the file are the intermediate authorities.
   bool usable = SSL_CTX_use_certificate(context(), own) == 1 &&
                 SSL_CTX_use_PrivateKey(context(), (*key).get()) == 1;
   for (std::size_t i = 1; usable && i < (*chain).size(); ++i)
@@ -177,12 +200,15 @@ status tls_credentials::verify_node_certificate(const tls_files& files, const st
   const openssl_ptr<X509_STORE_CTX> check{X509_STORE_CTX_new(), X509_STORE_CTX_free};
   auto* own = SSL_CTX_get0_certificate(context());
   X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context()), own, intermediates);
+
+  // Take the settings of a real handshake, and add the name and the role that a peer would demand.
   auto* checks = X509_STORE_CTX_get0_param(check.get());
   X509_VERIFY_PARAM_set1(checks, SSL_CTX_get0_param(context()));
   X509_VERIFY_PARAM_set_hostflags(checks,
                                   X509_VERIFY_PARAM_get_hostflags(SSL_CTX_get0_param(context())));
   X509_VERIFY_PARAM_set1_host(checks, name.data(), name.size());
   X509_VERIFY_PARAM_set_purpose(checks, purpose);
+
   names_ = alternative_names(own);
   key_hash_ = public_key_hash(X509_get0_pubkey(own));
   if (ignores_dates || has_pinned_key(names_))
@@ -192,12 +218,14 @@ status tls_credentials::verify_node_certificate(const tls_files& files, const st
     return failure{errc::invalid_input, files.certificate.path + ": the certificate for " + name +
                                             " " + describe_verify_error(check.get())};
   }
+
+  // The chain stops working as soon as any of its certificates expires.
   validity_ = validity_of(own);
   const auto* chain = X509_STORE_CTX_get0_chain(check.get());
-  for (int i = 1; i < sk_X509_num(chain); ++i)
-    if (const auto period = validity_of(sk_X509_value(chain, i));
-        period.not_after < validity_.not_after)
-      validity_ = period;
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    const auto period = validity_of(sk_X509_value(chain, i));
+    if (period.not_after < validity_.not_after) validity_ = period;
+  }
   return done{};
 }
 

@@ -10,10 +10,14 @@ namespace understudy {
 /// the form of a generated secret.
 inline std::string mask_secrets(std::string text) {
   constexpr const char* digits = "0123456789abcdefABCDEF";
+  constexpr std::size_t secret_digits = 64;
   for (auto start = text.find_first_of(digits); start != text.npos;) {
     const auto size = std::min(text.find_first_not_of(digits, start), text.size()) - start;
-    if (size >= 64) text.replace(start, size, "[hidden]");
-    start = text.find_first_of(digits, size >= 64 ? start : start + size);
+    if (size >= secret_digits)
+      text.replace(start, size, "[hidden]");
+    else
+      start += size;
+    start = text.find_first_of(digits, start);
   }
   return text;
 }

@@ -31,13 +31,22 @@ constexpr std::size_t secret_bytes_min = 32;
 /// The key in the table `[certificates_revoked]` that stands for the names that were dropped.
 constexpr const char* other_names = "_others";
 
+/// The limit of a label in a DNS name, which the name becomes in the user's certificate.
+constexpr std::size_t user_name_length_max = 63;
+/// Two secrets let a user change to a new one without a gap.
+constexpr std::size_t secrets_per_user_max = 2;
+
 using bits_256 = std::array<unsigned char, 32>;
 
+/// Returns true if `text` has the form of a result of hash_secret().
 bool is_secret_hash(std::string_view text) {
-  return text.size() == secret_hash_prefix.size() + 64 && text.starts_with(secret_hash_prefix) &&
-         text.find_first_not_of("0123456789abcdef", secret_hash_prefix.size()) == text.npos;
+  if (!text.starts_with(secret_hash_prefix)) return false;
+  const auto digits = text.substr(secret_hash_prefix.size());
+  return digits.size() == 2 * sizeof(bits_256) &&
+         digits.find_first_not_of("0123456789abcdef") == digits.npos;
 }
 
+/// Compares in constant time, so that the duration of a login reveals nothing about a hash.
 bool has_secret_hash(const user& entry, const std::string& hash) {
   return std::ranges::any_of(entry.secret_hashes, [&](const std::string& each) {
     return each.size() == hash.size() && CRYPTO_memcmp(each.data(), hash.data(), hash.size()) == 0;
@@ -50,14 +59,14 @@ bool is_valid_prefix(const std::string& prefix) {
 
 /// Checks `entry` by itself, without regard to the other users.
 status validate_user(const user& entry) {
-  // The name becomes a label of the DNS name in the user's certificate.
-  if (entry.name.empty() || entry.name.size() > 63 ||
+  if (entry.name.empty() || entry.name.size() > user_name_length_max ||
       entry.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
     return failure{errc::invalid_input,
                    "a user's name must have 1 to 63 characters from a-z, 0-9 and -"};
   if (entry.name == "default" || entry.name == "anonymous")
     return failure{errc::invalid_input,
                    "the names default and anonymous are reserved; choose another name"};
+
   if (entry.role == user_role::none)
     return failure{errc::invalid_input, "the role must be read, write or operate"};
   if (entry.role == user_role::operate && !entry.prefixes.empty())
@@ -71,7 +80,8 @@ status validate_user(const user& entry) {
         errc::invalid_input,
         "a user has at most 64 groups of 4096 bytes together; the name of a group must be 1 to "
         "256 bytes of UTF-8, without commas, control characters and spaces at the ends"};
-  if (entry.secret_hashes.size() > 2)
+
+  if (entry.secret_hashes.size() > secrets_per_user_max)
     return failure{errc::invalid_input,
                    "a user has at most two secrets; run `users retire` to remove the older secret"};
   if (!std::ranges::all_of(entry.secret_hashes, is_secret_hash))
@@ -86,7 +96,10 @@ std::string toml_array_of(const std::vector<std::string>& values) {
   std::string text;
   for (const auto& value : values) {
     text += text.empty() ? "\"" : ", \"";
-    for (const char c : value) text.append(c == '"' || c == '\\' ? "\\" : "").push_back(c);
+    for (const char c : value) {
+      if (c == '"' || c == '\\') text += '\\';
+      text += c;
+    }
     text += '"';
   }
   return "[" + text + "]";
@@ -94,13 +107,38 @@ std::string toml_array_of(const std::vector<std::string>& values) {
 
 /// Returns the bytes that the padded Base64 `text` encodes, or an empty string for invalid text.
 std::string decode_base64(std::string_view text) {
+  constexpr std::size_t text_bytes_max = 1024;
   const auto padding = text.size() - (text.find_last_not_of('=') + 1);
-  if (text.size() > 1024 || text.size() % 4 != 0 || padding > 2) return {};
-  std::array<unsigned char, 768> bytes{};
+  if (text.size() > text_bytes_max || text.size() % 4 != 0 || padding > 2) return {};
+
+  // OpenSSL turns four characters into three bytes, even those of the padding, and returns -1 for
+  // invalid text.
+  std::array<unsigned char, text_bytes_max / 4 * 3> bytes{};
   const int size =
       EVP_DecodeBlock(bytes.data(), reinterpret_cast<const unsigned char*>(text.data()),
                       static_cast<int>(text.size()));
   return {bytes.begin(), bytes.begin() + std::max(size - static_cast<int>(padding), 0)};
+}
+
+/// Reads the table `[user.NAME]`. user_table::add() validates the result.
+user read_user_entry(const std::string& name, const toml_reader& from) {
+  from.allow_only({"role", "prefixes", "secret_hashes", "groups", "impersonate"});
+  user entry{name, parse_user_role(from.string("role")).value_or(user_role::none),
+             from.strings_or("prefixes", {}), from.strings_or("secret_hashes", {})};
+  entry.groups = from.strings_or("groups", {});
+  entry.may_impersonate = from.boolean_or("impersonate", false);
+
+  // An operator who removes the last prefix must not grant all keys by accident.
+  if (from.has("prefixes") && entry.prefixes.empty())
+    from.fail("prefixes", "is empty; to allow all keys, remove this line");
+  return entry;
+}
+
+/// Returns true if some user has the role `operate` and a secret.
+bool has_operator_with_secret(const user_table& table) {
+  return std::ranges::any_of(table.users(), [](const auto& each) {
+    return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
+  });
 }
 
 }  // namespace
@@ -121,8 +159,9 @@ bool user::allows(user_role needed, std::string_view key) const {
 }
 
 bool user::allows(user_role needed, const key_set& accessed) const {
-  if (accessed.keys.empty() || accessed.all_records || accessed.merge_replies || accessed.partition)
-    return allows(needed);
+  // A request that does not list its keys may reach any record.
+  const bool spans_partition = accessed.all_records || accessed.merge_replies || accessed.partition;
+  if (accessed.keys.empty() || spans_partition) return allows(needed);
   return std::ranges::all_of(accessed.keys,
                              [&](std::string_view key) { return allows(needed, key); });
 }
@@ -134,29 +173,25 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
     has_valid_syntax = true;
     root.allow_only({"user", "certificates_revoked"});
     user_table table{anonymous};
-    for (const auto& [name, from] : root.tables_of("user")) {
-      from.allow_only({"role", "prefixes", "secret_hashes", "groups", "impersonate"});
-      user entry{name, parse_user_role(from.string("role")).value_or(user_role::none),
-                 from.strings_or("prefixes", {}), from.strings_or("secret_hashes", {})};
-      entry.groups = from.strings_or("groups", {});
-      entry.may_impersonate = from.boolean_or("impersonate", false);
-      // An operator who removes the last prefix must not grant all keys by accident.
-      if (from.has("prefixes") && entry.prefixes.empty())
-        from.fail("prefixes", "is empty; to allow all keys, remove this line");
-      if (const auto added = table.add(std::move(entry)); !added) from.fail("", added.error().text);
-    }
-    if (const auto revoked = root.table("certificates_revoked"))
+    for (const auto& [name, from] : root.tables_of("user"))
+      if (const auto added = table.add(read_user_entry(name, from)); !added)
+        from.fail("", added.error().text);
+
+    if (const auto revoked = root.table("certificates_revoked")) {
       for (const auto& name : revoked->keys()) {
         if (name != other_names && !validate_user({name, user_role::read}))
           revoked->fail("", "a key is not the name of a user");
         table.revoked_until_ms_[name] = revoked->integer_or(name, 0, INT64_MAX, 0);
       }
+    }
     return table;
   });
   if (parsed) return parsed;
+
+  // The error must not show a secret that was pasted by mistake. The description of a syntax error
+  // quotes the input, so only its position is kept.
   const auto& error = parsed.error().text;
   if (has_valid_syntax) return failure{errc::invalid_config, mask_secrets(error)};
-  // The description of a syntax error quotes the input, which may be a secret pasted by mistake.
   const auto position = error.substr(0, error.find(": ", file.size()));
   return failure{errc::invalid_config,
                  mask_secrets(position) + ": not valid TOML; correct this line of the users file"};
@@ -188,11 +223,14 @@ status user_table::add(user entry) {
   if (users_.size() >= users_max)
     return failure{errc::invalid_input,
                    fmt::format("there are {} users already; remove a user", users_max)};
+
+  // A bearer token is only the secret, so each secret must identify one user.
   for (const auto& [name, other] : users_)
     for (const auto& hash : entry.secret_hashes)
       if (std::ranges::count(other.secret_hashes, hash) > 0)
         return failure{errc::invalid_input,
                        "the user " + name + " has the same secret; give each user a new secret"};
+
   const auto name = entry.name;
   users_.emplace(name, std::move(entry));
   return done{};
@@ -201,8 +239,12 @@ status user_table::add(user entry) {
 void user_table::revoke_certificates(const std::string& name, std::int64_t time_ms) {
   revoked_until_ms_[name] = std::max(revoked_until_ms_[name], time_ms);
   if (revoked_until_ms_.size() <= 2 * users_max) return;
+
+  // Bound the table by dropping the oldest entry of a removed user. Its time moves to the entry for
+  // all other names, so that the certificates stay revoked if the name returns.
   const auto oldest = std::ranges::min_element(revoked_until_ms_, {}, [this](const auto& each) {
-    return each.first == other_names || users_.contains(each.first) ? INT64_MAX : each.second;
+    const bool must_stay = each.first == other_names || users_.contains(each.first);
+    return must_stay ? INT64_MAX : each.second;
   });
   auto& others = revoked_until_ms_[other_names];
   others = std::max(others, oldest->second);
@@ -229,6 +271,7 @@ std::optional<login> user_table::log_in(std::string_view name, std::string_view 
 }
 
 std::optional<login> user_table::log_in_by_header(std::string_view authorization) const {
+  // The header has the form "SCHEME VALUE", and the scheme ignores case.
   const auto scheme = authorization.substr(0, authorization.find(' '));
   const auto value = authorization.substr(
       std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
@@ -238,23 +281,30 @@ std::optional<login> user_table::log_in_by_header(std::string_view authorization
   };
   if (is_scheme("Bearer")) return log_in("", value);
   if (!is_scheme("Basic")) return std::nullopt;
-  const auto pair = decode_base64(value);
-  const auto colon = pair.find(':');
-  if (colon == pair.npos) return std::nullopt;
-  return log_in(pair.substr(0, colon), pair.substr(colon + 1));
+
+  // The value encodes "NAME:SECRET".
+  const auto decoded = decode_base64(value);
+  const auto colon = decoded.find(':');
+  if (colon == decoded.npos) return std::nullopt;
+  return log_in(decoded.substr(0, colon), decoded.substr(colon + 1));
 }
 
 const user* user_table::find(const login& client) const {
   if (client.user.empty()) return &anonymous_;
   const auto found = users_.find(client.user);
   if (found == users_.end()) return nullptr;
+
+  // A login by secret ends when that secret is retired.
   const auto& hashes = found->second.secret_hashes;
-  const bool is_valid =
-      client.secret_hash.empty() || std::ranges::count(hashes, client.secret_hash) > 0;
+  if (!client.secret_hash.empty() && std::ranges::count(hashes, client.secret_hash) == 0)
+    return nullptr;
+
+  // A login by certificate ends when the certificates up to its time of issue are revoked.
   const auto revoked = revoked_until_ms_.find(client.user);
-  const bool is_revoked = client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end() &&
-                          client.certificate_issued_ms <= revoked->second;
-  return is_valid && !is_revoked ? &found->second : nullptr;
+  const bool may_be_revoked =
+      client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end();
+  if (may_be_revoked && client.certificate_issued_ms <= revoked->second) return nullptr;
+  return &found->second;
 }
 
 result<std::string> revise_users(const std::string& previous, const std::string& wanted,
@@ -263,21 +313,25 @@ result<std::string> revise_users(const std::string& previous, const std::string&
   auto after = user_table::parse(wanted, "the users");
   if (!after) return after.error();
   if (!before) return after->to_toml();  // A newer version has written the previous text.
-  // An operator without a secret may have a certificate, but the cluster cannot know that.
-  const auto has_secret = [](const user_table& table) {
-    return std::ranges::any_of(table.users(), [](const auto& each) {
-      return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
-    });
-  };
-  if (!is_forced && ((before->has_operator() && !after->has_operator()) ||
-                     (has_secret(*before) && !has_secret(*after))))
+
+  // Do not lock the operators out. An operator without a secret may have a certificate, but the
+  // cluster cannot know that.
+  const bool loses_operator = before->has_operator() && !after->has_operator();
+  const bool loses_secret = has_operator_with_secret(*before) && !has_operator_with_secret(*after);
+  if (!is_forced && (loses_operator || loses_secret))
     return failure{errc::not_permitted, last_operator_text};
+
+  // Keep the earlier revocations, so that an old file cannot undo them. A forced change may correct
+  // a time that a wrong clock has put into the future.
   const auto& revoked = before->revocations();
   for (const auto& [name, until_ms] : revoked)
-    // A forced change may correct a time that a wrong clock has put into the future.
     after->revoke_certificates(name, is_forced ? std::min(until_ms, time_ms) : until_ms);
+
+  // The certificates of a removed user must not work for a later user of the same name.
   for (const auto& [name, entry] : before->users())
     if (!after->users().contains(name)) after->revoke_certificates(name, time_ms);
+
+  // A new user may have the name of one whose revocation was dropped from the table.
   if (const auto others = revoked.find(other_names); others != revoked.end())
     for (const auto& [name, entry] : after->users())
       if (!before->users().contains(name)) after->revoke_certificates(name, others->second);
@@ -301,9 +355,12 @@ std::string hash_secret(std::string_view secret) {
 
 namespace {
 
+/// Returns the last 64 bits of the SHA-256 hash of `text`, but never 0, which means no key.
 std::uint64_t nonzero_hash(std::string_view text) {
   const auto hash = hash_secret(text);
-  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
+  constexpr std::size_t hex_digits = 16;
+  const std::uint64_t number = std::stoull(hash.substr(hash.size() - hex_digits), nullptr, 16);
+  return std::max<std::uint64_t>(number, 1);
 }
 
 }  // namespace
@@ -313,8 +370,10 @@ std::uint64_t idempotency_key(std::string_view text) {
   if (text.empty()) return 0;
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  return error == std::errc{} && end == text.end() && text.front() != '0' ? number
-                                                                          : nonzero_hash(text);
+
+  // A text with a leading zero is hashed, so that "07" and "7" stay different keys.
+  const bool is_number = error == std::errc{} && end == text.end() && text.front() != '0';
+  return is_number ? number : nonzero_hash(text);
 }
 
 std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,

@@ -22,7 +22,7 @@ namespace understudy {
 
 namespace {
 
-/// A write to the page cache takes microseconds. An inline job that exceeds this duration has
+/// A write to the page cache takes microseconds. An inline work item that exceeds this duration has
 /// waited for the disk, so inline execution is disabled for a while.
 constexpr auto inline_duration_max = std::chrono::milliseconds{5};
 
@@ -32,8 +32,8 @@ struct queued_item {
   task on_done;
 };
 
-/// The job queue of one lane. The worker thread shares ownership, because the thread may outlive
-/// the executor by one job.
+/// The work queue of one lane. The worker thread shares ownership, because the thread may outlive
+/// the executor by one work item.
 struct work_queue {
   std::mutex mutex;
   std::condition_variable changed;
@@ -60,7 +60,7 @@ struct work_queue {
     }
     changed.notify_one();
   }
-  /// Waits for the next job. Returns false if the queue is closed and empty.
+  /// Waits for the next work item. Returns false if the queue is closed and empty.
   bool pop(queued_item& next) {
     std::unique_lock lock{mutex};
     running = false;
@@ -316,7 +316,7 @@ std::vector<duration> live_executor::run_parallel(const parallel_work& items) {
   shared->lengths.resize(items.count);
 
   // Wake the helper threads. The calling thread takes items too, so one helper fewer suffices.
-  const auto take_jobs = [shared] {
+  const auto take_items = [shared] {
     std::unique_lock lock{shared->mutex};
     while (shared->has_next_item()) shared->run_next_item(lock);
   };
@@ -327,13 +327,13 @@ std::vector<duration> live_executor::run_parallel(const parallel_work& items) {
         parallel_workers_.push_back(std::make_unique<worker>(lane::log));
         parallel_workers_.back()->set_name("parallel_" + std::to_string(i));
       }
-      parallel_workers_[i]->push({take_jobs, {}, {}});
+      parallel_workers_[i]->push({take_items, {}, {}});
     } catch (const std::system_error&) {
       break;  // The thread limit is reached, so the existing threads run all work items.
     }
   }
 
-  // Take jobs until none is left, and then wait for those that still run on the helpers.
+  // Take work items until none is left, and then wait for those that still run on the helpers.
   std::unique_lock lock{shared->mutex};
   while (shared->has_next_item())
     items.supervise(shared->next_item, [&] { shared->run_next_item(lock); });

@@ -70,7 +70,7 @@ void io_thread::start(item work) {
 
 void io_thread::run(io_loop& io) {
   for (;;) {
-    // Take the queue and publish a new wake-up under one lock, so that no job is missed.
+    // Take the queue and publish a new wake-up under one lock, so that no work item is missed.
     auto woken = kj::newPromiseAndCrossThreadFulfiller<void>();
     std::unique_lock lock{mutex_};
     if (is_stopping_) return;
@@ -78,7 +78,7 @@ void io_thread::run(io_loop& io) {
     auto batch = std::exchange(queue_, {});
     lock.unlock();
 
-    // The promise of a job owns the job, because it may refer to the job's captures.
+    // The promise of a work item owns the item, because it may refer to the item's captures.
     for (auto& each : batch) {
       auto work = kj::heap(std::move(each));
       io.spawn((*work)(io).attach(kj::mv(work)));

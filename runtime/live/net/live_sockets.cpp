@@ -27,7 +27,7 @@ class polled_socket final : public caf::io::network::event_handler {
       socket->set_wanted(socket_event::read, false);
       socket->set_wanted(socket_event::write, false);
       socket->is_closing_ = true;
-      // The empty job owns the socket, and deletes it when the loop drops the job.
+      // The empty work item owns the socket, and deletes it when the loop drops the item.
       call_on_loop(socket->backend(), [owned = std::shared_ptr<polled_socket>{socket}] {});
     }
   };
@@ -236,7 +236,8 @@ class live_listener final : public stream_listener {
   actor_loop& loop() const { return *node_->ports.loop; }
 
   void start_tls() {
-    // The acceptor has a thread of its own, and the listener may stop before the loop runs the job.
+    // The acceptor has a thread of its own, and the listener may stop before the loop runs the work
+    // item.
     const auto hand_over = [this, weak = std::weak_ptr{adopt_}](auto established) {
       call_on_loop(loop(), [weak, established] {
         if (const auto adopt = weak.lock()) (*adopt)(std::move(*established));

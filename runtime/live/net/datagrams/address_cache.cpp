@@ -23,7 +23,7 @@ std::vector<resolved_address> address_cache::find(const endpoint& address) const
   return addresses_.at({address.host, address.port});
 }
 
-/// Looks `address` up once per second, for ever. The job of the I/O thread owns `address`.
+/// Looks `address` up once per second, for ever. The work item of the I/O thread owns `address`.
 kj::Promise<void> address_cache::keep_fresh(io_loop& io, const endpoint& address) {
   auto lookup = io.after(std::chrono::seconds{1}).then([&] { return look_up(address); });
   return lookup.then([&](resolution found) {

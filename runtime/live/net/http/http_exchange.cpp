@@ -14,7 +14,7 @@ void http_mailbox::post(item next) {
   std::unique_lock lock{mutex_};
   if (closed_) return;
   socket_items_.push_back(std::move(next));
-  // The first job has already caused a wake-up, and run_posted() takes all jobs at once.
+  // The first work item has already caused a wake-up, and run_posted() takes all items at once.
   if (socket_items_.size() > 1) return;
   lock.unlock();
   (void)::eventfd_write(wakeup_.get(), 1);
@@ -22,7 +22,7 @@ void http_mailbox::post(item next) {
 
 void http_mailbox::run_posted() {
   socket_thread_ = std::this_thread::get_id();
-  // Run the jobs without the lock, because a job may post further jobs.
+  // Run the work items without the lock, because an item may post further items.
   std::unique_lock lock{mutex_};
   const auto items = std::exchange(socket_items_, {});
   lock.unlock();
@@ -52,8 +52,8 @@ void http_mailbox::run_worker() {
         lock, [this] { return closed_ || !worker_items_.empty() || !conversions_.empty(); });
     if (closed_) return;
 
-    // A conversion runs only when no other job waits. The one with the earliest virtual end goes
-    // first, and its share of the work advances the virtual clock.
+    // A conversion runs only when no other work item waits. The one with the earliest virtual end
+    // goes first, and its share of the work advances the virtual clock.
     if (worker_items_.empty()) {
       auto [bytes, conversion] = std::move(conversions_.extract(conversions_.begin()).mapped());
       converted_bytes_ += bytes / (conversions_.size() + 1);

@@ -756,9 +756,9 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
     }
     const auto trimming = trim_forever().eagerlyEvaluate(nullptr);
 
-    // Run the posted jobs. The connections are served during each wait.
+    // Run the posted work items. The connections are served during each wait.
     while (!server_.stopping) {
-      // Ask for the wake-up first, so that a job that is posted from now on is not missed.
+      // Ask for the wake-up first, so that a work item that is posted from now on is not missed.
       auto woken = wakeup.whenBecomesReadable();
       mailbox_->run_posted();
       if (server_.stopping) break;
@@ -902,7 +902,8 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
   server.outputs.emplace(server.node.get(), memory_use::http_responses, &memory_claim::limit,
                          "the unsent responses");
 
-  // Each socket thread has a mailbox. The others pass their jobs for the worker on to the first.
+  // Each socket thread has a mailbox. The others pass their work items for the worker on to the
+  // first.
   const auto first = std::make_shared<http_mailbox>();
   server.threads.push_back({first});
   while (server.threads.size() < threads)
@@ -943,7 +944,7 @@ http_server::~http_server() {
   // Stop the acceptor first, because it posts connections to the socket threads.
   impl_->tls.reset();
 
-  // An empty job wakes each socket thread, which then sees the flag.
+  // An empty work item wakes each socket thread, which then sees the flag.
   impl_->stopping = true;
   for (auto& each : impl_->threads) each.mailbox->post([] {});
   for (auto& each : impl_->threads)

@@ -160,7 +160,7 @@ struct local_http_server::loop {
 
   void run() {
     for (;;) {
-      // Run the posted jobs, and then advance the requests whose timer has expired.
+      // Run the posted work items, and then advance the requests whose timer has expired.
       mailbox->run_posted();
       while (!due.empty() && due.begin()->first <= now()) update(due.begin()->second);
 
@@ -243,7 +243,7 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
   const auto id = ++server->last_id;
   auto origin = check_origin(request, server->node.get(), /*uses_tls=*/false);
 
-  // Only a running loop runs the jobs of the mailbox, so the exchange may outlive the loop.
+  // Only a running loop runs the work items of the mailbox, so the exchange may outlive the loop.
   const auto update = [server, id] { server->update(id); };
   client->connect(std::bind_front(&http_mailbox::post, server->mailbox, update),
                   std::move(origin.cors));
@@ -272,7 +272,7 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
     server->update(id);
   };
 
-  // Post under the lock, so that the job cannot follow the job of stop(), and be dropped.
+  // Post under the lock, so that the work item cannot follow the item of stop(), and be dropped.
   std::unique_lock lock{server->mutex};
   if (!server->is_stopping) {
     server->mailbox->post(std::move(start));

@@ -310,7 +310,7 @@ kj::Promise<frame> answer_join(io_loop& io, const node_context& self, const fram
         .attach(kj::mv(opened));
   };
 
-  // The jobs of the I/O thread must not fail, so an exception becomes a reply too.
+  // The work items of the I/O thread must not fail, so an exception becomes a reply too.
   return kj::evalNow(decide).catch_([&](kj::Exception&& error) {
     return make_join_reply(self, failure{errc::unreachable, error.getDescription().cStr()});
   });

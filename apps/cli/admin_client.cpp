@@ -140,4 +140,8 @@ std::chrono::milliseconds call_timeout(const cluster_config& config) {
   return config.timing.request_timeout + std::chrono::milliseconds{2000};
 }
 
+failure no_response_error(const failure& cause) {
+  return {cause.code, "no response: " + cause.text};
+}
+
 }  // namespace understudy

@@ -54,4 +54,7 @@ void warn_of_nodes_behind(const std::vector<std::string>& names);
 /// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 
+/// Words the error of a request that no node has answered.
+failure no_response_error(const failure& cause);
+
 }  // namespace understudy

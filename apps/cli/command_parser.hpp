@@ -1,12 +1,10 @@
 #pragma once
 /// The parts of the command line that all server programs share: `--help`, `--version`, `--config`,
-/// the subcommands `run`, `certs` and `users`, the log options and the exit codes.
+/// the subcommand `run`, the log options and the exit codes.
 /// understudy::main() and `guard` each add their own subcommands.
 ///
 /// A command such as `users` has actions such as `add`. Each action is a subcommand that declares
 /// only the options that it uses, so that no option can be ignored.
-///
-/// The class has no source file, because every file that includes CLI11 is slow to compile.
 
 #include <understudy/version.hpp>
 
@@ -19,6 +17,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <string>
 
 namespace understudy {
@@ -92,65 +91,11 @@ class command_parser {
     return node;
   }
 
-  /// Adds the subcommand `certs`, whose options are stored in `options`.
-  void add_certs_command(certs_options& options) {
-    auto* command = add_command_with_actions(
-        "certs", "Create a certificate authority, or a certificate for TLS", options.action);
-    auto* init = add_action(command, "init", "Create a certificate authority");
-    init->add_option("--permit", options.permitted,
-                     "Sign only for this domain or network, such as 10.0.0.0/8")
-        ->allow_extra_args(false);
-    auto* node = add_action(command, "node", "Issue the certificate of a node");
-    node->add_option("NAME", options.name, "The name of the node")->required();
-    node->add_option("--host", options.hosts, "Another DNS name or IP address of the node")
-        ->allow_extra_args(false);
-    auto* user = add_action(command, "user", "Issue the certificate of a user");
-    user->add_option("NAME", options.name, "The name of the user")->required();
-    for (auto* each : {init, node, user}) {
-      each->add_option("--dir", options.directory, "The authority's directory")
-          ->capture_default_str();
-      each->add_option("--days", options.days, "The lifetime")
-          ->check(CLI::Range(1, 36'500))
-          ->default_str(each == init ? "3650" : "365");
-    }
-    command->footer(
-        "init writes DIR/ca.crt and DIR/ca.key. node and user write ca.crt, tls.crt and tls.key "
-        "to\n"
-        "DIR/NAME. Run the command again to renew a certificate; a running node loads the new "
-        "files.");
-  }
-
-  /// Adds the subcommand `users`, whose options are stored in `options`.
-  void add_users_command(users_options& options) {
-    auto* command = add_command_with_actions("users", "List or change the users", options.action);
-    add_action(command, "list", "Print the users with their rights");
-    add_action(command, "export", "Print a users file");
-    auto* add = add_action(command, "add", "Add a user, and print the secret");
-    auto* set = add_action(command, "set", "Replace all rights of a user");
-    auto* remove = add_action(command, "remove", "Remove a user");
-    auto* rotate = add_action(command, "rotate", "Add a second secret, and print it");
-    auto* retire = add_action(command, "retire", "Remove the older of two secrets");
-    for (auto* each : {add, set, remove, rotate, retire})
-      each->add_option("NAME", options.name, "The name of the user")->required();
-    for (auto* each : {add, set}) {
-      each->add_option("--role", options.role, "The user's role")
-          ->required()
-          ->check(CLI::IsMember({"read", "write", "operate"}));
-      each->add_option("--prefix", options.prefixes, "Limit the user to keys with this prefix")
-          ->allow_extra_args(false);
-      each->add_option("--group", options.groups, "A group that handlers see")
-          ->allow_extra_args(false);
-      each->add_flag("--impersonate", options.may_impersonate,
-                     "Allow the user to act for any end user and group");
-    }
-    for (auto* each : {set, remove})
-      each->add_flag("--force", options.force, "Allow taking away the last operator");
-    for (auto* each : actions_of("users"))
-      each->add_option("--file", options.file, "Use only this users file, and not the cluster");
-    command->footer(
-        "add and rotate print a new secret on the last line. After rotate, both secrets are\n"
-        "valid until retire removes the older secret. export prints a users file.\n"
-        "The other commands log in with the secret in the file UNDERSTUDY_SECRET_FILE.");
+  /// Makes `action` refuse its command line with `problem`, unless `holds` returns true.
+  static void require(CLI::App* action, const char* problem, std::function<bool()> holds) {
+    action->final_callback([problem, holds = std::move(holds)] {
+      if (!holds()) throw CLI::ValidationError{problem};
+    });
   }
 
   /// Adds `--log-format` and `--log-level` to `command`. `default_level` appears in `--help`.
@@ -166,15 +111,20 @@ class command_parser {
         ->default_str(default_level);
   }
 
-  /// Parses the arguments and calls `dispatch`, which executes the selected subcommand.
-  /// @returns the exit code: the result of `dispatch`, exit_usage for invalid arguments, or
-  /// exit_failed if `dispatch` throws.
-  int execute(int argc, char** argv, const std::function<int()>& dispatch) {
+  /// Makes execute() call `handler` if the arguments select `command`. Each command needs one.
+  void set_handler(const CLI::App* command, std::function<int()> handler) {
+    handlers_[command] = std::move(handler);
+  }
+
+  /// Parses the arguments, and calls the handler of the selected command.
+  /// @returns the exit code: the result of the handler, exit_usage for invalid arguments, or
+  /// exit_failed if the handler throws.
+  int execute(int argc, char** argv) {
     try {
       auto arguments = scanner_.scan(parser_, {argv + std::min(argc, 1), argv + argc});
       std::ranges::reverse(arguments);  // CLI11 takes the arguments from the back.
       parser_.parse(arguments);
-      return dispatch();
+      return handlers_.at(parser_.get_subcommands().front())();
     } catch (const CLI::ParseError& e) {
       return parser_.exit(e) == 0 ? exit_ok : exit_usage;
     } catch (const std::exception& e) {
@@ -184,13 +134,11 @@ class command_parser {
 
   /// Returns the subcommand `name`, which must exist.
   CLI::App* find_command(const char* name) const { return parser_.get_subcommand(name); }
-  /// Returns the actions of the command `name`, or else the command itself.
-  std::vector<CLI::App*> actions_of(const char* name) const {
-    const auto actions = find_command(name)->get_subcommands([](CLI::App*) { return true; });
-    return actions.empty() ? std::vector{find_command(name)} : actions;
+  /// Returns the actions of `command`, or else the command itself.
+  static std::vector<CLI::App*> actions_of(CLI::App* command) {
+    const auto actions = command->get_subcommands([](CLI::App*) { return true; });
+    return actions.empty() ? std::vector{command} : actions;
   }
-  /// Returns true if the arguments select the subcommand `name`.
-  bool is_selected(const char* name) const { return parser_.got_subcommand(name); }
   /// Returns true if `--config` is given, or if UNDERSTUDY_CONFIG names an existing file.
   bool names_config_file() const {
     std::error_code ignored;
@@ -216,6 +164,7 @@ class command_parser {
 
   CLI::App parser_;
   argument_scanner scanner_;
+  std::map<const CLI::App*, std::function<int()>> handlers_;
   std::map<const CLI::App*, std::string*> selected_actions_;  ///< By command.
   std::vector<std::string> counted_words_;  ///< The placeholders of argument_scanner.
   std::string config_file_;

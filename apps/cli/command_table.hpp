@@ -1,42 +1,40 @@
 #pragma once
-/// The commands and actions of understudy::main(), each with the options that it uses.
-/// tests/system/operator/options_test.py walks this table.
+/// The commands of understudy::main(). tests/system/operator/options_test.py walks all of them.
 
-#include "actors/node/host/join_procedure.hpp"
-#include "apps/cli/command_parser.hpp"
-#include "apps/cli/commands/cluster/settings_command.hpp"
-#include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/data/backup_commands.hpp"
+#include "apps/cli/command.hpp"
+
+#include <memory>
 
 namespace understudy {
 
-/// The parsed command-line options of all subcommands.
-struct cli_options {
-  run_options run;
-  bool applies_settings = false;  ///< The option `--apply-settings` of `run`.
-  join_options join;
-  std::vector<std::string> arguments;  ///< The whole command line.
-  token_options token;
-  status_options status;
-  losses_options losses;
-  nodes_options nodes;
-  recover_options recover;
-  certs_options certs;
-  users_options users;
-  settings_options settings;
-  std::string data;  ///< The data directory of a stopped node, for `settings` and `users`.
-  lead_options lead;
-  dead_letters_options dead_letters;
-  entities_options entities;
-  entities_options pending{.action = "list"};
-  backup_command_options backup;
-  restore_command_options restore;
-  call_options call;
-  std::vector<std::string> call_args;
-  std::string admin;  ///< The admin address of a node, which replaces the nodes of the file.
-};
+using command_factory = std::unique_ptr<cli_command>(const command_context& context);
 
-/// Adds all commands to `parser`, which stores their options in `cli`.
-void add_commands(command_parser& parser, cli_options& cli, const app& application);
+command_factory make_run_command;
+command_factory make_cluster_command;
+command_factory make_init_command;
+command_factory make_status_command;
+command_factory make_certs_command;
+command_factory make_settings_command;
+command_factory make_users_command;
+command_factory make_losses_command;
+command_factory make_nodes_command;
+command_factory make_recover_command;
+command_factory make_dead_letters_command;
+command_factory make_entities_command;
+command_factory make_pending_command;
+command_factory make_backup_command;
+command_factory make_restore_command;
+command_factory make_openapi_command;
+command_factory make_lead_command;
+command_factory make_call_command;
+
+/// The commands in the order of `--help`.
+inline constexpr command_factory* command_table[] = {
+    make_run_command,     make_cluster_command,  make_init_command,         make_status_command,
+    make_certs_command,   make_settings_command, make_users_command,        make_losses_command,
+    make_nodes_command,   make_recover_command,  make_dead_letters_command, make_entities_command,
+    make_pending_command, make_backup_command,   make_restore_command,      make_openapi_command,
+    make_lead_command,    make_call_command,
+};
 
 }  // namespace understudy

@@ -1,8 +1,11 @@
 #pragma once
 /// The subcommands of `guard`, the virtual IP failover daemon. Each function returns a process exit
-/// code, as defined in apps/cli/commands/commands.hpp.
+/// code, as defined in actors/node/host/run_options.hpp.
 
-#include "apps/cli/commands/commands.hpp"
+#include <understudy/app.hpp>
+
+#include "apps/cli/commands/common.hpp"
+#include "apps/cli/commands/discovery.hpp"
 #include "apps/guard/guard_config.hpp"
 
 #include <string>

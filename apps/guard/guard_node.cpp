@@ -6,7 +6,7 @@
 #include "actors/failover/active_passive/roles.hpp"
 #include "actors/node/cluster_id_actor.hpp"
 #include "actors/node/vip_setup.hpp"
-#include "apps/cli/commands/run_command.hpp"
+#include "apps/cli/launcher/process_owner.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/datagram_network.hpp"
 #include "apps/guard/hook_commands.hpp"

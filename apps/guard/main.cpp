@@ -1,8 +1,14 @@
 // guard: a failover daemon that keeps a virtual IP address on a healthy server.
 #include "apps/cli/command_parser.hpp"
+#include "apps/cli/commands/cluster/certs_command.hpp"
+#include "apps/cli/commands/cluster/users_command.hpp"
 #include "apps/guard/commands.hpp"
 
 namespace {
+
+using understudy::command_parser;
+using understudy::local_nodes;
+using settings_action = std::function<int(const guard::config& settings)>;
 
 struct cli_options {
   understudy::run_options run;
@@ -14,61 +20,113 @@ struct cli_options {
   bool without_fence = false;
 };
 
-void add_commands(understudy::command_parser& parser, cli_options& cli) {
-  parser.add_run_command("Run guard on one node", cli.run)
-      ->description("The name of this node in the configuration file")
-      ->required();
-  auto* status = parser.add_command("status", "Show the status of every node");
-  status->add_flag("--json", cli.json, "Print JSON");
-  status->footer("The exit code is 0 if exactly one node is active, otherwise 1.");
-  parser.add_command("handover", "Move the addresses to the highest-ranked passive node");
-  auto* takeover = parser.add_command(
-      "takeover",
-      "Let a node that has not heard its peers since its start fence them and take over");
-  takeover->add_option("-n,--node", cli.node, "The node that waits")->required();
-  takeover->add_flag(
-      "--without-fence", cli.without_fence,
-      "Do not fence the silent nodes, because you have made sure that they are down");
-  parser.add_command("check", "Validate the configuration and print a summary");
-  parser.add_certs_command(cli.certs);
-  parser.add_users_command(cli.users);
-  auto* maintenance = parser.add_command(
-      "maintenance", "Turn maintenance mode on or off; a node in maintenance cannot be active");
-  maintenance->add_option("-n,--node", cli.node, "The node to change")->required();
-  maintenance->add_option("STATE", cli.maintenance, "on or off")
-      ->required()
-      ->check(CLI::IsMember({"on", "off"}));
+/// Reads the file, and returns the exit code of `action`. The file must be complete for `own`.
+int with_settings(const command_parser& parser, const local_nodes& own,
+                  const settings_action& action) {
+  const auto settings = guard::load(parser.config_file(), own);
+  if (!settings) return understudy::usage_error(settings.error().text);
+  return action(*settings);
 }
 
-int dispatch(const understudy::command_parser& parser, cli_options& cli) {
-  const auto own = parser.is_selected("check") ? understudy::local_nodes{}
-                                               : understudy::local_nodes{cli.run.node};
-  const auto load_cluster = [&]() -> understudy::result<understudy::cluster_config> {
-    const auto loaded = guard::load(parser.config_file(), own);
+/// Sets the handler of a command that runs none of the nodes of the file.
+void set_action(command_parser& parser, const CLI::App* command, const settings_action& action) {
+  parser.set_handler(command,
+                     [&parser, action] { return with_settings(parser, local_nodes{""}, action); });
+}
+
+void add_run(command_parser& parser, understudy::run_options& options) {
+  parser.add_run_command("Run guard on one node", options)
+      ->description("The name of this node in the configuration file")
+      ->required();
+  parser.set_handler(parser.find_command("run"), [&] {
+    options.log = parser.logging(understudy::severity::info);
+    return with_settings(parser, local_nodes{options.node}, [&](const guard::config& settings) {
+      return guard::run(settings, options);
+    });
+  });
+}
+
+void add_status(command_parser& parser, cli_options& cli) {
+  auto* command = parser.add_command("status", "Show the status of every node");
+  command->add_flag("--json", cli.json, "Print JSON");
+  command->footer("The exit code is 0 if exactly one node is active, otherwise 1.");
+  set_action(parser, command, [&cli](const guard::config& settings) {
+    return guard::show_status(settings, cli.json);
+  });
+}
+
+void add_handover(command_parser& parser) {
+  auto* command =
+      parser.add_command("handover", "Move the addresses to the highest-ranked passive node");
+  set_action(parser, command, guard::hand_over);
+}
+
+void add_takeover(command_parser& parser, cli_options& cli) {
+  auto* command = parser.add_command(
+      "takeover",
+      "Let a node that has not heard its peers since its start fence them and take over");
+  command->add_option("-n,--node", cli.node, "The node that waits")->required();
+  command->add_flag("--without-fence", cli.without_fence,
+                    "Do not fence the silent nodes, because you have made sure that they are down");
+  set_action(parser, command, [&cli](const guard::config& settings) {
+    return guard::take_over(settings, cli.node, cli.without_fence);
+  });
+}
+
+void add_check(command_parser& parser) {
+  auto* command = parser.add_command("check", "Validate the configuration and print a summary");
+  parser.set_handler(command, [&parser] {
+    return with_settings(parser, local_nodes{}, guard::print_config_summary);
+  });
+}
+
+void add_certs(command_parser& parser, understudy::certs_options& options) {
+  const auto load_cluster = [&parser]() -> understudy::result<understudy::cluster_config> {
+    const auto loaded = guard::load(parser.config_file(), local_nodes{""});
     if (!loaded) return loaded.error();
     return (*loaded).cluster;
   };
-  if (parser.is_selected("certs")) return understudy::run_certs_command(cli.certs, load_cluster);
-  if (parser.is_selected("users") && cli.users.file.empty()) {
-    const auto cluster = load_cluster();
-    if (!cluster) return understudy::usage_error(cluster.error().text);
-    cli.users.file = (*cluster).users;
-    if (cli.users.file.empty())
-      return understudy::usage_error(parser.config_file() +
-                                     ": cluster.users: missing; set this key, or pass --file");
-  }
-  if (parser.is_selected("users")) return understudy::run_users_command(cli.users);
-  const auto settings = guard::load(parser.config_file(), own);
-  if (!settings) return understudy::usage_error(settings.error().text);
-  cli.run.log = parser.logging(understudy::severity::info);
-  if (parser.is_selected("run")) return guard::run(*settings, cli.run);
-  if (parser.is_selected("status")) return guard::show_status(*settings, cli.json);
-  if (parser.is_selected("handover")) return guard::hand_over(*settings);
-  if (parser.is_selected("takeover"))
-    return guard::take_over(*settings, cli.node, cli.without_fence);
-  if (parser.is_selected("maintenance"))
-    return guard::set_maintenance(*settings, cli.node, cli.maintenance == "on");
-  return guard::print_config_summary(*settings);
+  parser.set_handler(understudy::add_certs_command(parser, options), [&options, load_cluster] {
+    return understudy::run_certs_command(options, load_cluster);
+  });
+}
+
+/// `guard` keeps its users in a file, which `--file` or the configuration names.
+void add_users(command_parser& parser, understudy::users_options& options) {
+  parser.set_handler(understudy::add_users_command(parser, options), [&] {
+    if (!options.file.empty()) return understudy::run_users_command(options);
+    return with_settings(parser, local_nodes{""}, [&](const guard::config& settings) {
+      options.file = settings.cluster.users;
+      if (options.file.empty())
+        return understudy::usage_error(parser.config_file() +
+                                       ": cluster.users: missing; set this key, or pass --file");
+      return understudy::run_users_command(options);
+    });
+  });
+}
+
+void add_maintenance(command_parser& parser, cli_options& cli) {
+  auto* command = parser.add_command(
+      "maintenance", "Turn maintenance mode on or off; a node in maintenance cannot be active");
+  command->add_option("-n,--node", cli.node, "The node to change")->required();
+  command->add_option("STATE", cli.maintenance, "on or off")
+      ->required()
+      ->check(CLI::IsMember({"on", "off"}));
+  set_action(parser, command, [&cli](const guard::config& settings) {
+    return guard::set_maintenance(settings, cli.node, cli.maintenance == "on");
+  });
+}
+
+/// Adds the commands in the order of `--help`.
+void add_commands(command_parser& parser, cli_options& cli) {
+  add_run(parser, cli.run);
+  add_status(parser, cli);
+  add_handover(parser);
+  add_takeover(parser, cli);
+  add_check(parser);
+  add_certs(parser, cli.certs);
+  add_users(parser, cli.users);
+  add_maintenance(parser, cli);
 }
 
 }  // namespace
@@ -82,5 +140,5 @@ int main(int argc, char** argv) {
       "guard needs CAP_NET_ADMIN and CAP_NET_RAW: run it as root or with these capabilities.\n"};
   cli_options cli;
   add_commands(parser, cli);
-  return parser.execute(argc, argv, [&] { return dispatch(parser, cli); });
+  return parser.execute(argc, argv);
 }

@@ -2,7 +2,7 @@
 
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/core/backoff.hpp"

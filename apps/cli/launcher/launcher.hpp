@@ -10,6 +10,10 @@
 /// On SIGINT or SIGTERM, each child gets SIGTERM, and SIGKILL if it is still running 12 s after its
 /// `--stop-wait`. A repeated shutdown signal ends that wait, or else kills all children.
 
+#include <understudy/config.hpp>
+
+#include "actors/node/host/run_options.hpp"
+
 #include <chrono>
 #include <string>
 #include <vector>
@@ -34,5 +38,9 @@ struct launch_plan {
 /// Runs the processes until all have exited, and returns the process exit code. Call before any
 /// thread starts, because the launcher blocks the process's signals.
 int launch(const launch_plan& plan);
+
+/// Runs one child process per node and restarts children that exit, until a shutdown signal
+/// arrives.
+int run_cluster(const cluster_config& config, const logging_options& log);
 
 }  // namespace understudy

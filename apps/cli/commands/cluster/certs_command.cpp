@@ -1,4 +1,7 @@
-#include "apps/cli/commands/common.hpp"
+#include "apps/cli/commands/cluster/certs_command.hpp"
+
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -48,6 +51,21 @@ result<certificate_request> certificate_request_for(const cluster_config& config
       certificate_kind::user, {user_certificate_name(config.name, name)}, validity};
 }
 
+class certs_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override { return add_certs_command(parser, options_); }
+
+  int run() override {
+    return run_certs_command(
+        options_, [this] { return load_command_file(context(), file_purpose::running); });
+  }
+
+ private:
+  certs_options options_;
+};
+
 }  // namespace
 
 int run_certs_command(const certs_options& options,
@@ -77,6 +95,38 @@ int run_certs_command(const certs_options& options,
   print_line("{}: a certificate for {}, valid until {}", directory,
              fmt::join((*request).names, ", "), utc_text((*request).validity.not_after));
   return exit_ok;
+}
+
+CLI::App* add_certs_command(command_parser& parser, certs_options& options) {
+  auto* command = parser.add_command_with_actions(
+      "certs", "Create a certificate authority, or a certificate for TLS", options.action);
+  auto* init = parser.add_action(command, "init", "Create a certificate authority");
+  init->add_option("--permit", options.permitted,
+                   "Sign only for this domain or network, such as 10.0.0.0/8")
+      ->allow_extra_args(false);
+  auto* node = parser.add_action(command, "node", "Issue the certificate of a node");
+  node->add_option("NAME", options.name, "The name of the node")->required();
+  node->add_option("--host", options.hosts, "Another DNS name or IP address of the node")
+      ->allow_extra_args(false);
+  auto* user = parser.add_action(command, "user", "Issue the certificate of a user");
+  user->add_option("NAME", options.name, "The name of the user")->required();
+  for (auto* each : {init, node, user}) {
+    each->add_option("--dir", options.directory, "The authority's directory")
+        ->capture_default_str();
+    each->add_option("--days", options.days, "The lifetime")
+        ->check(CLI::Range(1, 36'500))
+        ->default_str(each == init ? "3650" : "365");
+  }
+  command->footer(
+      "init writes DIR/ca.crt and DIR/ca.key. node and user write ca.crt, tls.crt and tls.key "
+      "to\n"
+      "DIR/NAME. Run the command again to renew a certificate; a running node loads the new "
+      "files.");
+  return command;
+}
+
+std::unique_ptr<cli_command> make_certs_command(const command_context& context) {
+  return std::make_unique<certs_command>(context);
 }
 
 }  // namespace understudy

@@ -1,6 +1,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/core/json/json.hpp"
 
@@ -15,6 +16,12 @@
 namespace understudy {
 
 namespace {
+
+struct lead_options {
+  std::string node;                             ///< The node that should become the leader.
+  std::string service;                          ///< May be empty if only one service is configured.
+  std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
+};
 
 /// Returns the number of selected partitions that each node leads, and raises `epoch` to the
 /// highest epoch of these partitions. Fails if a partition has no known leader.
@@ -54,8 +61,8 @@ result<std::string> request_transfer(const cluster_config& config, const lead_op
   return text;
 }
 
-}  // namespace
-
+/// Transfers leadership to `options.node`. Returns exit_failed if that node does not become the
+/// leader.
 int transfer_leadership(const discovered_cluster& found, lead_options options) {
   const auto& config = found.config;
   if (options.service.empty()) {
@@ -97,6 +104,44 @@ int transfer_leadership(const discovered_cluster& found, lead_options options) {
     all_succeeded = all_succeeded && reply;
   }
   return all_succeeded ? exit_ok : exit_failed;
+}
+
+class lead_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command("lead", "Transfer leadership to another node");
+    command->add_option("-n,--node", options_.node, "The node that should become the leader")
+        ->required();
+    command->add_option("-s,--service", options_.service,
+                        "The service (default: the only service)");
+    command->add_option("--partition", options_.partition, "Only this partition (default: all)");
+    command->footer(
+        "The leader sends the target its missing entries, rejects new requests meanwhile (clients "
+        "retry)\n"
+        "and tells the target to campaign. An unreachable or lagging target is rejected. If the "
+        "target\n"
+        "does not take over within an election timeout, the current leader resumes.\n"
+        "The exit code is 0 if the target is the leader.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster(
+        [this](const discovered_cluster& found) { return transfer_leadership(found, options_); });
+  }
+
+ private:
+  lead_options options_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_lead_command(const command_context& context) {
+  return std::make_unique<lead_command>(context);
 }
 
 }  // namespace understudy

@@ -5,7 +5,9 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster/token_command.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -22,6 +24,13 @@ namespace understudy {
 
 namespace {
 
+struct nodes_options {
+  std::string action = "list";  ///< Such as list, drain or pause.
+  std::string name;             ///< The node to change.
+  bool json = false;
+  bool no_wait = false;  ///< Returns once the controller has accepted a drain or a removal.
+};
+
 using node_list = message::NodeList;
 
 constexpr std::chrono::milliseconds node_list_timeout{3000};
@@ -35,10 +44,6 @@ std::vector<const node_config*> contacts_of(const cluster_config& config, const 
   std::stable_partition(nodes.begin(), nodes.end(),
                         [&](const node_config* each) { return each->name != last; });
   return nodes;
-}
-
-failure no_response_error(const failure& cause) {
-  return {cause.code, "no response: " + cause.text};
 }
 
 /// Fetches the status document from the first of `nodes` that responds, and moves that node to the
@@ -296,22 +301,8 @@ int control_moves(const cluster_config& config, const std::string& action) {
   return exit_ok;
 }
 
-}  // namespace
-
-int run_init_command(const cluster_config& config) {
-  if (const auto agreed = check_listed_nodes(config); !agreed)
-    return report_failure("nothing was changed: " + agreed.error().text);
-  const auto response = call_first_reachable(
-      config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
-  if (!response) return report_failure(no_response_error(response.error()).text);
-  if ((*response).status != 200) return report_failure(explanation_in(*response));
-  // A node may have started since the first check.
-  if (const auto agreed = check_listed_nodes(config); !agreed)
-    return report_failure(agreed.error().text);
-  print_line("{}", explanation_in(*response));
-  return exit_ok;
-}
-
+/// Lists the nodes and moves, or drains, undrains or removes a node. Returns exit_failed if the
+/// controller has rejected the command or has not replied.
 int run_nodes_command(const cluster_config& config, const cluster_view& view,
                       const nodes_options& options) {
   if (options.action == "list") return list_nodes(config, options.json);
@@ -325,6 +316,54 @@ int run_nodes_command(const cluster_config& config, const cluster_view& view,
                "intermediate authority; erase the disk, or rotate the authority",
                options.name);
   return code;
+}
+
+class nodes_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command_with_actions(
+        "nodes", "List the nodes and moves, drain or remove a node, or manage join tokens",
+        options_.action);
+    parser.add_action(command, "list", "List the nodes and the moves")
+        ->add_flag("--json", options_.json, "Print JSON");
+    auto* drain = parser.add_action(command, "drain", "Move all replicas off a node");
+    auto* undrain = parser.add_action(command, "undrain", "Use a drained node again");
+    auto* remove = parser.add_action(
+        command, "remove", "Drain a node, even a dead one, and take it out of the cluster");
+    auto* revoke = parser.add_action(command, "revoke", "Revoke the keys of a node at once");
+    for (auto* each : {drain, undrain, remove, revoke})
+      each->add_option("NAME", options_.name, "The name of the node")->required();
+    for (auto* each : {drain, remove})
+      each->add_flag("--no-wait", options_.no_wait, "Do not wait until the replicas have moved");
+    parser.add_action(command, "pause", "Stop all moves until `nodes resume`");
+    parser.add_action(command, "resume", "Continue the moves");
+    parser.add_action(command, "cancel", "Like pause, and also give up the copies in progress");
+    add_token_options(parser.add_action(command, "token", "Create, list or revoke join tokens"),
+                      token_);
+    command->footer("Every action is safe to repeat. To add a node, use run --join.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster([this](const discovered_cluster& found) {
+      if (options_.action == "token") return run_token_command(found.config, token_);
+      return run_nodes_command(found.config, *found.view, options_);
+    });
+  }
+
+ private:
+  nodes_options options_;
+  token_options token_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_nodes_command(const command_context& context) {
+  return std::make_unique<nodes_command>(context);
 }
 
 }  // namespace understudy

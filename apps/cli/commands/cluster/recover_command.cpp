@@ -1,8 +1,11 @@
 #include "actors/admin/http/nodes_api.hpp"
 #include "actors/cluster/metadata/recovery_plan.hpp"
+#include "actors/node/host/node_configuration.hpp"
+#include "actors/node/program.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -21,6 +24,11 @@
 namespace understudy {
 
 namespace {
+
+struct recover_options {
+  std::vector<std::string> lost = {};  ///< The nodes or hosts whose disks will not return.
+  bool yes = false;                    ///< Skips the confirmation.
+};
 
 constexpr std::chrono::milliseconds survey_interval{500};
 /// How many surveys wait for survivors that have just started, and for the end of the recovery.
@@ -151,8 +159,7 @@ status start_recovery(const app& application, const cluster_config& config,
   return send_plan(config, plan);
 }
 
-}  // namespace
-
+/// Gives the groups that have lost their majority to the running nodes (docs/operate/recovery.md).
 int run_recover_command(const app& application, const cluster_config& config,
                         const config_schema& schema, const recover_options& options) {
   const auto plan = make_recovery_plan(config, schema, options.lost);
@@ -166,6 +173,43 @@ int run_recover_command(const app& application, const cluster_config& config,
       "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "
       "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.");
   return exit_ok;
+}
+
+class recover_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command(
+        "recover", "Continue with the surviving nodes after the loss of a majority");
+    command->add_option("--lost", options_.lost, "The machines that will not return, such as b,c")
+        ->delimiter(',');
+    command->add_flag("--yes", options_.yes, "Do not ask for confirmation");
+    command->footer(
+        "All other nodes must be running. The command prints what will be lost, and asks. Omit "
+        "--lost\n"
+        "if the nodes that have lost their disks run again. The command is safe to repeat.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster([this](const discovered_cluster& found) {
+      const auto& application = context().application;
+      return run_recover_command(application, found.config, config_language_of(application),
+                                 options_);
+    });
+  }
+
+ private:
+  recover_options options_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_recover_command(const command_context& context) {
+  return std::make_unique<recover_command>(context);
 }
 
 }  // namespace understudy

@@ -2,8 +2,11 @@
 
 #include "actors/admin/http/settings_api.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/node/entity_setup.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "apps/cli/admin_client.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
@@ -16,6 +19,92 @@
 #include "actors/admin/http/api.capnp.h"
 
 namespace understudy {
+
+namespace {
+
+struct settings_options {
+  std::string action = "show";  ///< One of show and apply.
+  bool dry_run = false;
+};
+
+/// Prints the settings in `store`, or replaces them with the shared settings of `file`. Returns the
+/// exit code.
+int run_settings_command(const settings_options& options, const cluster_config& file,
+                         const text_store& store) {
+  const auto current = store.load();
+  if (!current) return report_failure(current.error().text);
+  if (options.action == "show") {
+    print_document(*current);
+    return exit_ok;
+  }
+  const auto next = with_removed_services(file.file_settings, *current);
+  const auto differences = compare_settings(*current, next);
+  auto checked = check_settings_change(*current, next);
+  for (const auto& each : differences)
+    print_line("{}{}", each.describe(), each.is_live() || !checked ? "" : "  (needs a restart)");
+  if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
+  std::fflush(stdout);
+  if (differences.empty()) return exit_ok;
+  if (const auto saved = store.save(next); !saved)
+    return report_failure(
+        (saved.error().code == errc::invalid_input ? "nothing was changed: " : "") +
+        saved.error().text);
+  if (options.dry_run) return exit_ok;
+  print_line("applied {}{}", file.file,
+             std::ranges::all_of(differences, &settings_difference::is_live)
+                 ? ""
+                 : "; next, restart the nodes that `status` names, one at a time");
+  return exit_ok;
+}
+
+class settings_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command_with_actions(
+        "settings", "Show or change the cluster's shared settings", options_.action);
+    parser.add_action(command, "show", "Print the shared settings");
+    parser
+        .add_action(command, "apply",
+                    "Commit the tables of the configuration file, apart from [[node]]")
+        ->add_flag("--dry-run", options_.dry_run, "Only print and check the difference");
+    target_.add_option_to(command);
+    add_data_option(command, data_);
+    return command;
+  }
+
+  int run() override {
+    if (!data_.empty()) return run_on_stopped_node();
+    const auto run_with_file = [this](const cluster_config& file) {
+      return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
+        return run_settings_command(options_, file,
+                                    cluster_store(found, {.only_checks = options_.dry_run}));
+      });
+    };
+    return target_.with_file(run_with_file, needs_file());
+  }
+
+ private:
+  bool needs_file() const { return options_.action == "apply"; }
+
+  int run_on_stopped_node() const {
+    const auto file =
+        needs_file() ? load_command_file(context(), file_purpose::settings) : cluster_config{};
+    if (!file) return usage_error(file.error().text);
+    if (needs_file()) validate_entities(context().application, *file);
+    const auto store =
+        offline_store(context().application, data_, {.only_checks = options_.dry_run});
+    if (!store) return report_failure(store.error().text);
+    return run_settings_command(options_, *file, *store);
+  }
+
+  settings_options options_;
+  std::string data_;  ///< The data directory of a stopped node, or empty.
+  cluster_target target_{context()};
+};
+
+}  // namespace
 
 text_store cluster_store(const discovered_cluster& found, store_options options) {
   auto nodes = admin_nodes(found.config);
@@ -106,32 +195,14 @@ result<text_store> offline_store(const app& application, const std::string& dire
   return text_store{[current] { return current.text; }, save};
 }
 
-int run_settings_command(const settings_options& options, const cluster_config& file,
-                         const text_store& store) {
-  const auto current = store.load();
-  if (!current) return report_failure(current.error().text);
-  if (options.action == "show") {
-    print_document(*current);
-    return exit_ok;
-  }
-  const auto next = with_removed_services(file.file_settings, *current);
-  const auto differences = compare_settings(*current, next);
-  auto checked = check_settings_change(*current, next);
-  for (const auto& each : differences)
-    print_line("{}{}", each.describe(), each.is_live() || !checked ? "" : "  (needs a restart)");
-  if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
-  std::fflush(stdout);
-  if (differences.empty()) return exit_ok;
-  if (const auto saved = store.save(next); !saved)
-    return report_failure(
-        (saved.error().code == errc::invalid_input ? "nothing was changed: " : "") +
-        saved.error().text);
-  if (options.dry_run) return exit_ok;
-  print_line("applied {}{}", file.file,
-             std::ranges::all_of(differences, &settings_difference::is_live)
-                 ? ""
-                 : "; next, restart the nodes that `status` names, one at a time");
-  return exit_ok;
+void add_data_option(CLI::App* command, std::string& directory) {
+  for (auto* action : command_parser::actions_of(command))
+    action->add_option("--data", directory, "Use the stopped node with this data directory")
+        ->excludes("--admin");
+}
+
+std::unique_ptr<cli_command> make_settings_command(const command_context& context) {
+  return std::make_unique<settings_command>(context);
 }
 
 }  // namespace understudy

@@ -1,19 +1,14 @@
 #pragma once
-/// The subcommand `settings`, and the places where `settings` and `users` find their text.
+/// The places where the subcommands `settings` and `users` find their text.
 
 #include <understudy/app.hpp>
 
-#include "apps/cli/commands/common.hpp"
+#include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/discovery.hpp"
 
 #include <string>
 
 namespace understudy {
-
-struct settings_options {
-  std::string action = "show";  ///< One of show and apply.
-  bool dry_run = false;
-};
 
 struct store_options {
   bool is_users = false;     ///< Selects the users instead of the settings.
@@ -30,9 +25,8 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
 result<text_store> offline_store(const app& application, const std::string& directory,
                                  store_options options);
 
-/// Prints the settings in `store`, or replaces them with the shared settings of `file`. Returns the
-/// exit code.
-int run_settings_command(const settings_options& options, const cluster_config& file,
-                         const text_store& store);
+/// Adds `--data`, which selects offline_store(), to each action of `command`. They must have
+/// `--admin`.
+void add_data_option(CLI::App* command, std::string& directory);
 
 }  // namespace understudy

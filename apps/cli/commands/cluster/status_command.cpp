@@ -3,7 +3,8 @@
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "apps/cli/cluster_status.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -21,6 +22,12 @@
 namespace understudy {
 
 namespace {
+
+struct status_options {
+  bool json = false;
+  /// Prints one row per partition instead of one row per service and node.
+  bool partitions = false;
+};
 
 using cluster_status = message::ClusterStatus;
 using table = text_table;
@@ -280,8 +287,8 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_backends(cluster);
 }
 
-}  // namespace
-
+/// Prints the status of every node. Returns exit_failed if no node is reachable or a service is
+/// unavailable.
 int show_status(const discovered_cluster& found, const status_options& options) {
   capnp::MallocMessageBuilder arena;
   auto built = arena.initRoot<cluster_status>();
@@ -300,6 +307,35 @@ int show_status(const discovered_cluster& found, const status_options& options) 
   else
     print_table(found.config, cluster, options.partitions);
   return cluster.getVerdict().getLevel() == "unavailable" ? exit_failed : exit_ok;
+}
+
+class status_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command("status", "Show the status of every node");
+    command->add_flag("--json", options_.json, "Print JSON");
+    command->add_flag("--partitions", options_.partitions, "Print one row per partition");
+    command->footer("The exit code is 0 if every service is available, otherwise 1.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster(
+        [this](const discovered_cluster& found) { return show_status(found, options_); });
+  }
+
+ private:
+  status_options options_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_status_command(const command_context& context) {
+  return std::make_unique<status_command>(context);
 }
 
 }  // namespace understudy

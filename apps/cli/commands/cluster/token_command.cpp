@@ -1,7 +1,7 @@
-// The subcommand `nodes token`, which creates, lists and revokes join tokens.
+#include "apps/cli/commands/cluster/token_command.hpp"
+
 #include "actors/admin/http/token_api.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -79,6 +79,36 @@ status print_new_token(const cluster_config& cluster, const token_options& optio
 }
 
 }  // namespace
+
+void add_token_options(CLI::App* action, token_options& token) {
+  std::vector earlier{
+      action->add_option("--authority", token.authority,
+                         "First give the cluster an intermediate authority from this directory"),
+      action->add_option("--uses", token.uses, "The number of nodes to admit")
+          ->check(CLI::Range(1, 256))
+          ->capture_default_str(),
+      action->add_option("--host", token.hosts, "A further host for their certificates")
+          ->allow_extra_args(false),
+      action->add_option("--replace", token.replaces, "Allow only replacing this node"),
+      action->add_option("--valid-seconds", token.valid_seconds, "The lifetime")
+          ->check(CLI::Range(1, 366 * 86'400))
+          ->capture_default_str()};
+  const auto check_id = [](const std::string& id) {
+    return id.size() == 12 && id.find_first_not_of("0123456789abcdef") == id.npos
+               ? ""
+               : "pass an id from `nodes token --list`";
+  };
+  for (auto* alone :
+       {action->add_flag("--list", token.lists, "List the valid tokens"),
+        action->add_flag("--revoke-all", token.revokes_all, "Revoke all tokens"),
+        action->add_option("--revoke", token.revoked_id, "Revoke the token with this id")
+            ->check(check_id)}) {
+    for (auto* other : earlier) alone->excludes(other);
+    earlier.push_back(alone);
+  }
+  command_parser::require(action, "--replace admits one node; omit --uses",
+                          [&token] { return token.replaces.empty() || token.uses == 1; });
+}
 
 int run_token_command(const cluster_config& cluster, const token_options& options) {
   if (!cluster.uses_tls() && std::getenv("UNDERSTUDY_TLS") == nullptr)

@@ -1,5 +1,9 @@
 // The `users` subcommand, which edits the text of the users, wherever that text is stored.
-#include "apps/cli/commands/common.hpp"
+#include "apps/cli/commands/cluster/users_command.hpp"
+
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster/settings_command.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/transport/socket.hpp"
@@ -76,6 +80,38 @@ result<std::string> change_users(user_table& users, const users_options& options
   return report;
 }
 
+class users_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = add_users_command(parser, options_);
+    target_.add_option_to(command);
+    add_data_option(command, data_);
+    for (auto* action : parser.actions_of(command))
+      action->get_option("--file")->excludes("--admin", "--data");
+    return command;
+  }
+
+  int run() override {
+    if (!options_.file.empty()) return run_users_command(options_);
+    const store_options users{.is_users = true, .is_forced = options_.force};
+    if (!data_.empty()) {
+      const auto store = offline_store(context().application, data_, users);
+      if (!store) return report_failure(store.error().text);
+      return run_users_command(options_, *store);
+    }
+    return target_.with_cluster([&](const discovered_cluster& found) {
+      return run_users_command(options_, cluster_store(found, users));
+    });
+  }
+
+ private:
+  users_options options_;
+  std::string data_;  ///< The data directory of a stopped node, or empty.
+  cluster_target target_{context()};
+};
+
 }  // namespace
 
 int run_users_command(const users_options& options, const text_store& store) {
@@ -117,6 +153,44 @@ int run_users_command(const users_options& options) {
     return text ? write_atomically(path, *text) : text.error();
   };
   return run_users_command(options, {[&] { return previous; }, save});
+}
+
+CLI::App* add_users_command(command_parser& parser, users_options& options) {
+  auto* command =
+      parser.add_command_with_actions("users", "List or change the users", options.action);
+  parser.add_action(command, "list", "Print the users with their rights");
+  parser.add_action(command, "export", "Print a users file");
+  auto* add = parser.add_action(command, "add", "Add a user, and print the secret");
+  auto* set = parser.add_action(command, "set", "Replace all rights of a user");
+  auto* remove = parser.add_action(command, "remove", "Remove a user");
+  auto* rotate = parser.add_action(command, "rotate", "Add a second secret, and print it");
+  auto* retire = parser.add_action(command, "retire", "Remove the older of two secrets");
+  for (auto* each : {add, set, remove, rotate, retire})
+    each->add_option("NAME", options.name, "The name of the user")->required();
+  for (auto* each : {add, set}) {
+    each->add_option("--role", options.role, "The user's role")
+        ->required()
+        ->check(CLI::IsMember({"read", "write", "operate"}));
+    each->add_option("--prefix", options.prefixes, "Limit the user to keys with this prefix")
+        ->allow_extra_args(false);
+    each->add_option("--group", options.groups, "A group that handlers see")
+        ->allow_extra_args(false);
+    each->add_flag("--impersonate", options.may_impersonate,
+                   "Allow the user to act for any end user and group");
+  }
+  for (auto* each : {set, remove})
+    each->add_flag("--force", options.force, "Allow taking away the last operator");
+  for (auto* each : parser.actions_of(command))
+    each->add_option("--file", options.file, "Use only this users file, and not the cluster");
+  command->footer(
+      "add and rotate print a new secret on the last line. After rotate, both secrets are\n"
+      "valid until retire removes the older secret. export prints a users file.\n"
+      "The other commands log in with the secret in the file UNDERSTUDY_SECRET_FILE.");
+  return command;
+}
+
+std::unique_ptr<cli_command> make_users_command(const command_context& context) {
+  return std::make_unique<users_command>(context);
 }
 
 }  // namespace understudy

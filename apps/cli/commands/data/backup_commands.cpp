@@ -1,10 +1,11 @@
-#include "apps/cli/commands/data/backup_commands.hpp"
-
+// The subcommands `backup` and `restore`.
 #include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/backup_api.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "apps/cli/admin_client.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
@@ -24,6 +25,20 @@
 namespace understudy {
 
 namespace {
+
+struct backup_command_options {
+  std::string to;    ///< The file to create or replace, or "-" for the standard output.
+  std::string node;  ///< The preferred source of the records. Empty selects the first node.
+  bool best_effort = false;
+  bool freeze = false;
+  bool unfreeze = false;  ///< If true, the command takes no backup.
+};
+
+struct restore_command_options {
+  std::string from;
+  bool verify_only = false;
+  std::string accepted_schema_change;
+};
 
 std::atomic<bool> is_transfer_interrupted{false};
 
@@ -188,8 +203,6 @@ int unfreeze(const cluster_config& config) {
   return exit_ok;
 }
 
-}  // namespace
-
 int run_backup_command(const cluster_config& config, const backup_command_options& options) {
   if (options.unfreeze) return unfreeze(config);
   if (!options.node.empty() && admin_nodes(config, options.node).empty())
@@ -222,6 +235,7 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   return exit_ok;
 }
 
+/// `config` is null if and only if `options.verify_only` is set.
 int run_restore_command(const app& application, const cluster_config* config,
                         const restore_command_options& options) {
   const auto source = open_backup_file(options.from);
@@ -265,6 +279,89 @@ int run_restore_command(const app& application, const cluster_config* config,
         stderr,
         "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
   return exit_ok;
+}
+
+class backup_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command =
+        parser.add_command("backup", "Write the data of the running cluster to one file");
+    command->add_option("--to", options_.to, "The file to write, or - for the standard output");
+    command->add_option("-n,--node", options_.node,
+                        "Prefer this node's replicas (default: the first reachable node)");
+    command->add_flag("--best-effort", options_.best_effort,
+                      "Save the available data even if acknowledged writes may be missing");
+    command
+        ->add_flag("--freeze", options_.freeze,
+                   "First stop all requests, timers and effects, in order to move to a new cluster")
+        ->excludes("--best-effort");
+    command
+        ->add_flag("--unfreeze", options_.unfreeze, "Let a frozen cluster continue; take no backup")
+        ->excludes("--to", "--node", "--best-effort", "--freeze");
+    parser.require(command, "--to is required",
+                   [this] { return options_.unfreeze || !options_.to.empty(); });
+    command->footer(
+        "The backup holds every write that was acknowledged before the command started. Without\n"
+        "--freeze, clients are not paused. An existing file is replaced only by a complete "
+        "backup.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster([this](const discovered_cluster& found) {
+      return run_backup_command(found.config, options_);
+    });
+  }
+
+ private:
+  backup_command_options options_;
+  cluster_target target_{context()};
+};
+
+class restore_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command("restore", "Load a backup into a running, empty cluster");
+    command->add_option("--from", options_.from, "The backup file, or - for the standard input")
+        ->required();
+    command->add_flag("--verify-only", options_.verify_only,
+                      "Check and describe the file, without contacting a cluster");
+    command->add_option("--accept-schema-change", options_.accepted_schema_change,
+                        "Restore despite the incompatible change of stored types with this id");
+    command->footer(
+        "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
+        "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
+        "has finished. After an interruption, run the command again.");
+    target_.add_option_to(command);
+    command->get_option("--admin")->excludes("--verify-only");
+    return command;
+  }
+
+  int run() override {
+    if (options_.verify_only) return run_restore_command(context().application, nullptr, options_);
+    return target_.with_cluster([this](const discovered_cluster& found) {
+      return run_restore_command(context().application, &found.config, options_);
+    });
+  }
+
+ private:
+  restore_command_options options_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_backup_command(const command_context& context) {
+  return std::make_unique<backup_command>(context);
+}
+
+std::unique_ptr<cli_command> make_restore_command(const command_context& context) {
+  return std::make_unique<restore_command>(context);
 }
 
 }  // namespace understudy

@@ -1,6 +1,7 @@
 #include "actors/node/program.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 
 #include <algorithm>
@@ -10,6 +11,23 @@
 namespace understudy {
 
 namespace {
+
+struct call_options {
+  std::string node;     ///< The node to contact. Empty selects the first reachable node.
+  std::string service;  ///< May be empty if the program has only one service.
+  std::string entity;   ///< The entity type. Empty for a record-level request.
+  std::string key;
+  std::string type;  ///< Empty to read an entity.
+  std::string json;
+  /// The policy for when a write is acknowledged to the client. Empty selects the service's
+  /// configured policy.
+  std::string acknowledge;
+  /// The consistency of a read, as text for parse_read_policy(). Empty selects the service's
+  /// configured policy.
+  std::string reads;
+  std::optional<std::string> caller;  ///< The end user for whom the request is made.
+  std::vector<std::string> groups;    ///< The groups of that end user.
+};
 
 bool has_entity_type(const service& owner, const std::string& name) {
   return std::ranges::count(owner.receivers(), name, &detail::receiver_info::name) > 0;
@@ -60,8 +78,8 @@ status parse_call_words(const std::vector<service>& services, std::vector<std::s
   return done{};
 }
 
-}  // namespace
-
+/// Sends one JSON request to a service or an entity, or reads an entity, and prints the reply.
+/// `words` are the positional arguments of `call`.
 int call_service(const app& application, const cluster_config& config, call_options options,
                  std::vector<std::string> words) {
   if (const auto parsed =
@@ -100,6 +118,75 @@ int call_service(const app& application, const cluster_config& config, call_opti
   return response->body.find("\"exists\":false") != std::string::npos && code == exit_usage
              ? exit_failed
              : code;
+}
+
+std::string call_help_text(const app& application) {
+  std::string text = "Requests of this program:\n";
+  for (const auto& service : callable_services(application)) {
+    for (const auto& request : service.requests())
+      if (!request.is_internal)
+        text += "  " + service.name() + " " + request.request.getShortDisplayName().cStr() + "\n";
+    for (const auto& receiver : service.receivers()) {
+      const auto address = "  " + service.name() + " " + receiver.name + " KEY";
+      if (receiver.public_state) text += address + "   (prints the state)\n";
+      for (const auto& handler : receiver.handlers)
+        if (handler.is_public) text += address + " " + handler.name() + "\n";
+    }
+  }
+  return text;
+}
+
+class call_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command =
+        parser.add_command("call", "Send one request, given as JSON, and print the reply");
+    command->add_option("-n,--node", options_.node,
+                        "Send the request to this node (default: the first reachable node)");
+    command
+        ->add_option(
+            "--acknowledge", options_.acknowledge,
+            "Acknowledgement policy: async, quorum or all (default: the service's setting)")
+        ->check(CLI::IsMember({"async", "quorum", "all"}));
+    command->add_option("--reads", options_.reads,
+                        "How current the reads are: linearizable, quorum, all, local, or a maximum "
+                        "staleness such as 50ms (default: the service's setting)");
+    auto* as = command->add_option("--as", options_.caller,
+                                   "Act for this end user, whom an entity sees as the caller");
+    command->add_option("--group", options_.groups, "A group of the end user")
+        ->allow_extra_args(false)
+        ->needs(as);
+    parser.add_words(command, words_,
+                     "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON", 2, 5);
+    command->footer(call_help_text(context().application));
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_file([this](const cluster_config& file) {
+      // A single request needs only one of the file's nodes, and must not wait for the others.
+      const bool is_node_in_file = options_.node.empty() || file.find_node(options_.node);
+      if (!target_.has_admin_address() && is_node_in_file)
+        return call_service(context().application, file, options_, words_);
+      return target_.with_cluster_of(file, [this](const discovered_cluster& found) {
+        return call_service(context().application, found.config, options_, words_);
+      });
+    });
+  }
+
+ private:
+  call_options options_;
+  std::vector<std::string> words_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_call_command(const command_context& context) {
+  return std::make_unique<call_command>(context);
 }
 
 }  // namespace understudy

@@ -1,7 +1,8 @@
 // The subcommand `dead-letters`: lists, replays and discards the messages that have failed.
 
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/entity/work/outbox.hpp"
@@ -15,6 +16,15 @@
 namespace understudy {
 
 namespace {
+
+struct dead_letters_options {
+  std::string action = "list";  ///< One of list, replay, discard and resume.
+  std::string service;          ///< Empty selects all services with entities.
+  std::vector<std::string> ids;
+  std::string cursor;  ///< Selects a page of the list. Empty selects the first page.
+  bool all = false;
+  bool json = false;
+};
 
 class dead_letter_client {
  public:
@@ -127,8 +137,8 @@ int resume_parked(const cluster_config& config) {
   return exit_ok;
 }
 
-}  // namespace
-
+/// Lists, replays or discards dead letters, or resumes the parked periodic tasks. Returns
+/// exit_failed if any of these steps has failed.
 int run_dead_letters_command(const app& application, const cluster_config& config,
                              const dead_letters_options& options) {
   if (admin_nodes(config).empty())
@@ -159,6 +169,52 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
     for (const auto& id : options.ids) code = std::max(code, client.apply(options.action, id));
   }
   return code;
+}
+
+class dead_letters_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command_with_actions(
+        "dead-letters", "List, replay or discard the messages that have failed", options_.action);
+    auto* list = parser.add_action(command, "list", "List the dead letters");
+    list->add_option("--cursor", options_.cursor, "Continue after the previous page");
+    list->add_flag("--json", options_.json, "Print JSON, including the messages");
+    auto* replay = parser.add_action(command, "replay",
+                                     "Run the handler again, on the entity's current state");
+    replay->footer("If the handler fails again, the dead letter stays.");
+    auto* discard = parser.add_action(command, "discard", "Delete dead letters");
+    for (auto* each : {replay, discard}) {
+      each->add_option("ID", options_.ids, "The ids from `dead-letters list`");
+      each->add_flag("--all", options_.all, "Select all dead letters");
+      parser.require(each, "name the dead letters: either ID..., or --all",
+                     [this] { return options_.ids.empty() == options_.all; });
+    }
+    for (auto* each : {list, replay, discard})
+      each->add_option("-s,--service", options_.service,
+                       "The service (default: all with entities)");
+    parser.add_action(command, "resume",
+                      "Resume the requests and periodic tasks that were parked after crashes");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_cluster([this](const discovered_cluster& found) {
+      return run_dead_letters_command(context().application, found.config, options_);
+    });
+  }
+
+ private:
+  dead_letters_options options_;
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_dead_letters_command(const command_context& context) {
+  return std::make_unique<dead_letters_command>(context);
 }
 
 }  // namespace understudy

@@ -3,7 +3,8 @@
 
 #include "actors/admin/status/key_option.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
 
@@ -13,6 +14,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 #include <random>
 #include <set>
 #include <thread>
@@ -20,6 +22,24 @@
 namespace understudy {
 
 namespace {
+
+/// The options of `entities` and `pending`.
+struct entities_options {
+  std::string action = {};
+  std::vector<std::string> words = {};  ///< [SERVICE] RECEIVER, and the further arguments.
+  std::string prefix = {};
+  std::string stuck = {};  ///< A time such as "5m", or empty.
+  std::string step = {};
+  std::string needed_step = {};
+  std::string reason = {};
+  std::string key = {};
+  std::string id = {};  ///< Of a broadcast. Empty selects a random id.
+  std::uint32_t rate = 1000;
+  bool unfinished = false;
+  bool abandon = false;
+  bool discard = false;
+  bool json = false;
+};
 
 using nlohmann::json;
 using query_parameters = std::multimap<std::string, std::string>;
@@ -451,15 +471,145 @@ class entities_client {
   std::vector<std::string> words_;  ///< The words that take_receiver() has left.
 };
 
+/// Calls `action` on a client for the cluster of `target`, and returns the exit code.
+int run_entities_client(const cluster_target& target, const app& application,
+                        const entities_options& options, void (entities_client::*action)()) {
+  return target.with_cluster([&](const discovered_cluster& found) {
+    try {
+      entities_client client{application, found.config, options};
+      std::invoke(action, client);
+      return exit_ok;
+    } catch (const command_failure& e) {
+      return report_failure(e.what(), e.code);
+    }
+  });
+}
+
+class entities_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command_with_actions(
+        "entities", "List, inspect or fail entities, or send them a message", options_.action);
+    auto* list = parser.add_action(command, "list", "List the keys of an entity type");
+    parser.add_words(list, options_.words, "[SERVICE] ENTITY", 1, 2);
+    list->add_option("--prefix", options_.prefix, "Only the keys with this prefix");
+    auto* stuck =
+        list->add_option("--stuck", options_.stuck,
+                         "Only entities with pending work or a step of this age, such as 5m");
+    auto* unfinished = list->add_flag("--unfinished", options_.unfinished, "Only unfinished flows")
+                           ->excludes(stuck);
+    auto* step = list->add_option("--step", options_.step, "Only flows that are at this step")
+                     ->excludes(stuck, unfinished);
+    list->add_option("--needs-step", options_.needed_step,
+                     "Only flows that could not continue without this step in the plan")
+        ->excludes(stuck, unfinished, step);
+    auto* inspect = parser.add_action(command, "inspect",
+                                      "Show the state, steps and pending work of an entity");
+    parser.add_words(inspect, options_.words, "[SERVICE] ENTITY KEY", 2, 3);
+    for (auto* each : {list, inspect}) each->add_flag("--json", options_.json, "Print JSON");
+
+    auto* fail = parser.add_action(command, "fail",
+                                   "Fail the running step of an entity, and end its open requests");
+    parser.add_words(fail, options_.words, "[SERVICE] ENTITY KEY", 2, 3);
+    fail->add_option("--reason", options_.reason, "The reason, which the flow and its client see")
+        ->required();
+    fail->add_flag("--abandon", options_.abandon,
+                   "Give up a final step, or the undo that the flow waits for");
+    fail->footer(
+        "The undos run in the background. Without --abandon, a child flow refuses once its final "
+        "step has started. Each use of --abandon can give up further steps, also in each child "
+        "flow. "
+        "Giving up a final step also gives up all earlier steps. `dead-letters` lists the "
+        "abandoned "
+        "flows.");
+
+    auto* send =
+        parser.add_action(command, "send", "Send a message to one, some or all entities of a type");
+    parser.add_words(send, options_.words, "[SERVICE] ENTITY MESSAGE [JSON]", 2, 4);
+    auto* key =
+        send->add_option("--key", options_.key, "To this entity, even if it does not exist yet");
+    auto* prefix = send->add_option("--prefix", options_.prefix,
+                                    "To the existing entities whose keys have this prefix");
+    auto* all = send->add_flag("--all")->description("To all existing entities");
+    parser.require(
+        send, "select the receivers with exactly one of --key, --prefix and --all",
+        [key, prefix, all] { return key->count() + prefix->count() + all->count() == 1; });
+    send->add_option("--rate", options_.rate, "Messages per second")
+        ->check(CLI::Range(1, 1'000'000))
+        ->capture_default_str()
+        ->excludes(key);
+    send->add_option("--id", options_.id,
+                     "A repeated command with the same id and receivers sends nothing again");
+    send->footer("The cluster continues after a failover, and after the command has ended.");
+    parser.add_action(command, "cancel", "End a broadcast of `entities send`")
+        ->add_option("ID", options_.id, "The id of the broadcast")
+        ->required();
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return run_entities_client(target_, context().application, options_,
+                               &entities_client::run_entities);
+  }
+
+ private:
+  entities_options options_;
+  cluster_target target_{context()};
+};
+
+class pending_work_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command_with_actions(
+        "pending", "List, park or retry pending messages, timers and effects", options_.action);
+    auto* list = parser.add_action(command, "list",
+                                   "List the work of a receiver, or the totals and the rules");
+    list->add_flag("--json", options_.json, "Print JSON, including the messages");
+    auto* park =
+        parser.add_action(command, "park", "End the matching work, until `pending unpark`");
+    park->add_flag("--discard", options_.discard, "Leave no dead letters");
+    park->footer("Parked work becomes a dead letter, or a failed answer if its sender awaits one.");
+    auto* unpark = parser.add_action(command, "unpark", "Remove a rule of `pending park`");
+    auto* retry =
+        parser.add_action(command, "retry", "Make the next attempt of failed effects due now");
+    for (auto* each : {list, park, unpark, retry}) {
+      parser.add_words(
+          each, options_.words,
+          each == retry
+              ? "[SERVICE] EFFECT [TYPE]"
+              : "[SERVICE] RECEIVER [TYPE], where RECEIVER is an entity type or an effect",
+          each == list ? 0 : 1, 3);
+      each->add_option("--key", options_.key,
+                       "Only work for this entity, or the effects that it has sent")
+          ->needs("WORDS");
+    }
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return run_entities_client(target_, context().application, options_,
+                               &entities_client::run_pending);
+  }
+
+ private:
+  entities_options options_{.action = "list"};
+  cluster_target target_{context()};
+};
+
 }  // namespace
 
-int run_entities_command(const app& application, const cluster_config& config,
-                         const entities_options& options, bool is_pending) try {
-  entities_client client{application, config, options};
-  is_pending ? client.run_pending() : client.run_entities();
-  return exit_ok;
-} catch (const command_failure& e) {
-  return report_failure(e.what(), e.code);
+std::unique_ptr<cli_command> make_entities_command(const command_context& context) {
+  return std::make_unique<entities_command>(context);
+}
+
+std::unique_ptr<cli_command> make_pending_command(const command_context& context) {
+  return std::make_unique<pending_work_command>(context);
 }
 
 }  // namespace understudy

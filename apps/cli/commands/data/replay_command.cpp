@@ -1,6 +1,8 @@
+#include "apps/cli/commands/data/replay_command.hpp"
+
 #include "actors/admin/http/admin_responses.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/data/loss_list.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/live/posix/live_clock.hpp"

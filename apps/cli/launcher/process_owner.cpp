@@ -1,4 +1,4 @@
-#include "apps/cli/commands/run_command.hpp"
+#include "apps/cli/launcher/process_owner.hpp"
 
 #include "actors/node/host/descriptors.hpp"
 #include "actors/node/host/node_configuration.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-/// The subcommand `run`, in which the nodes own the process, with its signals and its exit code.
+/// Runs nodes that own their process, with its signals and its exit code, as the subcommand `run`
+/// does.
 
 #include "actors/node/host/node_runner.hpp"
 

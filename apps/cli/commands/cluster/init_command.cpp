@@ -1,0 +1,57 @@
+// The subcommand `init`, which creates the cluster.
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/cluster_status.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
+
+namespace understudy {
+
+namespace {
+
+/// Creates the cluster unless it exists. Returns exit_ok once the first view is committed.
+int run_init_command(const cluster_config& config) {
+  if (const auto agreed = check_listed_nodes(config); !agreed)
+    return report_failure("nothing was changed: " + agreed.error().text);
+  const auto response = call_first_reachable(
+      config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
+  if (!response) return report_failure(no_response_error(response.error()).text);
+  if ((*response).status != 200) return report_failure(explanation_in(*response));
+  // A node may have started since the first check.
+  if (const auto agreed = check_listed_nodes(config); !agreed)
+    return report_failure(agreed.error().text);
+  print_line("{}", explanation_in(*response));
+  return exit_ok;
+}
+
+class init_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command(
+        "init", "Create the cluster, once all nodes of the file run and are empty");
+    command->footer("The command is safe to repeat. The exit code is 0 if the cluster exists.");
+    target_.add_option_to(command);
+    return command;
+  }
+
+  int run() override {
+    return target_.with_file([this](const cluster_config& file) {
+      return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
+        // All nodes of the file must agree, also those that an existing cluster does not list.
+        return run_init_command(target_.has_admin_address() ? found.config : file);
+      });
+    });
+  }
+
+ private:
+  cluster_target target_{context()};
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_init_command(const command_context& context) {
+  return std::make_unique<init_command>(context);
+}
+
+}  // namespace understudy

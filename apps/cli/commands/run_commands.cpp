@@ -1,0 +1,251 @@
+// The subcommands `run` and `cluster`, which run nodes on this machine.
+#include "actors/node/entity_setup.hpp"
+#include "actors/node/host/descriptors.hpp"
+#include "actors/node/host/join_procedure.hpp"
+#include "actors/node/host/node_configuration.hpp"
+#include "actors/node/program.hpp"
+#include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster_target.hpp"
+#include "apps/cli/launcher/launcher.hpp"
+#include "apps/cli/launcher/node_processes.hpp"
+#include "apps/cli/launcher/process_owner.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/program_state.hpp"
+#include "runtime/live/output/line_output.hpp"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+/// Adds `--join` and the settings of a node without a configuration file to the command `run`.
+void add_join_options(CLI::App* run, join_options& options, const app& application) {
+  auto* join = run->add_option("--join", options.seeds,
+                               "Join the cluster of these nodes, HOST:PORT[,HOST:PORT...]")
+                   ->delimiter(',');
+  const auto for_join = [join](CLI::Option* option) { option->needs(join)->group("With --join"); };
+  const auto add_key = [&](const std::string& key, const std::string& text) {
+    auto name = "--" + key;
+    std::ranges::replace(name, '_', '-');
+    for_join(run->add_option_function<std::string>(
+        name, [&options, key](const std::string& value) { options.node_keys[key] = value; }, text));
+  };
+  add_key("address", "The address at which the other nodes reach this node, HOST:PORT");
+  add_key("data", "The data directory");
+  add_key("admin", "The address of the HTTP API, HOST:PORT");
+  const auto language = config_language_of(application);
+  for (const auto& key : language.frontend_keys)
+    add_key(key, key == http_key
+                     ? "The address for the calls and pages of the application, HOST:PORT"
+                     : "The address for the clients of this protocol, HOST:PORT");
+  add_key("listen", "The local address for the other nodes, if it differs from --address");
+  add_key("zone", "The node's failure domain, such as a rack");
+  add_key("host", "The name of a machine that several nodes share");
+  add_key("weight", "The node's relative share of the replicas (default: 1)");
+  add_key("priority", "The node's preference in elections, 1 to 100 (default: 1)");
+  add_key("memory_max", "The node's memory limit, such as 2GiB");
+  add_key("threads", "The number of threads for CAF actors (default: the cores)");
+  add_key("http_threads", "The number of threads that serve --admin (default: by the cores)");
+  add_key("interface", "The network interface for virtual addresses");
+  add_key("audit_file", "The file for the audit lines (default: the standard output)");
+  add_key("tls", "The directory of the node's certificate (default with a token: DATA/tls)");
+  for_join(run->add_option("--token-file", options.token_file,
+                           "The file with the join token (default: $UNDERSTUDY_JOIN_TOKEN)"));
+  for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));
+  for_join(
+      run->add_flag("--replace", options.replaces, "Take the name of a node whose data is lost"));
+  for_join(run->add_flag("--witness", options.is_witness,
+                         "Join as a witness, which votes but stores no records")
+               ->excludes("--processes"));
+  for_join(run->add_option("--join-timeout", options.timeout_seconds,
+                           "How many seconds to wait for the cluster")
+               ->check(CLI::Range(0, 86'400))
+               ->capture_default_str());
+}
+
+/// Adds `--processes` to the command `run`.
+void add_process_options(CLI::App* run, run_options& options) {
+  run->add_option("--processes", options.processes,
+                  "Run the node and N - 1 further nodes, to use N cores of this machine")
+      ->check(CLI::Range(1, 64))
+      ->needs("--node");
+  run->add_option("--process", options.process)->group("");
+}
+
+void add_schema_change_option(CLI::App* command, run_options& options) {
+  command->add_option("--accept-schema-change", options.accepted_schema_change,
+                      "Start despite the incompatible change of stored types with this id");
+}
+
+/// Blocks the signals of the process, so that they wait for the queue that the nodes open later.
+void hold_signals() {
+  (void)signal_queue{};
+}
+
+/// Checks `config` against the program, and adds the choices of the command line.
+void complete_config(cluster_config& config, const app& application, const run_options& options) {
+  validate_entities(application, config);
+  config.accepted_schema_change = options.accepted_schema_change;
+}
+
+/// Replaces the process with a new start of the program. Returns only after an error.
+int start_again(char** argv, program_state initial) {
+  line_output::shared({})->flush();
+  std::error_code ignored;
+  std::vector<char*> environment;
+  for (auto& each : initial.environment) environment.push_back(each.data());
+  environment.push_back(nullptr);
+  if (std::filesystem::current_path(ignored) == initial.directory ||
+      ::chdir(initial.directory.c_str()) == 0)
+    ::execve(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv,
+             environment.data());
+  return report_failure(std::string{"cannot start again: "} + std::strerror(errno) +
+                        "; restart the node");
+}
+
+class run_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    parser.add_run_command("Run nodes in this process", options_);
+    auto* command = parser.find_command("run");
+    add_process_options(command, options_);
+    add_join_options(command, join_, context().application);
+    command->add_flag("--apply-settings", applies_settings_,
+                      "Commit the file's shared settings if they have changed");
+    add_schema_change_option(command, options_);
+    return command;
+  }
+
+  int run() override {
+    // A node that starts again for a changed setting must find the process as it was at first.
+    program_state initial;
+    initial.effect_mask = signal_queue::mask_of_other_threads();
+    program_state::current = &initial;
+    const auto reset = kj::defer([] { program_state::current = nullptr; });
+
+    const auto code = run_until_stopped();
+    return code == start_again_code ? start_again(context().arguments.data(), initial) : code;
+  }
+
+ private:
+  int run_until_stopped() {
+    const auto& parser = context().parser;
+    options_.log = parser.logging(severity::info);
+    if (parser.names_config_file()) join_.file = parser.config_file();
+    if (applies_settings_) {
+      if (!join_.seeds.empty() && join_.file.empty())
+        return usage_error("--apply-settings needs a file; pass --config");
+      // The check runs first, because the last call of app::read_config counts.
+      const auto file = load_command_file(context(), file_purpose::settings);
+      options_.file_to_apply = file ? result<std::string>{(*file).file_settings} : file.error();
+    }
+
+    if (options_.processes > 1 && options_.process != 0) return run_in_processes();
+    if (!join_.seeds.empty()) return run_joined_node();
+    return run_nodes_of_file();
+  }
+
+  /// Runs the node of `--node`, or else all nodes of the file.
+  int run_nodes_of_file() {
+    hold_signals();  // Reading the configuration asks the other nodes for the view.
+    const auto& name = options_.node;
+    auto config = configure_from_file(
+        context().parser.config_file(), node_language_of(context().application, options_),
+        name.empty() ? local_nodes{} : local_nodes{name}, /*asks_peers=*/true, print_warning);
+    if (!config) return usage_error(config.error().text);
+    complete_config(*config, context().application, options_);
+    return run_nodes(context().make_app, *config, options_);
+  }
+
+  /// Joins a cluster if necessary, and runs the node with the cluster's settings.
+  int run_joined_node() {
+    // A join can take minutes. Without a handler, process 1 of a container would lose a SIGTERM in
+    // that time, and would run as a member until the SIGKILL.
+    const auto previous = std::signal(SIGTERM, [](int) { std::_Exit(exit_ok); });
+    auto config = join_cluster(options_.node, join_,
+                               node_language_of(context().application, options_), print_warning);
+    std::signal(SIGTERM, previous);
+    hold_signals();
+    if (!config)
+      return report_failure(config.error().text,
+                            config.error().code == errc::invalid_config ? exit_usage : exit_failed);
+    complete_config(*config, context().application, options_);
+    return run_nodes(context().make_app, *config, options_);
+  }
+
+  /// Runs the launcher of `run --processes`, or one of the processes that join process 0.
+  int run_in_processes() {
+    auto schema = config_language_of(context().application);
+    schema.falls_back_to_file = applies_settings_;
+    if (join_.seeds.empty()) {
+      join_.file = context().parser.config_file();
+      auto file = configure_from_file(join_.file, schema, local_nodes{options_.node},
+                                      /*asks_peers=*/false, print_warning);
+      if (!file) return usage_error(file.error().text);
+      if (!file->find_node(options_.node))
+        return usage_error(unknown_node_message(*file, options_.node));
+      for (unsigned index = 1; index < options_.processes; ++index)
+        if (const auto name = options_.node + "-" + std::to_string(index); file->find_node(name))
+          return usage_error("--processes needs the name " + name +
+                             ", which belongs to a node of " + join_.file + "; rename that node");
+    }
+    const process_settings first{options_.node, join_};
+    if (options_.process < 0)
+      return run_processes(first, options_, schema,
+                           {context().arguments.begin(), context().arguments.end()});
+    auto own = further_process(first, static_cast<unsigned>(options_.process), schema);
+    if (!own) return usage_error(own.error().text);
+    options_.node = own->name;
+    join_ = own->join;
+    return run_joined_node();
+  }
+
+  run_options options_;
+  join_options join_;
+  bool applies_settings_ = false;
+};
+
+class cluster_command final : public cli_command {
+ public:
+  using cli_command::cli_command;
+
+  CLI::App* add_to(command_parser& parser) override {
+    auto* command = parser.add_command(
+        "cluster", "Run one process per node on this machine and restart processes that exit");
+    parser.add_log_options(command, "warning");
+    add_schema_change_option(command, options_);
+    return command;
+  }
+
+  int run() override {
+    const auto& parser = context().parser;
+    auto config =
+        configure_from_file(parser.config_file(), node_language_of(context().application, options_),
+                            local_nodes{}, /*asks_peers=*/false, print_warning);
+    if (!config) return usage_error(config.error().text);
+    complete_config(*config, context().application, options_);
+    return run_cluster(*config, parser.logging(severity::warning));
+  }
+
+ private:
+  run_options options_;
+};
+
+}  // namespace
+
+std::unique_ptr<cli_command> make_run_command(const command_context& context) {
+  return std::make_unique<run_command>(context);
+}
+
+std::unique_ptr<cli_command> make_cluster_command(const command_context& context) {
+  return std::make_unique<cluster_command>(context);
+}
+
+}  // namespace understudy

@@ -47,7 +47,8 @@ class argument_scanner {
         const auto* option = action->get_option(name_of_option(*each));
         arguments.push_back(*each);
         if (takes_next(*option, *each)) {
-          if (++each == rest.end() || is_option(*each))
+          ++each;
+          if (each == rest.end() || is_option(*each))
             refuse(option->get_name(), "the value is missing");
           check_value(*option, arguments.emplace_back(*each));
         } else if (each->starts_with("--") && *each != name_of_option(*each)) {

@@ -18,7 +18,10 @@ namespace understudy {
 inline void print_text(std::FILE* stream, std::string_view text, const char* controls = "\n") {
   const auto escaped = printable(text) + controls;
   // Nothing could report a failure of stderr, but a failure of stdout must end the command.
-  stream == stderr ? (void)std::fputs(escaped.c_str(), stream) : fmt::print(stream, "{}", escaped);
+  if (stream == stderr)
+    std::fputs(escaped.c_str(), stream);
+  else
+    fmt::print(stream, "{}", escaped);
 }
 
 /// Prints one line to `stream`, and appends the line feed.

@@ -183,7 +183,8 @@ class launcher {
       print_line("stopping");
       stop(exit_ok);
     } else if (received.is_repeated) {
-      const int number = std::exchange(may_wait_, false) ? SIGTERM : SIGKILL;
+      const int number = may_wait_ ? SIGTERM : SIGKILL;
+      may_wait_ = false;
       for (auto& c : children_) c.process.signal(number);
     }
   }

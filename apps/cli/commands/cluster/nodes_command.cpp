@@ -123,7 +123,10 @@ int list_nodes(const cluster_config& config, bool json) {
   if (const auto fetched = fetch_document(config, nodes, cluster); !fetched)
     return report_failure(fetched.error().text);
   const auto list = cluster.asReader().getMembership();
-  json ? print_document(to_json_document(list)) : print_node_list(list);
+  if (json)
+    print_document(to_json_document(list));
+  else
+    print_node_list(list);
   return exit_ok;
 }
 
@@ -170,7 +173,8 @@ class departure_watcher {
         continue;
       }
       std::rotate(nodes_.begin(), nodes_.begin() + 1, nodes_.end());
-      if (++failures == failed_polls_max)
+      ++failures;
+      if (failures == failed_polls_max)
         return report_failure("no node reports the progress of " + name_ +
                               "; check it with: nodes list");
     }
@@ -191,7 +195,8 @@ class departure_watcher {
       }
       if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
       const auto line = progress_line(list, each);
-      if (std::exchange(last_line_, line) != line) print_line("{}", line);
+      if (line != last_line_) print_line("{}", line);
+      last_line_ = line;
       return std::nullopt;
     }
     print_line(

@@ -175,7 +175,8 @@ result<text_store> offline_store(const app& application, const std::string& dire
                           : wanted;
     if (!text) return text.error();
     auto next = earlier;
-    (options.is_users ? next.users : next.settings) = versioned_text{*text, current.version};
+    auto& changed = options.is_users ? next.users : next.settings;
+    changed = versioned_text{*text, current.version};
     // A node must not start with a repair that the cluster would refuse.
     auto valid = metadata::check_shared(*view, options.is_users ? versioned_text{} : next.settings,
                                         next.users);

@@ -259,9 +259,11 @@ void print_addresses(cluster_status::Reader cluster) {
 /// is not repeated.
 void print_further_findings(cluster_status::Reader cluster) {
   std::set<std::string> steps;
-  for (bool is_first = true; auto each : cluster.getFindings()) {
+  const auto found = cluster.getFindings();
+  for (unsigned i = 0; i < found.size(); ++i) {
+    const auto each = found[i];
     const bool has_new_step = steps.insert(each.getNextStep()).second;
-    if (std::exchange(is_first, false)) continue;
+    if (i == 0) continue;
     print_line("{}{}{}{}", each.getLevel() == "healthy" ? "warning: " : "", each.getReason().cStr(),
                has_new_step ? "; next step: " : "", has_new_step ? each.getNextStep().cStr() : "");
   }

@@ -78,6 +78,13 @@ status print_new_token(const cluster_config& cluster, const token_options& optio
   return done{};
 }
 
+status run_token_action(const cluster_config& cluster, const token_options& options) {
+  if (options.lists) return print_tokens(cluster);
+  if (options.revokes_all) return revoke_tokens(cluster, "all");
+  if (!options.revoked_id.empty()) return revoke_tokens(cluster, options.revoked_id);
+  return print_new_token(cluster, options);
+}
+
 }  // namespace
 
 void add_token_options(CLI::App* action, token_options& token) {
@@ -113,10 +120,7 @@ void add_token_options(CLI::App* action, token_options& token) {
 int run_token_command(const cluster_config& cluster, const token_options& options) {
   if (!cluster.uses_tls() && std::getenv("UNDERSTUDY_TLS") == nullptr)
     return usage_error(std::string{token_needs_tls_text});
-  const auto outcome = options.lists                 ? print_tokens(cluster)
-                       : options.revokes_all         ? revoke_tokens(cluster, "all")
-                       : !options.revoked_id.empty() ? revoke_tokens(cluster, options.revoked_id)
-                                                     : print_new_token(cluster, options);
+  const auto outcome = run_token_action(cluster, options);
   return outcome ? exit_ok : report_failure(outcome.error().text);
 }
 

@@ -198,13 +198,20 @@ class entities_client {
     if (options_.action == "send") return send_message(path);
     expect_words(1, 1, "entities inspect ENTITY KEY");
     const auto report = send("GET", "entities/" + path, {{"key", words_[0]}});
-    options_.json ? print_json(report) : print_entity(report);
+    if (options_.json)
+      print_json(report);
+    else
+      print_entity(report);
   }
 
   void run_pending() {
     if (options_.action == "list" && words_.empty()) {
       const auto summary = send("GET", "pending");
-      return options_.json ? print_json(summary) : print_summary(summary);
+      if (options_.json)
+        print_json(summary);
+      else
+        print_summary(summary);
+      return;
     }
     const auto path = "pending/" + take_receiver(1);
     expect_words(0, 1, "pending " + options_.action + " RECEIVER [TYPE]");
@@ -310,9 +317,17 @@ class entities_client {
     if (only_stuck) query.emplace("stuck_seconds", std::to_string(parse_seconds(options_.stuck)));
     std::set<std::string> printed;  // An entity can have stuck work on several pages.
     for_each_page((is_search ? "entities/" : "services/") + path, query, [&](const json& page) {
-      for (const auto& key : page["keys"])
-        if (!is_search || printed.insert(key.get<std::string>()).second)
-          options_.json ? print_json(key) : print_line("{}", key.get<std::string>());
+      for (const auto& key : page["keys"]) {
+        const auto text = key.get<std::string>();
+        if (is_search) {
+          const bool is_new = printed.insert(text).second;
+          if (!is_new) continue;
+        }
+        if (options_.json)
+          print_json(key);
+        else
+          print_line("{}", text);
+      }
       return true;
     });
     // A misspelled name must not suggest that the step can be removed.
@@ -446,7 +461,8 @@ class entities_client {
       if (own == all.end() || (*own)["started"] != (*own)["partitions"])
         throw command_failure{"the broadcast was cancelled", exit_failed};
       sent = field(*own, "sent");
-      if (++round % 8 == 0) print_line("{} sent", sent);
+      ++round;
+      if (round % 8 == 0) print_line("{} sent", sent);
       return (*own)["finished"] == (*own)["partitions"];
     });
     return sent;

@@ -2,6 +2,7 @@
 
 #include "runtime/config_file/common_tables.hpp"
 #include "runtime/config_file/failure_domains.hpp"
+#include "runtime/config_file/node_keys.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/calls/actor_options.hpp"
@@ -247,9 +248,9 @@ std::string read_domain(const toml_reader& from, const char* key) {
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
-  std::vector<std::string> keys{"priority", "memory_max", "zone",        "host",
-                                "weight",   "threads",    "http_threads"};
-  if (out.is_received || uses_virtual_addresses(out)) keys.emplace_back("interface");
+  auto keys = node_key_names({node_key_scope::cluster});
+  if (out.is_received || uses_virtual_addresses(out))
+    for (auto& name : node_key_names({node_key_scope::addresses})) keys.push_back(std::move(name));
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
@@ -557,8 +558,7 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
 
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
                             const std::vector<std::string>& other_keys, const local_nodes& local) {
-  std::vector<std::string> known{"name", "address", "listen",           "admin",
-                                 "data", "tls",     "certificate_name", "audit_file"};
+  auto known = node_key_names({node_key_scope::common});
   known.insert(known.end(), other_keys.begin(), other_keys.end());
   known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
   from.allow_only(known);

@@ -9,6 +9,7 @@
 #include "apps/cli/launcher/launcher.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/launcher/process_owner.hpp"
+#include "runtime/config_file/node_keys.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/live/output/line_output.hpp"
@@ -23,6 +24,15 @@ namespace understudy {
 
 namespace {
 
+/// Returns the keys of `[[node]]` that `run --join` takes as options, in the order of `--help`.
+std::vector<node_key> keys_with_options() {
+  std::vector<node_key> keys;
+  for (const auto& key : node_key_table)
+    if (key.help_position > 0) keys.push_back(key);
+  std::ranges::stable_sort(keys, {}, &node_key::help_position);
+  return keys;
+}
+
 /// Adds `--join` and the settings of a node without a configuration file to the command `run`.
 void add_join_options(CLI::App* run, join_options& options, const app& application) {
   auto* join = run->add_option("--join", options.seeds,
@@ -35,25 +45,16 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
     for_join(run->add_option_function<std::string>(
         name, [&options, key](const std::string& value) { options.node_keys[key] = value; }, text));
   };
-  add_key("address", "The address at which the other nodes reach this node, HOST:PORT");
-  add_key("data", "The data directory");
-  add_key("admin", "The address of the HTTP API, HOST:PORT");
   const auto language = config_language_of(application);
-  for (const auto& key : language.frontend_keys)
-    add_key(key, key == http_key
-                     ? "The address for the calls and pages of the application, HOST:PORT"
-                     : "The address for the clients of this protocol, HOST:PORT");
-  add_key("listen", "The local address for the other nodes, if it differs from --address");
-  add_key("zone", "The node's failure domain, such as a rack");
-  add_key("host", "The name of a machine that several nodes share");
-  add_key("weight", "The node's relative share of the replicas (default: 1)");
-  add_key("priority", "The node's preference in elections, 1 to 100 (default: 1)");
-  add_key("memory_max", "The node's memory limit, such as 2GiB");
-  add_key("threads", "The number of threads for CAF actors (default: the cores)");
-  add_key("http_threads", "The number of threads that serve --admin (default: by the cores)");
-  add_key("interface", "The network interface for virtual addresses");
-  add_key("audit_file", "The file for the audit lines (default: the standard output)");
-  add_key("tls", "The directory of the node's certificate (default with a token: DATA/tls)");
+  for (const auto& key : keys_with_options()) {
+    add_key(std::string{key.name}, std::string{key.help});
+    // The program's own addresses follow the admin address.
+    if (key.name != "admin") continue;
+    for (const auto& frontend : language.frontend_keys)
+      add_key(frontend, frontend == http_key
+                            ? "The address for the calls and pages of the application, HOST:PORT"
+                            : "The address for the clients of this protocol, HOST:PORT");
+  }
   for_join(run->add_option("--token-file", options.token_file,
                            "The file with the join token (default: $UNDERSTUDY_JOIN_TOKEN)"));
   for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));

@@ -1,6 +1,7 @@
 #include "runtime/node/settings/received_config.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/node_keys.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -109,8 +110,7 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
     for (const auto* key : {"address", "data"})
       if (!from.has(key)) from.fail(key, "missing; a node that joins needs --address and --data");
     return read_node_table(from, schema.frontend_keys,
-                           {"priority", "memory_max", "zone", "host", "weight", "interface",
-                            "threads", "http_threads"},
+                           node_key_names({node_key_scope::cluster, node_key_scope::addresses}),
                            {});
   } catch (const config_error& error) {
     return without_position(error);

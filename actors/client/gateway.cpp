@@ -4,8 +4,6 @@
 #include "actors/client/ordered_calls.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
-#include "runtime/core/calls/request_budget.hpp"
-#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
@@ -67,14 +65,6 @@ class gateway final : public node_actor {
   }
 
  private:
-  struct paginated_call {
-    execute_request request;
-    std::unique_ptr<paginator> series;
-    time_point started_at;
-    std::size_t in_flight = 0;    ///< The number of page requests that await a reply.
-    std::size_t reply_bytes = 0;  ///< The total size of the replies to the pages.
-  };
-
   static capnp::AnyPointer::Reader body_of(const execute_request& request) {
     return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
@@ -99,7 +89,6 @@ class gateway final : public node_actor {
         ordered_->add(request);
         continue;
       }
-      if (start_pagination(request)) continue;
       const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
       if (!group.empty() && group.back()->flow.followers == 0 &&
           (is_large || request.flow.followers > 0 ||
@@ -109,21 +98,6 @@ class gateway final : public node_actor {
     }
     if (!group.empty()) submit(group);
     quit_if_drained();
-  }
-
-  /// Starts to execute `request` as a series of pages. Returns false if the request has no pages.
-  bool start_pagination(const execute_request& request) {
-    auto series = partitions_.make_paginator
-                      ? partitions_.make_paginator(request.type, body_of(request))
-                      : nullptr;
-    if (!series) return false;
-    const auto call =
-        std::make_shared<paginated_call>(paginated_call{request, std::move(series), now()});
-    call->request.options.idempotency_key = 0;  // The pages are distinct, read-only requests.
-    if (auto observed = observe_call(node(), options_.service, request))
-      call->request.callback = std::move(observed->callback);
-    send_next_pages(call);
-    return true;
   }
 
   /// Submits `requests` as one batch. See may_share_batch().
@@ -163,50 +137,6 @@ class gateway final : public node_actor {
     auto owned = call_outcome::copy_of(o);
     if (const auto handler = handlers_.extract(sequence)) return handler.mapped()(std::move(owned));
     early_outcomes_.emplace_back(sequence, std::move(owned));
-  }
-
-  /// Submits all page requests that the paginator can produce now.
-  void send_next_pages(const std::shared_ptr<paginated_call>& call) {
-    for (;;) {
-      const execute_request page{
-          call->request.type,
-          std::make_shared<capnp::MallocMessageBuilder>(),
-          [this, call](call_outcome o) { on_page_outcome(call, std::move(o)); },
-          call->request.options,
-          std::nullopt,
-          call->request.flow};
-      if (!call->request.callback ||
-          !call->series->next_request(page.body->getRoot<capnp::AnyPointer>()))
-        break;
-      ++call->in_flight;
-      submit({&page});
-    }
-  }
-
-  void on_page_outcome(const std::shared_ptr<paginated_call>& call, call_outcome o) {
-    --call->in_flight;
-    if (!call->request.callback) return;  // An earlier page has already failed.
-    call->reply_bytes += o.reply.size();
-    if (const auto bytes_max = node().memory->request_bytes(SIZE_MAX);
-        call->reply_bytes > bytes_max)
-      o = {outcome_kind::rejected, message::Reason::UNPROCESSABLE,
-           too_large_message(call->reply_bytes, bytes_max, "replies")};
-    try {
-      if (o.kind == outcome_kind::done) {
-        capnp::FlatArrayMessageReader reply{as_words(o.reply), record_reader_options()};
-        call->series->on_reply(reply.getRoot<capnp::AnyPointer>());
-        send_next_pages(call);
-        if (call->in_flight > 0 || !call->request.callback) return;
-        o.reply = call->series->final_reply();
-      }
-    } catch (const kj::Exception& e) {
-      o.kind = outcome_kind::rejected;
-      o.reason = message::Reason::FAILED;
-      o.text = e.getDescription().cStr();
-    }
-    count_request(node(), options_.service, call->request.counted_as, result_of(o.kind, o.reason),
-                  now() - call->started_at);
-    std::exchange(call->request.callback, nullptr)(std::move(o));
   }
 
   service_client::options options_;

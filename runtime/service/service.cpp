@@ -87,12 +87,6 @@ partitioning make_partitioning(const service& target, std::uint32_t partitions) 
     result.route = [target, partitions](std::uint64_t type, capnp::AnyPointer::Reader request) {
       return target.route(type, request, partitions);
     };
-  result.make_paginator = [target, count = result.count](std::uint64_t type,
-                                                         capnp::AnyPointer::Reader request) {
-    const auto* handler = target.find(type);
-    return handler != nullptr && handler->make_paginator ? handler->make_paginator(request, count)
-                                                         : nullptr;
-  };
   return result;
 }
 

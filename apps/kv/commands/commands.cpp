@@ -3,7 +3,6 @@
 #include "apps/kv/commands/command_functions.hpp"
 #include "apps/kv/commands/routing.hpp"
 #include "apps/kv/scans/expiry_sweep.hpp"
-#include "apps/kv/scans/key_scan.hpp"
 #include "apps/kv/scans/keyspace.hpp"
 
 #include <algorithm>
@@ -324,9 +323,6 @@ understudy::service make_service_with(std::function<bool()> refuses_conditions) 
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
   service.classify<Command>(classify_command);
   service.audit<Command>(destructive_name);
-  service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
-    return make_key_paginator(request, partitions, next_random_seed() * 0x9e3779b97f4a7c15u);
-  });
   service.on<Transaction, Reply>([refuses_conditions](understudy::records<Value>& records,
                                                       Transaction::Reader request,
                                                       Reply::Builder reply) {

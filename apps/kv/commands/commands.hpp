@@ -34,8 +34,9 @@ struct limits {
 struct command {
   /// The properties of a Redis command. `readonly`, `write`, `fast` and `denyoom` have the same
   /// meaning as in Redis. The other flags are specific to kv:
-  /// - `full_scan`: the command visits all keys. The client's node splits the command into many
-  ///   requests (key_scan.hpp). As a single request, the command fails if there are too many keys.
+  /// - `full_scan`: the command visits all keys. The Redis frontend splits the command into many
+  ///   requests (key_scan.hpp). Over HTTP or in a transaction, the command is a single request,
+  ///   which fails if there are too many keys.
   /// - `partial_scan`: the command visits a few thousand keys, so the frontend ends the client's
   ///   batch of commands after this command.
   /// - `not_queued`: the command runs immediately even after MULTI, and is never part of a

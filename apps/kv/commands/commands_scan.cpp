@@ -45,8 +45,8 @@ bool is_live(const command_context& c, Value::Reader value) {
   return value.getExpiresAtMillis() == no_expiry || value.getExpiresAtMillis() > c.now_ms;
 }
 
-/// The scan budget of KEYS and RANDOMKEY as a single request. Redis clients never reach this limit,
-/// because the frontend splits both commands into many SCAN requests.
+/// The scan budget of KEYS and RANDOMKEY as a single request, which they are over HTTP and in a
+/// transaction. Otherwise the Redis frontend splits both commands into many SCAN requests.
 constexpr std::size_t full_scan_steps = 4 * understudy::scan_budget::default_steps;
 constexpr char too_many_keys[] = "ERR too many keys to scan in one request: use SCAN";
 

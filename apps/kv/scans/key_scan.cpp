@@ -6,7 +6,6 @@
 #include "apps/kv/commands/numbers.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 namespace kv {
@@ -20,32 +19,6 @@ constexpr std::size_t chunk_bytes = 256u << 10;
 // Equals the number of keys that a leader examines in one step of a scan.
 constexpr std::string_view keys_per_scan = "4096";
 constexpr char unreadable[] = "ERR cannot decode the reply to a SCAN request";
-
-class key_scan_paginator final : public understudy::paginator {
- public:
-  key_scan_paginator(std::span<const std::string_view> arguments, key_scan::options settings)
-      : scan_(arguments, settings) {}
-
-  bool next_request(capnp::AnyPointer::Builder request) override {
-    const auto scan = scan_.next();
-    if (!scan) return false;
-    auto list = request.initAs<Command>().initArguments(static_cast<unsigned>(scan->size()));
-    for (unsigned index = 0; index < scan->size(); ++index)
-      list.set(index, as_data((*scan)[index]));
-    return true;
-  }
-  void on_reply(capnp::AnyPointer::Reader reply) override {
-    scan_.handle_reply(reply.getAs<Reply>());
-  }
-  std::string final_reply() override {
-    capnp::MallocMessageBuilder builder;
-    scan_.write(builder.initRoot<Reply>());
-    return understudy::to_bytes(builder);
-  }
-
- private:
-  key_scan scan_;
-};
 
 }  // namespace
 
@@ -88,7 +61,10 @@ void key_scan::parse_reply(Reply::Reader reply) {
   }
   append_keys(fields[1].getArray());
   if (finished_) return;
-  is_random_key_ ? advance_random(*cursor) : advance(*cursor);
+  if (is_random_key_)
+    advance_random(*cursor);
+  else
+    advance(*cursor);
 }
 
 void key_scan::fail(std::string error) {
@@ -156,37 +132,6 @@ bool key_scan::write_chunk(resp_writer& to) {
   bytes_ -= std::min(bytes_, chunks_.front().size());
   chunks_.pop_front();
   return !chunks_.empty();
-}
-
-void key_scan::write(Reply::Builder to) const {
-  if (!error_.empty()) return to.setError(error_);
-  if (is_random_key_ && chunks_.empty()) return to.setNil();
-  if (bytes_ + key_count_ * 24 > limits::reply_bytes) return to.setError(text::reply_too_long);
-  auto keys = is_random_key_ ? capnp::List<Reply>::Builder{}
-                             : to.initArray(static_cast<unsigned>(key_count_));
-  unsigned index = 0;
-  for (std::string_view chunk : chunks_)
-    while (!chunk.empty()) {  // Parse the encoding of resp_writer::bulk().
-      std::size_t length = 0;
-      const auto* begin =
-          std::from_chars(chunk.data() + 1, chunk.data() + chunk.size(), length).ptr + 2;
-      const auto key = as_data({begin, length});
-      is_random_key_ ? to.setBulk(key) : keys[index++].setBulk(key);
-      chunk.remove_prefix(static_cast<std::size_t>(begin - chunk.data()) + length + 2);
-    }
-}
-
-std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
-                                                          std::uint32_t partitions,
-                                                          std::uint64_t random_seed) {
-  std::vector<std::string_view> arguments;
-  for (auto argument : command.getArguments()) arguments.push_back(as_text(argument));
-  const auto* spec = arguments.empty() ? nullptr : find_command(arguments[0]);
-  if (spec == nullptr || (spec->flags & command::full_scan) == 0 ||
-      !spec->accepts_argument_count(arguments.size()))
-    return nullptr;
-  return std::make_unique<key_scan_paginator>(
-      arguments, key_scan::options{partitions, random_seed, limits::reply_bytes});
 }
 
 }  // namespace kv

@@ -12,7 +12,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -50,8 +49,6 @@ class key_scan {
   bool is_done() const { return in_flight_ == 0 && pending_cursors_.empty(); }
   /// Writes the next chunk of the reply. Returns false after the last chunk. Requires is_done().
   bool write_chunk(resp_writer& to);
-  /// Writes the whole reply as a Cap'n Proto message. Requires is_done().
-  void write(Reply::Builder to) const;
   /// Returns the number of reply bytes that have not been written yet.
   std::size_t bytes() const { return bytes_; }
 
@@ -82,11 +79,5 @@ class key_scan {
   std::size_t bytes_ = 0;
   bool header_written_ = false;
 };
-
-/// Returns an object that runs an HTTP client's KEYS or RANDOMKEY command as a series of SCAN
-/// requests. Returns null for any other command, and for a wrong argument count.
-std::unique_ptr<understudy::paginator> make_key_paginator(Command::Reader command,
-                                                          std::uint32_t partitions,
-                                                          std::uint64_t random_seed);
 
 }  // namespace kv

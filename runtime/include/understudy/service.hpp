@@ -105,26 +105,6 @@ template <std::integral Value, std::integral Amount>
                  " is out of range"};
 }
 
-/// Splits one large client request into a series of smaller requests, each for a chunk of the
-/// records, and combines the replies. Requests of other clients execute between the chunks, so the
-/// series is not atomic. See service::paginate().
-class paginator {
- public:
-  virtual ~paginator() = default;
-  /// Writes the next of the smaller requests, which covers one chunk of the records, into
-  /// `request`.
-  /// @returns false if no request remains, or if the next request depends on a reply that has not
-  ///   arrived yet.
-  virtual bool next_request(capnp::AnyPointer::Builder request) = 0;
-  /// Receives the reply to one of the smaller requests from next_request(). Replies arrive in any
-  /// order. If one of these requests is not executed, the whole client request ends without a call
-  /// to this function.
-  virtual void on_reply(capnp::AnyPointer::Reader reply) = 0;
-  /// Returns the combined reply to the client's large request, as a Cap'n Proto stream message.
-  /// Called after the last of the smaller requests has completed.
-  virtual std::string final_reply() = 0;
-};
-
 /// What a node blames if a request crashes it. See service::classify().
 struct request_class {
   /// The name of the handler, such as "incr of kv", which must stay valid until the process exits.
@@ -308,21 +288,6 @@ class service {
     partition_key_ = partition_key;
     return *this;
   }
-  /// Splits requests of type `Request` that arrive over HTTP into a series of smaller requests of
-  /// the same type.
-  /// @param make_paginator a function `make_paginator(Request::Reader, std::uint32_t partitions)`
-  ///   that returns a `std::unique_ptr<paginator>`, or null to execute the request unchanged.
-  /// @throws std::logic_error unless the most recently registered handler is for `Request`.
-  template <class Request, class MakePaginator>
-  service& paginate(MakePaginator make_paginator) {
-    if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
-      throw std::logic_error{"paginate() must follow on() for the same request type"};
-    requests_.back().make_paginator = [make_paginator](capnp::AnyPointer::Reader request,
-                                                       std::uint32_t partitions) {
-      return make_paginator(request.getAs<Request>(), partitions);
-    };
-    return *this;
-  }
   /// Marks the most recently registered request type as internal: only the program's own actors can
   /// send the request. The HTTP API and the `call` command neither list nor accept the request.
   /// @throws std::logic_error if no handler has been registered.
@@ -382,10 +347,6 @@ class service {
     /// Returns the keys that a request will access. Null if the request type does not declare its
     /// keys.
     std::function<key_set(capnp::AnyPointer::Reader)> keys_of = {};
-    /// Creates the paginator, an object that splits one large request into a series of smaller
-    /// requests. If this function is null or returns null, the request is executed unchanged.
-    std::function<std::unique_ptr<paginator>(capnp::AnyPointer::Reader, std::uint32_t partitions)>
-        make_paginator = {};
     /// The name of the request type in log messages, such as "Add of counter". The string is valid
     /// until the process exits.
     const char* label = "";
@@ -519,10 +480,6 @@ struct partitioning {
   /// Returns the partition or partitions that must execute a request with the Cap'n Proto type id
   /// `type`. The function is null if the service has only one partition.
   std::function<request_route(std::uint64_t type, capnp::AnyPointer::Reader)> route = {};
-  /// Returns an object that splits a large request into a series of smaller requests, or null if
-  /// the request is executed unchanged.
-  std::function<std::unique_ptr<paginator>(std::uint64_t type, capnp::AnyPointer::Reader)>
-      make_paginator = {};
 };
 /// Returns the routing information for `target` with `partitions` partitions. The result holds its
 /// own copy of the service.

@@ -55,15 +55,10 @@ class KeyScan : public testing::TestWithParam<std::uint32_t> {
         ++scans;
       }
     }
-    std::string whole;
-    capnp::MallocMessageBuilder answer;
-    tested.write(answer.initRoot<Reply>());
-    resp_writer{whole, false}.write_reply(answer.getRoot<Reply>());
     std::string out;
     resp_writer writer{out, false};
     while (tested.write_chunk(writer)) {
     }
-    EXPECT_EQ(whole, out);
     return out;
   }
 

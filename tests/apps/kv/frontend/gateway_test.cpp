@@ -1,5 +1,4 @@
-// Tests the HTTP gateway with a fake kv replica. Like the Redis frontend, the gateway splits a
-// command over all keys into many bounded requests.
+// Tests the HTTP gateway with a fake kv replica.
 #include "actors/client/gateway.hpp"
 #include "apps/kv/commands/command_context.hpp"
 #include "runtime/live/posix/live_clock.hpp"
@@ -77,18 +76,18 @@ class Gateway : public testing::Test {
                                                   understudy::make_partitioning(make_service(), 1));
 };
 
-TEST_F(Gateway, SplitsKeysCommandIntoManyRequests) {
-  constexpr unsigned count = 20'000;
+TEST_F(Gateway, AnswersKeysWithAnErrorIfOneRequestCannotScanThemAll) {
+  constexpr unsigned count = 40'000;
   std::vector<std::string> set{"MSET"};
   for (unsigned i = 0; i < count; ++i) set.insert(set.end(), {std::to_string(i), "v"});
   ASSERT_EQ(execute(set).kind, understudy::outcome_kind::done);
-  const auto before = script_->batches().size();
   const auto outcome = execute({"KEYS", "*"});
   ASSERT_EQ(outcome.kind, understudy::outcome_kind::done) << outcome.text;
   capnp::FlatArrayMessageReader reply{understudy::as_words(outcome.reply),
                                       understudy::record_reader_options()};
-  EXPECT_EQ(reply.getRoot<Reply>().getArray().size(), count);
-  EXPECT_GE(script_->batches().size() - before, count / understudy::scan_budget::default_steps);
+  ASSERT_TRUE(reply.getRoot<Reply>().isError());
+  EXPECT_STREQ(reply.getRoot<Reply>().getError().cStr(),
+               "ERR too many keys to scan in one request: use SCAN");
 }
 
 TEST_F(Gateway, CompletesSubmittedRequestsDuringAGracefulShutdown) {
@@ -97,7 +96,7 @@ TEST_F(Gateway, CompletesSubmittedRequestsDuringAGracefulShutdown) {
   EXPECT_EQ(submitted.get().kind, understudy::outcome_kind::done);
 }
 
-TEST_F(Gateway, ReportsTheReasonWhenAScanRequestIsRejected) {
+TEST_F(Gateway, ReportsTheReasonWhenARequestIsRejected) {
   script_->reply_with(
       {{understudy::message::Outcome::REJECTED, understudy::message::Reason::FAILED, "not now"}});
   const auto outcome = execute({"KEYS", "*"});

@@ -1,6 +1,7 @@
 #include "apps/kv/commands/commands.hpp"
 
 #include "apps/kv/commands/command_functions.hpp"
+#include "apps/kv/commands/local_functions.hpp"
 #include "apps/kv/commands/routing.hpp"
 #include "apps/kv/scans/expiry_sweep.hpp"
 #include "apps/kv/scans/keyspace.hpp"
@@ -21,25 +22,32 @@ constexpr unsigned read_fast = command::readonly | command::fast;
 constexpr unsigned write_fast = command::write | command::fast;
 constexpr unsigned write_denyoom = command::write | command::denyoom;
 constexpr unsigned write_denyoom_fast = write_denyoom | command::fast;
+constexpr unsigned handshake = command::before_login | command::before_view;
+constexpr command_extras expiry_conditions{.picks_winner_with = {"NX", "XX", "GT", "LT"}};
 
-// Columns: name, arity, function, flags, first key, last key, key step, since, summary.
+// Columns: name, arity, function, flags, first key, last key, key step, since, summary, extras.
+// clang-format off
 constexpr command command_table[] = {
     {"get", 2, run::get, read_fast, 1, 1, 1, "1.0.0", "Reads a value"},
-    {"set", -3, run::set, write_denyoom, 1, 1, 1, "1.0.0", "Writes a value"},
-    {"setnx", 3, run::setnx, write_denyoom_fast, 1, 1, 1, "1.0.0",
-     "Writes a value if the key is absent"},
-    {"setex", 4, run::setex, write_denyoom, 1, 1, 1, "2.0.0",
-     "Writes a value with a TTL in seconds"},
-    {"psetex", 4, run::psetex, write_denyoom, 1, 1, 1, "2.6.0",
-     "Writes a value with a TTL in milliseconds"},
-    {"getset", 3, run::getset, write_denyoom_fast, 1, 1, 1, "1.0.0",
-     "Writes, returns the old value"},
-    {"getdel", 2, run::getdel, write_fast, 1, 1, 1, "6.2.0", "Reads and deletes"},
-    {"getex", -2, run::getex, write_fast, 1, 1, 1, "6.2.0", "Reads and changes the expiry"},
+    {"set", -3, run::set, write_denyoom, 1, 1, 1,
+     "1.0.0", "Writes a value", {.picks_winner_with = {"NX", "XX", "GET"}}},
+    {"setnx", 3, run::setnx, write_denyoom_fast | command::picks_winner, 1, 1, 1,
+     "1.0.0", "Writes a value if the key is absent"},
+    {"setex", 4, run::setex, write_denyoom, 1, 1, 1,
+     "2.0.0", "Writes a value with a TTL in seconds"},
+    {"psetex", 4, run::psetex, write_denyoom, 1, 1, 1,
+     "2.6.0", "Writes a value with a TTL in milliseconds"},
+    {"getset", 3, run::getset,
+     write_denyoom_fast | command::picks_winner | command::returns_value, 1, 1, 1,
+     "1.0.0", "Writes, returns the old value"},
+    {"getdel", 2, run::getdel, write_fast | command::picks_winner | command::returns_value, 1, 1, 1,
+     "6.2.0", "Reads and deletes"},
+    {"getex", -2, run::getex, write_fast | command::returns_value, 1, 1, 1,
+     "6.2.0", "Reads and changes the expiry"},
     {"mget", -2, run::mget, read_fast, 1, -1, 1, "1.0.0", "Reads several values"},
     {"mset", -3, run::mset, write_denyoom, 1, -1, 2, "1.0.1", "Writes several values"},
-    {"msetnx", -3, run::msetnx, write_denyoom, 1, -1, 2, "1.0.1",
-     "Writes several values if all keys are absent"},
+    {"msetnx", -3, run::msetnx, write_denyoom | command::picks_winner, 1, -1, 2,
+     "1.0.1", "Writes several values if all keys are absent"},
     {"append", 3, run::append, write_denyoom_fast, 1, 1, 1, "2.0.0", "Adds to the end of a value"},
     {"strlen", 2, run::strlen, read_fast, 1, 1, 1, "2.2.0", "Returns the length of a value"},
     {"getrange", 4, run::getrange, command::readonly, 1, 1, 1, "2.4.0", "Reads part of a value"},
@@ -55,55 +63,73 @@ constexpr command command_table[] = {
     {"exists", -2, run::exists, read_fast, 1, -1, 1, "1.0.0", "Counts the given keys that exist"},
     {"touch", -2, run::exists, read_fast, 1, -1, 1, "3.2.1", "Counts the given keys that exist"},
     {"type", 2, run::type, read_fast, 1, 1, 1, "1.0.0", "Returns the type of a value"},
-    {"copy", -3, run::copy, write_denyoom, 1, 2, 1, "6.2.0", "Copies a value to another key"},
+    {"copy", -3, run::copy, write_denyoom, 1, 2, 1,
+     "6.2.0", "Copies a value to another key", {.picks_winner_without = "REPLACE"}},
     {"rename", 3, run::rename, command::write, 1, 2, 1, "1.0.0", "Renames a key"},
-    {"renamenx", 3, run::renamenx, write_fast, 1, 2, 1, "1.0.0",
-     "Renames a key if the new key is absent"},
-    {"expire", -3, run::expire, write_fast, 1, 1, 1, "1.0.0", "Sets the TTL in seconds"},
-    {"pexpire", -3, run::pexpire, write_fast, 1, 1, 1, "2.6.0", "Sets the TTL in milliseconds"},
-    {"expireat", -3, run::expireat, write_fast, 1, 1, 1, "1.2.0",
-     "Sets the expiry time in Unix seconds"},
-    {"pexpireat", -3, run::pexpireat, write_fast, 1, 1, 1, "2.6.0",
-     "Sets the expiry time in Unix milliseconds"},
+    {"renamenx", 3, run::renamenx, write_fast | command::picks_winner, 1, 2, 1,
+     "1.0.0", "Renames a key if the new key is absent"},
+    {"expire", -3, run::expire, write_fast, 1, 1, 1,
+     "1.0.0", "Sets the TTL in seconds", expiry_conditions},
+    {"pexpire", -3, run::pexpire, write_fast, 1, 1, 1,
+     "2.6.0", "Sets the TTL in milliseconds", expiry_conditions},
+    {"expireat", -3, run::expireat, write_fast, 1, 1, 1,
+     "1.2.0", "Sets the expiry time in Unix seconds", expiry_conditions},
+    {"pexpireat", -3, run::pexpireat, write_fast, 1, 1, 1,
+     "2.6.0", "Sets the expiry time in Unix milliseconds", expiry_conditions},
     {"ttl", 2, run::ttl, read_fast, 1, 1, 1, "1.0.0", "Returns the TTL in seconds"},
     {"pttl", 2, run::pttl, read_fast, 1, 1, 1, "2.6.0", "Returns the TTL in milliseconds"},
-    {"expiretime", 2, run::expiretime, read_fast, 1, 1, 1, "7.0.0",
-     "Returns the expiry time in Unix seconds"},
-    {"pexpiretime", 2, run::pexpiretime, read_fast, 1, 1, 1, "7.0.0",
-     "Returns the expiry time in Unix milliseconds"},
+    {"expiretime", 2, run::expiretime, read_fast, 1, 1, 1,
+     "7.0.0", "Returns the expiry time in Unix seconds"},
+    {"pexpiretime", 2, run::pexpiretime, read_fast, 1, 1, 1,
+     "7.0.0", "Returns the expiry time in Unix milliseconds"},
     {"persist", 2, run::persist, write_fast, 1, 1, 1, "2.2.0", "Removes the expiry"},
-    {"watch", -2, run::watch, command::fast | command::not_queued, 1, -1, 1, "2.2.0",
-     "Aborts the next EXEC if a key changes"},
-    {"keys", 2, run::keys, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
-     "Finds keys by pattern"},
-    {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0, "2.8.0",
-     "Iterates over all keys"},
-    {"dbsize", 1, run::dbsize, read_fast, 0, 0, 0, "1.0.0", "Counts the keys"},
-    {"randomkey", 1, run::randomkey, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
-     "Returns a random key"},
-    {"flushdb", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},
-    {"flushall", -1, run::flush, command::write, 0, 0, 0, "1.0.0", "Deletes all keys"},
-    {"ping", -1, nullptr, command::fast, 0, 0, 0, "1.0.0", "Tests the connection"},
-    {"echo", 2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Returns its argument"},
-    {"hello", -1, nullptr, command::fast, 0, 0, 0, "6.0.0", "Chooses the protocol version"},
-    {"auth", -2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Authenticates"},
-    {"acl", -2, nullptr, 0, 0, 0, 0, "6.0.0", "Describes users"},
-    {"select", 2, nullptr, command::fast, 0, 0, 0, "1.0.0", "Chooses the database: 0"},
-    {"command", -1, nullptr, 0, 0, 0, 0, "2.8.13", "Describes commands"},
-    {"client", -2, nullptr, 0, 0, 0, 0, "2.4.0", "Describes and names connections"},
-    {"info", -1, nullptr, 0, 0, 0, 0, "1.0.0", "Describes the server"},
-    {"config", -2, nullptr, 0, 0, 0, 0, "2.0.0", "Reads the configuration"},
-    {"multi", 1, nullptr, command::fast | command::not_queued, 0, 0, 0, "1.2.0",
-     "Begins a transaction"},
+    {"watch", -2, run::watch, command::fast | command::not_queued | command::picks_winner, 1, -1, 1,
+     "2.2.0", "Aborts the next EXEC if a key changes"},
+    {"keys", 2, run::keys, command::readonly | command::full_scan, 0, 0, 0,
+     "1.0.0", "Finds keys by pattern", {.route = routes::all_with_concatenation}},
+    {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0,
+     "2.8.0", "Iterates over all keys", {.route = routes::by_cursor}},
+    {"dbsize", 1, run::dbsize, read_fast, 0, 0, 0,
+     "1.0.0", "Counts the keys", {.route = routes::all_with_sum}},
+    {"randomkey", 1, run::randomkey, command::readonly | command::full_scan, 0, 0, 0,
+     "1.0.0", "Returns a random key", {.route = routes::all_with_one_reply}},
+    {"flushdb", -1, run::flush, command::write | command::destructive, 0, 0, 0,
+     "1.0.0", "Deletes all keys", {.route = routes::all_with_ok}},
+    {"flushall", -1, run::flush, command::write | command::destructive, 0, 0, 0,
+     "1.0.0", "Deletes all keys", {.route = routes::all_with_ok}},
+    {"ping", -1, nullptr, command::fast | command::before_view, 0, 0, 0,
+     "1.0.0", "Tests the connection", {.run_locally = local_commands::ping}},
+    {"echo", 2, nullptr, command::fast, 0, 0, 0,
+     "1.0.0", "Returns its argument", {.run_locally = local_commands::echo}},
+    {"hello", -1, nullptr, command::fast | handshake, 0, 0, 0,
+     "6.0.0", "Chooses the protocol version", {.run_locally = local_commands::hello}},
+    {"auth", -2, nullptr, command::fast | handshake, 0, 0, 0,
+     "1.0.0", "Authenticates", {.run_locally = local_commands::auth}},
+    {"acl", -2, nullptr, 0, 0, 0, 0,
+     "6.0.0", "Describes users", {.run_locally = local_commands::acl}},
+    {"select", 2, nullptr, command::fast, 0, 0, 0,
+     "1.0.0", "Chooses the database: 0", {.run_locally = local_commands::select}},
+    {"command", -1, nullptr, 0, 0, 0, 0,
+     "2.8.13", "Describes commands", {.run_locally = local_commands::command}},
+    {"client", -2, nullptr, 0, 0, 0, 0,
+     "2.4.0", "Describes and names connections", {.run_locally = local_commands::client}},
+    {"info", -1, nullptr, command::before_view, 0, 0, 0,
+     "1.0.0", "Describes the server", {.run_locally = local_commands::info}},
+    {"config", -2, nullptr, 0, 0, 0, 0,
+     "2.0.0", "Reads the configuration", {.run_locally = local_commands::config}},
+    {"multi", 1, nullptr, command::fast | command::not_queued, 0, 0, 0,
+     "1.2.0", "Begins a transaction", {.run_locally = local_commands::multi}},
     {"exec", 1, nullptr, command::not_queued, 0, 0, 0, "1.2.0", "Executes a transaction"},
-    {"discard", 1, nullptr, command::fast | command::not_queued, 0, 0, 0, "2.0.0",
-     "Discards a transaction"},
-    {"unwatch", 1, nullptr, command::fast, 0, 0, 0, "2.2.0", "Stops watching all keys"},
-    {"quit", -1, nullptr, command::fast | command::not_queued, 0, 0, 0, "1.0.0",
-     "Closes the connection"},
-    {"reset", 1, nullptr, command::fast | command::not_queued, 0, 0, 0, "6.2.0",
-     "Resets the connection"},
+    {"discard", 1, nullptr, command::fast | command::not_queued, 0, 0, 0,
+     "2.0.0", "Discards a transaction", {.run_locally = local_commands::discard}},
+    {"unwatch", 1, nullptr, command::fast, 0, 0, 0,
+     "2.2.0", "Stops watching all keys", {.run_locally = local_commands::unwatch}},
+    {"quit", -1, nullptr, command::fast | command::not_queued | handshake, 0, 0, 0,
+     "1.0.0", "Closes the connection", {.run_locally = local_commands::quit}},
+    {"reset", 1, nullptr, command::fast | command::not_queued | handshake, 0, 0, 0,
+     "6.2.0", "Resets the connection", {.run_locally = local_commands::reset}},
 };
+// clang-format on
 
 std::uint64_t next_random_seed() {
   static std::atomic<std::uint64_t> calls{0};
@@ -119,29 +145,31 @@ std::vector<std::string_view> argument_views(argument_list args) {
   return views;
 }
 
-/// Returns the name of the command, with the option if any, if it picks one winner among concurrent
-/// clients. Otherwise returns an empty string. Such a command writes only under a condition, or
-/// hands the old value to one client. With several writers, each node can pick its own winner.
+/// Returns the first of the command's options that is one of `wanted`, or an empty string.
+std::string_view find_option(argument_list args, std::span<const std::string_view> wanted) {
+  constexpr unsigned first_option = 3;  // Follows the name and two arguments, as in SET key value.
+  for (unsigned i = first_option; i < args.size(); ++i)
+    for (const auto each : wanted)
+      if (!each.empty() && equals_ignore_case(as_text(args[i]), each)) return each;
+  return {};
+}
+
+/// Returns the name of the command, with the deciding option if any, if it picks one winner among
+/// concurrent clients (command::picks_winner). Otherwise returns an empty string.
 std::string condition_of(const command& spec, argument_list args) {
-  const auto is_one_of = [&spec](std::initializer_list<std::string_view> names) {
-    return std::ranges::find(names, spec.name) != names.end();
-  };
-  const auto find_option = [&args](std::initializer_list<std::string_view> options) {
-    for (unsigned i = 3; i < args.size(); ++i)
-      for (const auto each : options)
-        if (equals_ignore_case(as_text(args[i]), each)) return each;
-    return std::string_view{};
-  };
-  const auto with = [&spec](std::string_view option) {
-    return option.empty() ? "" : "'" + std::string{spec.name} + "' with " + std::string{option};
-  };
-  if (spec.name == "set") return with(find_option({"NX", "XX", "GET"}));
-  if (is_one_of({"expire", "pexpire", "expireat", "pexpireat"}))
-    return with(find_option({"NX", "XX", "GT", "LT"}));
-  if (spec.name == "copy") return find_option({"REPLACE"}).empty() ? "'copy' without REPLACE" : "";
-  return is_one_of({"setnx", "msetnx", "renamenx", "getset", "getdel", "watch"})
-             ? "'" + std::string{spec.name} + "'"
-             : "";
+  const auto quoted_name = [&spec] { return "'" + std::string{spec.name} + "'"; };
+  if (spec.has(command::picks_winner)) return quoted_name();
+
+  const auto& required = spec.extras.picks_winner_without;
+  if (!required.empty() && find_option(args, {&required, 1}).empty())
+    return quoted_name() + " without " + std::string{required};
+
+  // Most commands have no such options, and MSET may have many arguments.
+  const auto& conditions = spec.extras.picks_winner_with;
+  if (conditions.front().empty()) return {};
+  const auto found = find_option(args, conditions);
+  if (found.empty()) return {};
+  return quoted_name() + " with " + std::string{found};
 }
 
 void refuse_condition(const std::string& condition, Reply::Builder reply) {
@@ -182,10 +210,10 @@ void execute_command(understudy::records<Value>& records, Command::Reader reques
                      Reply::Builder reply, bool refuses_conditions) {
   const auto args = request.getArguments();
   const auto* spec = resolve_command(args, reply, refuses_conditions);
-  if (spec == nullptr || (spec->flags & command::readonly) != 0) records.read_only();
+  if (spec == nullptr || spec->has(command::readonly)) records.read_only();
   if (spec == nullptr) return;
   if ((spec->flags & command::write) != 0) understudy::require_write_access();
-  run_command(records, *spec, args, reply, (spec->flags & command::readonly) != 0);
+  run_command(records, *spec, args, reply, spec->has(command::readonly));
 }
 
 // Executes a transaction. As in Redis, a failed command does not roll back earlier commands. An
@@ -208,7 +236,7 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
       reply.setError("ERR Command not allowed inside a transaction");
       return records.read_only();
     }
-    read_only = read_only && (specs.back()->flags & command::readonly) != 0;
+    read_only = read_only && specs.back()->has(command::readonly);
     scans += specs.back()->first_key == 0;
   }
   if (!read_only) understudy::require_write_access();
@@ -236,7 +264,7 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
 std::string_view destructive_name(Command::Reader request) {
   const auto arguments = request.getArguments();
   const auto* spec = arguments.size() > 0 ? find_command(as_text(arguments[0])) : nullptr;
-  return spec != nullptr && is_destructive(*spec) ? spec->name : std::string_view{};
+  return spec != nullptr && spec->has(command::destructive) ? spec->name : std::string_view{};
 }
 
 /// Makes each command a handler of its own, so that a crash in one command parks no other.

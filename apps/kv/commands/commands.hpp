@@ -8,6 +8,7 @@
 
 #include <understudy/service.hpp>
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -17,6 +18,7 @@
 namespace kv {
 
 struct command_context;
+struct local_call;
 
 /// Size limits. Redis allows 512 MB, but kv's limits must fit into one frame between nodes. A node
 /// with little memory has lower limits (docs/reference/limits.md).
@@ -30,7 +32,19 @@ struct limits {
   static constexpr unsigned scans_per_transaction = 16;
 };
 
-/// Describes one Redis command.
+/// The traits that only a few commands have.
+struct command_extras {
+  /// The options with which the command picks one winner (see command::picks_winner).
+  std::array<std::string_view, 4> picks_winner_with = {};
+  /// The option without which the command picks one winner.
+  std::string_view picks_winner_without = {};
+  /// Returns the partitions that execute a command without keys, and how to merge their replies.
+  understudy::key_set (*route)(std::span<const std::string_view> arguments) = nullptr;
+  /// Executes a local command. EXEC has no such function, because the connection submits it.
+  void (*run_locally)(local_call&) = nullptr;
+};
+
+/// Describes one Redis command, as a row of the table in commands.cpp.
 struct command {
   /// The properties of a Redis command. `readonly`, `write`, `fast` and `denyoom` have the same
   /// meaning as in Redis. The other flags are specific to kv:
@@ -41,6 +55,13 @@ struct command {
   ///   batch of commands after this command.
   /// - `not_queued`: the command runs immediately even after MULTI, and is never part of a
   ///   transaction.
+  /// - `picks_winner`: the command picks one winner among concurrent clients, because it writes
+  ///   only under a condition, or hands the old value to one client. With several writers, each
+  ///   node could pick its own winner, so the service refuses the command.
+  /// - `returns_value`: the command is a write whose reply holds a value, and so may be large.
+  /// - `destructive`: the command deletes all keys, and therefore gets an audit line.
+  /// - `before_login`: a client may send the command before it has logged in.
+  /// - `before_view`: the command works while the node still waits for its first cluster view.
   enum flag : unsigned {
     readonly = 1,
     write = 2,
@@ -49,6 +70,11 @@ struct command {
     full_scan = 16,
     partial_scan = 32,
     not_queued = 64,
+    picks_winner = 128,
+    returns_value = 256,
+    destructive = 512,
+    before_login = 1024,
+    before_view = 2048,
   };
 
   std::string_view name;  ///< The command name, in lower case.
@@ -62,7 +88,9 @@ struct command {
   int first_key, last_key, key_step;  ///< The positions of the keys, as COMMAND INFO reports them.
   std::string_view since;             ///< The Redis version that introduced the command.
   std::string_view summary;
+  command_extras extras = {};
 
+  bool has(flag wanted) const { return (flags & wanted) != 0; }
   bool accepts_argument_count(std::size_t arguments) const {
     const auto count = static_cast<std::int64_t>(arguments);
     return arity >= 0 ? count == arity : count >= -arity;
@@ -78,11 +106,6 @@ std::span<const command> commands();
 
 /// Returns the command called `name`, ignoring case, or null if the command is unknown.
 const command* find_command(std::string_view name);
-
-/// Returns true if the command deletes all keys, and therefore gets an audit line.
-inline bool is_destructive(const command& spec) {
-  return spec.first_key == 0 && spec.name.starts_with("flush");
-}
 
 std::string wrong_arity_text(std::string_view command_name);
 /// Returns the error for a command that is not in the table. For EVAL and the other scripting

@@ -63,6 +63,31 @@ void merge_concatenate(const reply_list& replies, Reply::Builder out) {
 
 }  // namespace
 
+namespace routes {
+
+understudy::key_set by_cursor(std::span<const std::string_view> arguments) {
+  // An invalid cursor goes to partition 0, which then replies with the error.
+  return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::slots_per_partition};
+}
+
+understudy::key_set all_with_sum(std::span<const std::string_view>) {
+  return understudy::all_partitions<Reply>(merge_sum);
+}
+
+understudy::key_set all_with_one_reply(std::span<const std::string_view>) {
+  return understudy::all_partitions<Reply>(merge_pick_one);
+}
+
+understudy::key_set all_with_concatenation(std::span<const std::string_view>) {
+  return understudy::all_partitions<Reply>(merge_concatenate);
+}
+
+understudy::key_set all_with_ok(std::span<const std::string_view>) {
+  return understudy::all_partitions<Reply>(merge_ok);
+}
+
+}  // namespace routes
+
 std::string_view hash_tag(std::string_view key) {
   const auto open = key.find('{');
   if (open == std::string_view::npos) return key;
@@ -76,12 +101,8 @@ understudy::key_set key_set_of(std::span<const std::string_view> arguments) {
   // An invalid command can go to any partition, which then replies with the error.
   if (spec == nullptr || spec->run == nullptr || !spec->accepts_argument_count(arguments.size()))
     return {};
-  if (spec->name == "scan")
-    return {.partition = parse_cursor(arguments[1]).value_or(0) / understudy::slots_per_partition};
-  if (spec->name == "dbsize") return understudy::all_partitions<Reply>(merge_sum);
-  if (spec->name == "randomkey") return understudy::all_partitions<Reply>(merge_pick_one);
-  if (spec->name == "keys") return understudy::all_partitions<Reply>(merge_concatenate);
-  if (spec->first_key == 0) return understudy::all_partitions<Reply>(merge_ok);
+  if (spec->extras.route != nullptr) return spec->extras.route(arguments);
+
   understudy::key_set records;
   const auto count = static_cast<int>(arguments.size());
   const int last = spec->last_key_index(arguments);
@@ -102,7 +123,7 @@ bool pipeline_write_tracker::prepend(std::span<const std::string_view> arguments
       writes_all_keys_ || (keys.empty() && !written_keys_.empty()) ||
       std::ranges::any_of(keys, [this](const auto& key) { return written_keys_.contains(key); });
   const auto* spec = find_command(arguments[0]);
-  if (spec != nullptr && (spec->flags & command::readonly) != 0) return written;
+  if (spec != nullptr && spec->has(command::readonly)) return written;
   writes_all_keys_ = writes_all_keys_ || keys.empty();
   written_keys_.insert(keys.begin(), keys.end());
   return written;

@@ -21,6 +21,20 @@ namespace kv {
 /// Returns the key's hash tag, or the whole key if the key has no non-empty hash tag.
 std::string_view hash_tag(std::string_view key);
 
+/// The routes of the commands without keys, for command_extras::route.
+namespace routes {
+/// To the partition that the cursor of a SCAN points into.
+understudy::key_set by_cursor(std::span<const std::string_view> arguments);
+/// To all partitions. The reply is the sum of their integers.
+understudy::key_set all_with_sum(std::span<const std::string_view> arguments);
+/// To all partitions. The reply is that of one partition which has found a key.
+understudy::key_set all_with_one_reply(std::span<const std::string_view> arguments);
+/// To all partitions. The reply is the concatenation of their arrays.
+understudy::key_set all_with_concatenation(std::span<const std::string_view> arguments);
+/// To all partitions. The reply is OK unless a partition fails.
+understudy::key_set all_with_ok(std::span<const std::string_view> arguments);
+}  // namespace routes
+
 /// Returns the keys or partitions that a command accesses. `arguments` includes the command name.
 /// Returns an empty set for an invalid command.
 understudy::key_set key_set_of(std::span<const std::string_view> arguments);

@@ -179,7 +179,7 @@ const char* redis_broker::submit_command(redis_client& client, std::uint32_t slo
     request_keyspace(client, slot);
     return nullptr;
   }
-  if (executed == nullptr && (spec.flags & command::full_scan) != 0) {
+  if (executed == nullptr && spec.has(command::full_scan)) {
     scans_.create(client, slot, arguments);
     return nullptr;
   }

@@ -105,8 +105,8 @@ bool request_batcher::add(request_origin origin, connection& source,
   else if (partitions_ > 1)
     route = executed != nullptr ? executed->route(partitions_) : route_of(arguments, partitions_);
   if (!route.error.empty() && !origin.is_scan) return false;
-  const bool read_only = origin.is_scan || origin.is_keyspace ||
-                         (source.current_command().flags & command::readonly) != 0;
+  const bool read_only =
+      origin.is_scan || origin.is_keyspace || source.current_command().has(command::readonly);
   adopt_options(submit_options_for(source.client_session(), read_only, leaderless_));
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);

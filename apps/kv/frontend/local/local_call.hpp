@@ -2,6 +2,7 @@
 /// One invocation of a Redis command that the frontend executes without the kv service, such as
 /// PING. Only the implementations in this folder use this header.
 
+#include "apps/kv/commands/local_functions.hpp"
 #include "apps/kv/frontend/local/local_commands.hpp"
 
 namespace kv {
@@ -33,20 +34,5 @@ void write_help(local_call& c, std::span<const std::string_view> lines);
 /// Logs the client in. Returns false after replying with an error, and the previous login then
 /// stays in effect. Closes the connection if the user's share of the connections is used up.
 bool log_in(local_call& c, std::string_view name, std::string_view secret);
-
-namespace local_commands {
-// client_commands.cpp
-void hello(local_call& c);
-void client(local_call& c);
-// info_command.cpp
-void info(local_call& c);
-// introspection_commands.cpp
-void command(local_call& c);
-// login_commands.cpp
-void auth(local_call& c);
-void acl(local_call& c);
-// server_commands.cpp
-void config(local_call& c);
-}  // namespace local_commands
 
 }  // namespace kv

@@ -8,7 +8,7 @@
 
 namespace kv {
 
-namespace {
+namespace local_commands {
 
 void ping(local_call& c) {
   if (c.arguments.size() > 2) return c.writer.error(wrong_arity_text("ping"));
@@ -60,39 +60,16 @@ void unwatch(local_call& c) {
   c.writer.ok();
 }
 
-struct local_command_entry {
-  std::string_view name;
-  local_handler run;
-};
-constexpr local_command_entry local_command_table[] = {
-    {"ping", ping},
-    {"echo", echo},
-    {"hello", local_commands::hello},
-    {"auth", local_commands::auth},
-    {"acl", local_commands::acl},
-    {"select", select},
-    {"command", local_commands::command},
-    {"client", local_commands::client},
-    {"info", local_commands::info},
-    {"config", local_commands::config},
-    {"quit", quit},
-    {"reset", reset},
-    {"multi", multi},
-    {"discard", discard},
-    {"unwatch", unwatch},
-};
-
-}  // namespace
+}  // namespace local_commands
 
 after_reply execute_local_command(const command& spec, std::span<const std::string_view> arguments,
                                   session& client, const server_info& server, resp_writer& writer) {
-  const auto* match = std::ranges::find(local_command_table, spec.name, &local_command_entry::name);
-  if (match == std::end(local_command_table)) {
+  if (spec.extras.run_locally == nullptr) {
     writer.error(unknown_command_text(arguments));
     return after_reply::keep_open;
   }
   local_call c{arguments, client, server, writer};
-  match->run(c);
+  spec.extras.run_locally(c);
   return c.next;
 }
 

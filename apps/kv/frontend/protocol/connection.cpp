@@ -30,7 +30,7 @@ std::string rejected_setting_error(unsigned rejected) {
 }
 
 bool may_have_large_reply(const command& spec) {
-  return (spec.flags & command::write) == 0 || spec.name.starts_with("get");
+  return !spec.has(command::write) || spec.has(command::returns_value);
 }
 
 }  // namespace
@@ -111,14 +111,13 @@ bool connection::claim_share(const server_info& server) {
 /// Returns false after rejecting a command that the client's rights do not cover.
 bool connection::authorize(const command& spec, const server_info& server) {
   const auto arguments = reader_.arguments();
-  if (server.awaits_cluster && !needs_no_login(spec) && spec.name != "ping" &&
-      spec.name != "info") {
+  if (server.awaits_cluster && !spec.has(command::before_view)) {
     reject(server, "LOADING " + std::string{understudy::no_view_text},
            understudy::request_result::unavailable);
     return false;
   }
   if (server.users) {
-    if (!needs_no_login(spec) && !claim_share(server)) return false;
+    if (!spec.has(command::before_login) && !claim_share(server)) return false;
     const auto allowed = check_permission(*server.users->find(session_.login), spec, arguments);
     if (!allowed) {
       server.report_denial(understudy::denial::not_permitted, session_);
@@ -139,7 +138,8 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
   bool more = true;
   if (spec == nullptr && is_http_request(arguments[0]))
     state_ = state::protocol_error;
-  else if (server.requires_login(session_) && (spec == nullptr || !needs_no_login(*spec)))
+  else if (server.requires_login(session_) &&
+           (spec == nullptr || !spec->has(command::before_login)))
     demand_login(server);
   else if (spec == nullptr)
     reject(server, unknown_command_text(arguments));
@@ -157,7 +157,7 @@ bool connection::dispatch(const server_info& server, const submit_function& subm
 bool connection::dispatch_valid(const command& spec, const server_info& server,
                                 const submit_function& submit) {
   const bool needs_service = spec.run != nullptr;
-  const bool bypasses_transaction = (spec.flags & command::not_queued) != 0;
+  const bool bypasses_transaction = spec.has(command::not_queued);
   if (needs_service && session_.rejected_settings != 0) {
     reject(server, rejected_setting_error(session_.rejected_settings));
   } else if (needs_service && server.loading) {
@@ -168,8 +168,9 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     if (bypasses_transaction) return dispatch_watch(submit);
     (void)submit_command(
         {.may_be_large = may_have_large_reply(spec),
-         .read_only = (spec.flags & command::readonly) != 0,
-         .audit = is_destructive(spec) ? server.audit(session_, std::string{spec.name}) : nullptr},
+         .read_only = spec.has(command::readonly),
+         .audit = spec.has(command::destructive) ? server.audit(session_, std::string{spec.name})
+                                                 : nullptr},
         submit);
     // Any later command could overtake a scan.
     if ((spec.flags & (command::full_scan | command::partial_scan)) != 0) return false;
@@ -319,7 +320,7 @@ void connection::execute_transaction(const server_info& server, const submit_fun
   batch_bytes_ += executed->bytes();
   std::unique_ptr<understudy::audit_record> audit;
   executed->for_each_command([&](std::span<const std::string_view> arguments) {
-    if (const auto* spec = find_command(arguments[0]); is_destructive(*spec) && !audit)
+    if (const auto* spec = find_command(arguments[0]); spec->has(command::destructive) && !audit)
       audit = server.audit(session_, "exec " + std::string{spec->name});
   });
   (void)submit_command(

@@ -12,11 +12,12 @@ using understudy::user_role;
 constexpr char key_permission_error[] =
     "NOPERM this user has no permissions to access one of the keys used as arguments";
 
-}  // namespace
-
-bool needs_no_login(const command& spec) {
-  return spec.name == "auth" || spec.name == "hello" || spec.name == "quit" || spec.name == "reset";
+user_role role_needed_for(const command& spec, std::span<const std::string_view> arguments) {
+  if (is_operator_command(spec, arguments)) return user_role::operate;
+  return spec.has(command::write) ? user_role::write : user_role::read;
 }
+
+}  // namespace
 
 bool is_operator_command(const command& spec, std::span<const std::string_view> arguments) {
   return spec.name == "acl" &&
@@ -25,13 +26,10 @@ bool is_operator_command(const command& spec, std::span<const std::string_view> 
 
 understudy::status check_permission(const understudy::user& rights, const command& spec,
                                     std::span<const std::string_view> arguments) {
-  if (needs_no_login(spec)) return understudy::done{};
+  if (spec.has(command::before_login)) return understudy::done{};
   // CLIENT LIST accesses no keys, but reveals the state of other users' connections.
   const bool lists_clients = spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
-  const bool writes = (spec.flags & command::write) != 0;
-  const auto needed = is_operator_command(spec, arguments) ? user_role::operate
-                      : writes                             ? user_role::write
-                                                           : user_role::read;
+  const auto needed = role_needed_for(spec, arguments);
   if (rights.allows(needed)) return understudy::done{};
   const auto refusal = [&](std::string_view right) {
     return understudy::failure{understudy::errc::not_permitted,

@@ -13,9 +13,6 @@
 
 namespace kv {
 
-/// Returns true for the commands that a client may send before logging in.
-bool needs_no_login(const command& spec);
-
 /// Checks that `rights` covers the command. The error's text is the reply for the client.
 /// `arguments` includes the command's name, and must have a valid count.
 understudy::status check_permission(const understudy::user& rights, const command& spec,

@@ -77,7 +77,7 @@ class Gateway : public testing::Test {
 };
 
 TEST_F(Gateway, AnswersKeysWithAnErrorIfOneRequestCannotScanThemAll) {
-  constexpr unsigned count = 40'000;
+  constexpr unsigned count = 20'000;
   std::vector<std::string> set{"MSET"};
   for (unsigned i = 0; i < count; ++i) set.insert(set.end(), {std::to_string(i), "v"});
   ASSERT_EQ(execute(set).kind, understudy::outcome_kind::done);

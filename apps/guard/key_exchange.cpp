@@ -80,7 +80,11 @@ bool key_exchange::serve_sockets() {
   for (const auto& [descriptor, each] : connections_)
     if (has_budget || each.dialed != nullptr)
       watched.push_back({descriptor, static_cast<short>(each.channel ? POLLIN : POLLOUT), 0});
-  const int timeout_ms = !has_budget ? 1 : on_startup_ ? 10 : 250;
+
+  // Wake up sooner while the node waits for its first keys, and soonest to see the budget refill.
+  int timeout_ms = 250;
+  if (on_startup_) timeout_ms = 10;
+  if (!has_budget) timeout_ms = 1;
   if (::poll(watched.data(), watched.size(), timeout_ms) <= 0) return true;
   if (watched.front().revents != 0) return false;
   std::set<std::int64_t> ready;
@@ -237,9 +241,17 @@ void key_exchange::check_startup(time_point now) {
   for (const auto& [id, other] : peers_)
     if (auto obstacle = startup_obstacle(other, now); obstacle.phase > worst.phase)
       worst = std::move(obstacle);
-  if (worst.phase == startup_phase::complete) return std::exchange(on_startup_, nullptr)(worst);
+  if (worst.phase == startup_phase::complete) {
+    const auto report_once = std::exchange(on_startup_, nullptr);
+    report_once(worst);
+    return;
+  }
+
+  // Report each kind of obstacle once, even if the numbers in its text change.
   const auto kind = log_limiter::without_digits(worst.reason);
-  if (std::exchange(startup_reason_, kind) != kind) on_startup_(worst);
+  if (startup_reason_ == kind) return;
+  startup_reason_ = kind;
+  on_startup_(worst);
 }
 
 }  // namespace understudy

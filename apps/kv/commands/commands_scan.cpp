@@ -130,7 +130,8 @@ void scan(command_context& c) {
                           [&](std::string_view key, Value::Reader value) {
                             if (!is_live(c, value)) return;
                             if (options->matches(key, budget)) found.add(key);
-                            if (++visited >= options->count || found.bytes() >= scan_reply_bytes)
+                            ++visited;
+                            if (visited >= options->count || found.bytes() >= scan_reply_bytes)
                               budget.exhaust();
                           });
   if (options->glob.error() != nullptr) return c.error(options->glob.error());

@@ -69,9 +69,9 @@ std::optional<std::int64_t> parse_expiry(command_context& c, std::string_view un
   }
   const bool seconds = unit == "EX" || unit == "EXAT";
   const bool relative = unit == "EX" || unit == "PX";
-  auto expires_at = *number > 0
-                        ? checked_add_time(relative ? c.now_ms : 0, *number, seconds ? 1000 : 1)
-                        : std::nullopt;
+  const std::int64_t base_ms = relative ? c.now_ms : 0;
+  const std::int64_t unit_ms = seconds ? 1000 : 1;
+  auto expires_at = *number > 0 ? checked_add_time(base_ms, *number, unit_ms) : std::nullopt;
   if (!expires_at) c.invalid_expiry();
   return expires_at;
 }

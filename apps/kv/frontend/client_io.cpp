@@ -318,7 +318,9 @@ bool client_io::enforce_login(redis_client& client) {
     return false;
   }
   if (!server_.requires_login(state)) client.seconds_without_login = 0;
-  if (client.seconds_without_login++ < login_seconds_max) return true;
+  const bool has_time_left = client.seconds_without_login < login_seconds_max;
+  ++client.seconds_without_login;
+  if (has_time_left) return true;
   server_.report_denial(understudy::denial::login_required, state);
   client.protocol.begin_close();
   client.socket->close(false);
@@ -337,8 +339,9 @@ void client_io::tick(redis_client& client) {
     return evict(client, socket::slow_reader_reason);
   if (timed_out && backpressure_.exceeds_input_budget(client))
     return evict(client, "the client keeps sending commands and does not read its replies");
-  if (!std::exchange(client.is_active, false) && !client.protocol.busy() && !client.ready)
-    shrink(client);
+
+  const bool was_active = std::exchange(client.is_active, false);
+  if (!was_active && !client.protocol.busy() && !client.ready) shrink(client);
 }
 
 }  // namespace kv

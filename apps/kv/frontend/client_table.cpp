@@ -15,7 +15,8 @@ void client_table::request_iteration() {
     iteration_scheduled_ = false;
     run_iteration_();
   };
-  if (std::exchange(pauses_, false))
+  const bool must_pause = std::exchange(pauses_, false);
+  if (must_pause)
     context_.after(std::chrono::microseconds{100}, iterate);
   else
     context_.defer(iterate);

@@ -77,7 +77,12 @@ class client_table {
   /// Calls `f` for each client. `f` may remove that client.
   template <class F>
   void for_each(F f) {
-    for (auto next = clients_.begin(); next != clients_.end();) f(*(next++)->second);
+    auto next = clients_.begin();
+    while (next != clients_.end()) {
+      auto& client = *next->second;
+      ++next;
+      f(client);
+    }
   }
 
   /// Schedules one pass over the clients that have input, unless a pass is scheduled already. The

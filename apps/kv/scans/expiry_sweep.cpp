@@ -36,7 +36,11 @@ bool expiry_sweep::run(understudy::records<Value>& records) {
     if (expired.size() >= removed_max || expired_bytes >= removed_bytes_max) budget.exhaust();
   });
   if (saw_expiring_key_) idle_ = false;
-  if (cursor_ == 0 && !bookmark_.is_inside(0)) idle_ = !std::exchange(saw_expiring_key_, false);
+  const bool has_completed_pass = cursor_ == 0 && !bookmark_.is_inside(0);
+  if (has_completed_pass) {
+    idle_ = !saw_expiring_key_;
+    saw_expiring_key_ = false;
+  }
   for (const auto& key : expired) {
     records[key].erase();
     records.close();

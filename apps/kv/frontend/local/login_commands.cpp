@@ -14,14 +14,17 @@ std::string acl_rules_of(const understudy::user& entry) {
   rules += entry.name.empty() ? " on nopass" : " on";
   for (const auto& prefix : entry.prefixes) {
     rules += " ~";
-    for (const char c : prefix)
-      rules.append(std::string_view{"*?[\\"}.find(c) == std::string_view::npos ? "" : "\\") += c;
+    for (const char c : prefix) {
+      const bool is_glob_syntax = std::string_view{"*?[\\"}.find(c) != std::string_view::npos;
+      if (is_glob_syntax) rules += '\\';
+      rules += c;
+    }
     rules += '*';
   }
   if (entry.prefixes.empty()) rules += " ~*";
-  return rules + (entry.role == user_role::operate ? " +@all"
-                  : entry.role == user_role::write ? " +@read +@write"
-                                                   : " +@read");
+  if (entry.role == user_role::operate) return rules + " +@all";
+  if (entry.role == user_role::write) return rules + " +@read +@write";
+  return rules + " +@read";
 }
 
 /// Replies with `describe(user)` for the anonymous user and for each user of the file.

@@ -21,10 +21,15 @@ bool is_http_request(std::string_view name) {
   return equals_ignore_case(name, "POST") || equals_ignore_case(name, "HOST:");
 }
 
+/// Returns the command that changes the first of the settings `rejected`.
+const char* command_of_setting(unsigned rejected) {
+  if ((rejected & session_settings::database) != 0) return "SELECT";
+  if ((rejected & session_settings::acknowledge_mode) != 0) return "CLIENT ACKNOWLEDGE";
+  return "CLIENT READS";
+}
+
 std::string rejected_setting_error(unsigned rejected) {
-  const char* name = (rejected & session_settings::database) != 0           ? "SELECT"
-                     : (rejected & session_settings::acknowledge_mode) != 0 ? "CLIENT ACKNOWLEDGE"
-                                                                            : "CLIENT READS";
+  const char* name = command_of_setting(rejected);
   return "ERR not executed: " + std::string{name} +
          " was rejected earlier. Repeat that command with a valid argument, or send RESET";
 }
@@ -222,7 +227,9 @@ bool connection::dispatch_watch(const submit_function& submit) {
 }
 
 void connection::release_watch_keys() {
-  if (std::exchange(pending_watch_bytes_, 0) > 0) std::exchange(pending_watch_keys_, {});
+  if (pending_watch_bytes_ == 0) return;
+  pending_watch_bytes_ = 0;
+  std::exchange(pending_watch_keys_, {});  // Frees the memory, which clear() would keep.
 }
 
 /// A submitted INFO ends the batch, because the connection keeps the text of only one INFO.
@@ -290,8 +297,8 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     auto watched = std::exchange(session_.watched, {});
     (void)execute_local_command(spec, reader_.arguments(), session_, server, writer);
     session_.watched = std::move(watched);
-    if (std::exchange(static_cast<session_settings&>(session_), before) != before)
-      return reject(server, "ERR Command not allowed inside a transaction");
+    const auto changed = std::exchange(static_cast<session_settings&>(session_), before);
+    if (changed != before) return reject(server, "ERR Command not allowed inside a transaction");
     if (reply.starts_with('-'))
       return reject(server, std::string_view{reply}.substr(1, reply.size() - 3));
     added = session_.open_transaction->add_reply(reply);

@@ -71,9 +71,11 @@ void reply_queue::flush_completed() {
   slots_.clear();
   oldest_pending_ = slot_bytes_ = 0;
   // A batch in which all commands failed leaves the estimate unchanged.
-  if (std::exchange(large_reply_count_, 0) > 0 && largest_reply_bytes_ > 0)
-    large_reply_estimate_ =
-        std::max(std::exchange(largest_reply_bytes_, 0), large_reply_estimate_ / 4);
+  if (large_reply_count_ > 0 && largest_reply_bytes_ > 0) {
+    large_reply_estimate_ = std::max(largest_reply_bytes_, large_reply_estimate_ / 4);
+    largest_reply_bytes_ = 0;
+  }
+  large_reply_count_ = 0;
 }
 
 std::size_t reply_queue::allocated_bytes() const {

@@ -7,6 +7,7 @@ namespace understudy::dns {
 
 namespace {
 
+/// The limits on the indexes in all orders, and on the number of orders.
 constexpr std::size_t records_max = 4096;
 constexpr std::size_t rotations_max = 256;
 
@@ -18,6 +19,7 @@ class weighted_round_robin {
   explicit weighted_round_robin(const std::vector<std::uint16_t>& weights)
       : weights_(&weights), current_weights_(weights.size()), excluded_(weights.size()) {}
 
+  /// Returns the index of the next backend. At least one backend must not be excluded.
   std::size_t next() {
     std::size_t best = weights_->size();
     std::int64_t total_weight = 0;
@@ -27,6 +29,8 @@ class weighted_round_robin {
       total_weight += (*weights_)[i];
       if (best == weights_->size() || current_weights_[i] > current_weights_[best]) best = i;
     }
+
+    // The selected backend pays for its turn, and so falls behind the others.
     current_weights_[best] -= total_weight;
     return best;
   }
@@ -38,7 +42,9 @@ class weighted_round_robin {
   std::vector<bool> excluded_;
 };
 
+/// Returns the number of orders after which the rotation repeats, within the limits.
 std::size_t rotation_count(const std::vector<std::uint16_t>& weights, std::size_t answers) {
+  // The weights 2 and 4 repeat after three orders, just as 1 and 2 do.
   std::uint64_t sum = 0;
   std::uint64_t divisor = 0;
   for (auto weight : weights) {
@@ -56,9 +62,13 @@ std::vector<std::vector<std::size_t>> make_rotations(const std::vector<std::uint
   if (weights.empty() || answers_max == 0) return {};
   const auto answers = std::min(weights.size(), answers_max);
   std::vector<std::vector<std::size_t>> orders(rotation_count(weights, answers));
+
+  // The first position of each order continues one long round-robin.
   weighted_round_robin balancer{weights};
   for (auto& order : orders) {
     order.push_back(balancer.next());
+
+    // A copy fills the other positions, so that they do not disturb the turns of the first.
     auto remaining = balancer;
     remaining.exclude(order.front());
     while (order.size() < answers) {

@@ -6,16 +6,21 @@ namespace understudy::dns {
 
 namespace {
 
+constexpr std::size_t label_length_max = 63;
+constexpr std::size_t name_length_max = 253;
+
 bool is_valid_label(std::string_view label) {
   auto allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
   };
-  return !label.empty() && label.size() <= 63 && std::all_of(label.begin(), label.end(), allowed);
+  if (label.empty() || label.size() > label_length_max) return false;
+  return std::all_of(label.begin(), label.end(), allowed);
 }
 
 }  // namespace
 
 std::map<std::string, std::vector<std::size_t>> balanced_names(const zone& z) {
+  // List each backend under the name of its service, and under its SRV name if it has one.
   std::map<std::string, std::vector<std::size_t>> names;
   std::map<std::string, std::string> service_of_srv;
   for (std::size_t i = 0; i < z.backends.size(); ++i) {
@@ -26,13 +31,17 @@ std::map<std::string, std::vector<std::size_t>> balanced_names(const zone& z) {
     names[srv].push_back(i);
     service_of_srv[srv] = service;
   }
+
+  // An SRV name with the same backends as its service would only repeat that name's health.
   for (const auto& [srv, service] : service_of_srv)
     if (names[srv] == names[service]) names.erase(srv);
   return names;
 }
 
 bool is_valid_name(std::string_view name) {
-  if (name.size() > 253) return false;
+  if (name.size() > name_length_max) return false;
+
+  // Check one label after the other. A leading, trailing or double dot yields an empty label.
   for (;;) {
     const auto dot = name.find('.');
     if (!is_valid_label(name.substr(0, dot))) return false;

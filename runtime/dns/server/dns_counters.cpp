@@ -11,6 +11,8 @@ dns_counters::dns_counters(metrics& registry, const std::string& transport) {
   limited_ =
       registry.make_counter("understudy_dns_limited_total",
                             "DNS queries that exceeded the rate limit of the source network");
+
+  // Create the series of all response codes now, so that each exists before its first response.
   using enum dns::rcode;
   const std::map<dns::rcode, std::string> names{
       {no_error, "NOERROR"},    {form_error, "FORMERR"},     {server_failure, "SERVFAIL"},

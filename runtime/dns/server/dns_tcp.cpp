@@ -47,10 +47,16 @@ class tcp_responder {
   using position = std::list<connection>::iterator;
 
   void admit(owned_socket socket) {
+    // A response is one small write, which must not wait for more data.
     const int on = 1;
     (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+
+    // Make room. The closed connections go first, and then the one that has been idle longest.
     while (!connections_.empty() && !connections_.front().stream.get()) connections_.pop_front();
     if (connections_.size() >= options_.connections_max) connections_.pop_front();
+
+    // Serve the connection until it fails. A task cannot destroy itself, so it only closes the
+    // stream, and moves its connection to the front for the next admit().
     const auto added = connections_.emplace(connections_.end());
     const auto start = [&] {
       added->stream = io_.stream_of(std::move(socket));
@@ -74,6 +80,7 @@ class tcp_responder {
   }
 
   kj::Promise<void> read_and_answer(position client) {
+    // Over TCP, each message follows its length (RFC 1035, 4.2.2).
     auto* bytes = client->query.data();
     return client->stream->read(bytes, length_prefix_bytes)
         .then([this, client, bytes]() -> kj::Promise<void> {
@@ -91,7 +98,11 @@ class tcp_responder {
                                    std::span{response_}.subspan(length_prefix_bytes));
     if (sent.size == 0) return KJ_EXCEPTION(FAILED, "the packet is no query");
     counters_.count_response(sent);
+
+    // The connection is now the most recently active one.
     connections_.splice(connections_.end(), connections_, client);
+
+    // The write gets a copy, because all connections share `response_`.
     ldns_write_uint16(response_.data(), static_cast<std::uint16_t>(sent.size));
     auto bytes = kj::heapArray(response_.data(), length_prefix_bytes + sent.size);
     auto written = client->stream->write(bytes.begin(), bytes.size());
@@ -115,6 +126,8 @@ result<std::unique_ptr<dns_server>> open_dns_tcp(
     std::shared_ptr<const dns::answer_table_holder> answers, std::shared_ptr<metrics> registry) {
   auto bound = listen_on_all(address, "dns (TCP)");
   if (!bound) return bound.error();
+
+  // A host name may have several addresses, whose threads share the limit on connections.
   auto server = std::make_unique<dns_server>();
   auto per_socket = options;
   per_socket.connections_max = (options.connections_max + bound->size() - 1) / bound->size();

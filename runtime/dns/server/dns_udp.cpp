@@ -18,10 +18,12 @@ namespace {
 constexpr unsigned batch_max = 64;
 /// Larger than any valid query. Longer datagrams are truncated.
 constexpr std::size_t query_max = 4096;
+/// Holds the queries of a burst, which the kernel would otherwise drop.
 constexpr int receive_buffer = 4 << 20;
 // Bounds the shutdown delay in case shutdown() does not wake the responder thread.
 constexpr timeval receive_timeout{0, 250'000};
 
+/// Returns the 4 or 16 bytes of the IP address in `from`.
 std::span<const std::uint8_t> bytes_of(const sockaddr_storage& from) {
   if (from.ss_family == AF_INET6)
     return reinterpret_cast<const sockaddr_in6&>(from).sin6_addr.s6_addr;
@@ -32,7 +34,8 @@ std::span<const std::uint8_t> bytes_of(const sockaddr_storage& from) {
 bool is_loopback(const sockaddr_storage& from) {
   if (from.ss_family == AF_INET6)
     return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6&>(from).sin6_addr);
-  return bytes_of(from)[0] == 127;
+  constexpr std::uint8_t loopback_network = 127;
+  return bytes_of(from)[0] == loopback_network;
 }
 
 /// Clears the interface in the PKTINFO of a query. The routing table then chooses the interface of
@@ -63,6 +66,7 @@ class datagram_batch {
 
   /// Waits for a batch of queries. Returns the number of queries, or 0 after a timeout or error.
   unsigned receive(int socket) {
+    // The kernel overwrites the lengths in each header, so they are set anew for every batch.
     for (unsigned i = 0; i < batch_max; ++i) {
       auto& head = received_[i].msg_hdr;
       head = {};
@@ -73,6 +77,8 @@ class datagram_batch {
       head.msg_control = control_[i].data();
       head.msg_controllen = control_[i].size();
     }
+
+    // Block for the first query only, and take whichever others have arrived.
     const auto count = ::recvmmsg(socket, received_.data(), batch_max, MSG_WAITFORONE, nullptr);
     response_count_ = 0;
     return count > 0 ? static_cast<unsigned>(count) : 0;
@@ -86,12 +92,15 @@ class datagram_batch {
   /// address.
   void respond(unsigned i, std::size_t size) {
     out_[i].iov_len = size;
-    auto& head = sent_[response_count_++].msg_hdr;
+    auto& head = sent_[response_count_].msg_hdr;
+    ++response_count_;
     head = {};
     head.msg_name = &from_[i];
     head.msg_namelen = received_[i].msg_hdr.msg_namelen;
     head.msg_iov = &out_[i];
     head.msg_iovlen = 1;
+
+    // On a wildcard address, the query's PKTINFO selects the source address of the response.
     if (received_[i].msg_hdr.msg_controllen == 0) return;
     head.msg_control = control_[i].data();
     head.msg_controllen = received_[i].msg_hdr.msg_controllen;
@@ -104,6 +113,8 @@ class datagram_batch {
     for (unsigned index = 0; index < response_count_;) {
       const auto count = ::sendmmsg(socket, &sent_[index], response_count_ - index, 0);
       if (count < 0 && errno == EINTR) continue;
+
+      // An error refers to the first remaining response, which is skipped.
       index += count > 0 ? static_cast<unsigned>(count) : 1;
     }
   }
@@ -123,6 +134,7 @@ class datagram_batch {
   unsigned response_count_ = 0;
 };
 
+/// Serves one UDP socket, on one thread.
 struct udp_responder {
   udp_responder(int descriptor, const dns_udp_options& options,
                 std::shared_ptr<const dns::answer_table_holder> from, metrics& registry)
@@ -141,8 +153,11 @@ struct udp_responder {
   std::uint32_t rotation;
   datagram_batch datagrams;
 
+  /// Returns what the rate limit allows for query `i` of the batch.
   dns::limit_action check_rate(unsigned i, std::chrono::steady_clock::time_point now) {
     if (!limiter.is_enabled()) return dns::limit_action::send;
+
+    // An IPv4 client of an IPv6 socket counts under its IPv4 network.
     const auto client = unmapped({datagrams.from(i)}).storage;
     return is_loopback(client) ? dns::limit_action::send : limiter.check(bytes_of(client), now);
   }
@@ -151,6 +166,8 @@ struct udp_responder {
     counters.count_query();
     if (action != dns::limit_action::send) counters.count_rate_limited();
     if (action == dns::limit_action::drop) return;
+
+    // A truncated response is too small to amplify an attack, and sends a real client to TCP.
     const auto summary =
         action == dns::limit_action::truncate
             ? dns::respond_truncated(datagrams.query(i), datagrams.response_buffer(i))
@@ -165,6 +182,8 @@ struct udp_responder {
     while (!stop.stop_requested()) {
       const auto count = datagrams.receive(socket);
       if (count == 0) continue;
+
+      // One table and one reading of the clock serve the whole batch.
       const auto table = answers->load();
       const auto now = limiter.is_enabled() ? std::chrono::steady_clock::now()
                                             : std::chrono::steady_clock::time_point{};

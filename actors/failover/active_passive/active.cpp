@@ -19,6 +19,12 @@ constexpr std::array<milliseconds, 2> initial_announce_delays{milliseconds{10}, 
 constexpr milliseconds announce_burst_interval{250};
 constexpr milliseconds announce_burst_duration{5000};
 
+/// In heartbeat mode, the heartbeat timeouts for which a node without a standby may hold the
+/// addresses at a time. Nobody would take over, so a short pause need not drop them.
+constexpr int lone_hold_timeouts = 10;
+/// How long a node that could not add the addresses leaves the next takeover to its peers.
+constexpr std::chrono::seconds pause_after_failed_acquire{1};
+
 class active_actor final : public role_base {
  public:
   active_actor(caf::actor_config& config, role_args args)
@@ -26,6 +32,7 @@ class active_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
+    // Record the activation, and forget what belonged to the way here.
     started_at_ = now();
     set_epoch(handoff().epoch);
     set_active_since(started_at_);
@@ -35,26 +42,203 @@ class active_actor final : public role_base {
     view().last_overrule = {};
     view().connected_at.reset();
     view().fence_error.clear();
+
+    // The addresses are always held until a deadline, which on_tick() keeps extending.
     if (group().safety == safety::lease) {
       tally_ = make_lease_tally();
       held_until_ = handoff().held_until;
     } else {
       held_until_ = heartbeat_hold_deadline();
     }
-    if (group().on_activation)
-      group().on_activation(
-          {epoch(), view().previous, handoff().handed_over && !view().previous.graceful});
+
+    // Tell the owner whom this node succeeds, before this node becomes the last active one.
+    if (group().on_activation) {
+      const bool has_previous_given_way = handoff().handed_over && !view().previous.graceful;
+      group().on_activation({epoch(), view().previous, has_previous_given_way});
+    }
     view().previous = {node().id, epoch(), false};
     acquire_addresses();
+
+    // role_base handles the heartbeats, and the messages of the supervisor.
     dispatch_table table{
-        {on<message::HandoverRequest>(
-             [this](auto, const understudy::sender& from) { on_handover_request(from); }),
+        {on<message::HandoverRequest>(std::bind_front(&active_actor::on_handover_request, this)),
          on<message::LeaseReply>(std::bind_front(&active_actor::on_renewal_reply, this))}};
     auto behavior = serve_role(std::move(table));
+
+    // Draw the clients to this node. The conditions may have changed during the role change.
     start_announce_burst();
     announce_periodically();
     check_eligibility();
     return behavior;
+  }
+
+  void on_tick(duration) override {
+    if (!keep_holding()) return;
+
+    // With a lease, only the replies of a majority extend the deadline (on_renewal_reply()).
+    if (tally_)
+      request_lease(*tally_);
+    else
+      extend_hold(heartbeat_hold_deadline());
+
+    // Look for what no message announces: a silent peer's hook, or a better node to be active.
+    report_abandoned_hooks();
+    hand_over_if_cut_off();
+    give_way_if_failing();
+  }
+
+  void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (!keep_holding()) return;
+
+    // A rejection needs no action, because the lease then simply expires.
+    const bool is_own_grant = tally_ && from.epoch == epoch() && reply.getGranted();
+    if (!is_own_grant || !node().has_node(from.node)) return;
+
+    const bool has_majority = tally_->record_grant(reply.getRound(), from.node, reply.getSince());
+    if (has_majority) extend_hold(tally_->held_until());
+  }
+
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
+    // A draining node stops extending the hold deadline if a higher-ranked peer becomes active.
+    if (draining_ && is_outranked_by(from, peer)) {
+      begin_ending();
+      return;
+    }
+    if (step_down_if_expired()) return;
+
+    // A peer knows of an activation in a newer epoch. This can happen if a majority of the nodes
+    // lost their lease files.
+    if (view().previous.epoch > epoch() && peer.role != message::FailoverRole::ACTIVE) {
+      release_and_step_down(
+          role::passive, node().name_of(view().previous.node) + " was active with a newer epoch");
+      return;
+    }
+
+    if (peer.is_active()) {
+      on_active_peer(from, peer);
+    } else if (rival_ == from) {
+      // The rival has stepped down. Announce again to correct neighbors that cached the rival's MAC
+      // address.
+      rival_ = {};
+      start_announce_burst();
+    }
+  }
+
+  /// Decides which of two active nodes stays active: this node, or the peer `from`.
+  void on_active_peer(node_id from, const tracked_peer& peer) {
+    // The peer wins. That is also how a handover ends in which this node has kept serving.
+    const auto& name = node().name_of(from);
+    if (is_outranked_by(from, peer)) {
+      const auto next = view().ineligible_reason().empty() ? role::passive : role::ineligible;
+      const bool is_handover = successor_ == from;
+      release_and_step_down(
+          next, is_handover ? handover_reason_ : name + " is active with a higher-ranked claim");
+      return;
+    }
+
+    // This node wins. The heartbeat makes the peer step down, and the announcement wins the
+    // neighbors back.
+    if (rival_ != from) {
+      rival_ = from;
+      log_event(name + " is also active and will step down: the claim of " + node().name +
+                " (epoch " + to_string(epoch()) + ") has a higher epoch or priority");
+    }
+    send_heartbeat(from);
+    vip().announce();
+  }
+
+  /// Handles the request of a passive peer that wants to preempt this node.
+  void on_handover_request(message::HandoverRequest::Reader, const understudy::sender& from) {
+    if (step_down_if_expired()) return;
+    if (!successor_.is_none() || !node().has_node(from.node)) return;
+
+    // The request may be old, so judge the peer by its latest heartbeat.
+    const auto& peer = view().peers[from.node];
+    const bool is_preferred = peer.role == message::FailoverRole::PASSIVE &&
+                              peer.priority > priority() && !peer.is_reluctant;
+    if (!is_preferred) return;
+
+    // A peer with more cut links would hand the addresses on again (hand_over_if_cut_off()).
+    const auto& links = node().observed->links;
+    if (links.cut_links(from.node) > links.cut_links(node().id)) return;
+    hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
+  }
+
+  void on_handover_command() override {
+    // Without a successor, stepping down would leave the clients without any node.
+    if (best_successor(handover_kind::requested).is_none()) {
+      log_event("no node can take over from " + node().name);
+      return;
+    }
+    step_down_gracefully(role::passive, "an operator requested a handover",
+                         handover_kind::requested);
+  }
+
+  void on_conditions_changed() override {
+    check_eligibility();
+    give_way_if_failing();
+  }
+
+  void on_peer_ran_hook(node_id peer) override {
+    // The loser of a split brain is about to step down, and must leave the clients to the winner.
+    if (!is_outranked_by(peer, view().peers[peer])) post(group().listener, peer_ran_hook{peer});
+  }
+
+  void on_address_event(const vip_event& event) override {
+    switch (event.kind) {
+      case vip_event_kind::expired: release_and_step_down(role::passive, event.reason); break;
+      case vip_event_kind::removed:
+        log_event(event.reason + "; " + node().name + " adds it again");
+        acquire_addresses();
+        break;
+      case vip_event_kind::duplicate: on_duplicate_address(event); break;
+      case vip_event_kind::mac_changed: start_announce_burst(); break;
+      // The role supervisor reports link changes through node_conditions.
+      case vip_event_kind::link_down:
+      case vip_event_kind::link_up: break;
+    }
+  }
+
+  void on_duplicate_address(const vip_event& event) {
+    // Between two nodes of the group, the heartbeats decide (on_active_peer()).
+    if (view().is_member_mac(event.claimed_by)) return;
+
+    // This node cannot stop a foreign host, so it reports the host and wins the neighbors back.
+    auto& registry = *node().metrics;
+    registry
+        .make_counter("understudy_vip_duplicates_total",
+                      "Number of times that a host outside the group claimed the address",
+                      {{"group", group().name}})
+        .add();
+    log_event("duplicate address: " + event.reason + ", which is not in the group; " + node().name +
+              " announces it again");
+    vip().announce();
+  }
+
+  void acquire_addresses() {
+    vip().acquire(held_until_, handle(), std::bind_front(&active_actor::on_acquired, this));
+  }
+
+  void on_acquired(const status& acquired) {
+    // An attempt that came too late says nothing about the interface.
+    if (group().on_acquire && now() < held_until_) group().on_acquire(acquired);
+    if (is_ending()) return;
+    if (acquired) {
+      view().acquire_error.clear();
+      return;
+    }
+
+    // If nothing else explains the failure, the node becomes reluctant to take over again.
+    const bool is_unexplained = now() < held_until_ && view().local.link_error.empty();
+    if (is_unexplained && group().reports_obstacles) {
+      view().acquire_error = acquired.error().text;
+      view().backoff.record_failure(now());
+    }
+    view().campaign_not_before = now() + pause_after_failed_acquire;
+
+    // Another program may have added the addresses to this interface, so the passive role probes.
+    view().conflict_probe_done = false;
+    release_and_step_down(role::passive, acquired.error().text);
   }
 
   void schedule_announcement(std::uint64_t generation, milliseconds delay) {
@@ -63,6 +247,7 @@ class active_actor final : public role_base {
     });
   }
 
+  /// Announces the addresses now, and repeatedly for a few seconds. Replaces any earlier burst.
   void start_announce_burst() {
     vip().announce();
     const auto generation = ++announce_generation_;
@@ -88,11 +273,13 @@ class active_actor final : public role_base {
   /// Ends the role once the release of the addresses has completed with the result `released`.
   void finish(role next, const std::string& reason, const status& released) {
     view().release_failed = !released;
+
+    // Remember how the workload has fared, which decides this node's rank as a standby.
     if (workload_keeps_failing()) view().backoff.record_failure(now());
     const auto& workload = view().local.workload;
     if (workload.epoch == epoch() && workload.state == workload_state::working)
       view().has_workload_failed = false;
-    view().has_workload_failed |= workload_keeps_failing();
+    if (workload_keeps_failing()) view().has_workload_failed = true;
     transition_to(next, reason);
   }
 
@@ -112,24 +299,36 @@ class active_actor final : public role_base {
       draining_ = true;
     else
       begin_ending();
-    vip().release(
-        handle(), [this, next, planned, reason = std::move(reason)](const status& released) {
-          if (released && planned) view().previous.graceful = !has_local_fault();
-          view().last_active_period = active_period{epoch(), started_at_, now()};
-          // Release the lease only if the addresses were removed. Otherwise a peer could add the
-          // addresses too.
-          if (!released)
-            log_event(node().name + " cannot release the address: " + released.error().text);
-          else if (tally_)
-            release_lease();
-          for (const auto& [node, peer] : view().peers)
-            if (peer.is_active() && peer.epoch >= epoch() && successor_ != node)
-              report_overlap(node, peer);
-          if (!successor_.is_none()) view().last_active_period.reset();
-          if (next == role::ineligible || !view().local.selection.selected)
-            broadcast_heartbeat(farewell::leaving);
-          finish(next, reason, released);
-        });
+    vip().release(handle(),
+                  [this, next, planned, reason = std::move(reason)](const status& released) {
+                    on_released(next, reason, planned, released);
+                  });
+  }
+
+  /// Completes release_and_step_down(), once the release of the addresses has the result
+  /// `released`.
+  void on_released(role next, const std::string& reason, bool planned, const status& released) {
+    if (released && planned) view().previous.graceful = !has_local_fault();
+
+    // Release the lease only if the addresses were removed. Otherwise a peer could add the
+    // addresses too.
+    view().last_active_period = active_period{epoch(), started_at_, now()};
+    if (!released)
+      log_event(node().name + " cannot release the address: " + released.error().text);
+    else if (tally_)
+      release_lease();
+
+    // Report a split brain. The overlap with a successor is intended, and does not count.
+    for (const auto& [id, peer] : view().peers) {
+      const bool is_rival = peer.is_active() && peer.epoch >= epoch() && successor_ != id;
+      if (is_rival) report_overlap(id, peer);
+    }
+    if (!successor_.is_none()) view().last_active_period.reset();
+
+    // If this node will not campaign again, the peers need not wait for its heartbeats to time out.
+    if (next == role::ineligible || !view().local.selection.selected)
+      broadcast_heartbeat(farewell::leaving);
+    finish(next, reason, released);
   }
 
   /// Steps down if the hold deadline has passed, because another node may be active by then.
@@ -144,6 +343,13 @@ class active_actor final : public role_base {
     return true;
   }
 
+  /// Returns true if the hold deadline has not passed, and so may be extended. Otherwise steps
+  /// down, unless the node is draining already.
+  bool keep_holding() {
+    if (draining_) return now() < held_until_;
+    return !step_down_if_expired();
+  }
+
   void extend_hold(time_point until) {
     if (until <= held_until_) return;
     held_until_ = until;
@@ -154,50 +360,68 @@ class active_actor final : public role_base {
   /// the peers wait before taking over. Allows ten timeouts if no peer could take over.
   time_point heartbeat_hold_deadline() {
     const auto timeout = timing().heartbeat_timeout();
-    const bool alone =
-        group().selector_name.empty() && view().contenders(now(), timeout * 10).empty();
-    return now() + timeout * (alone ? 10 : 1);
+    const auto lone_hold = timeout * lone_hold_timeouts;
+    const bool is_alone =
+        group().selector_name.empty() && view().contenders(now(), lone_hold).empty();
+    return now() + (is_alone ? lone_hold : timeout);
   }
 
+  /// Asks `successor` to take over, and then continues in the role `next`.
   void hand_over_to(node_id successor, role next, const std::string& reason) {
     successor_ = successor;
     handover_reason_ = reason;
+
     // Otherwise the successor would learn of the last hook only after its own, and repeat that.
     if (timing().hook_timeout > duration{0}) send_heartbeat(successor);
-    // Captures by value, because in lease mode the lambda runs after the addresses are released.
-    const auto send_handover = [this, successor](bool already_released) {
-      const auto next_epoch = view().highest_epoch.next();
-      if (group().fence)
-        view().unconfirmed_handover = {successor, next_epoch, !has_local_fault(), now()};
-      send_to<message::Handover>(successor, next_epoch, [&](message::Handover::Builder handover) {
-        handover.setReleased(already_released);
-        handover.setGraceful(!has_local_fault());
-      });
-    };
-    if (tally_ || group().fence || group().release_before_handover) {
-      // Release the addresses before the handover, so that two nodes never hold the addresses at
-      // once.
-      draining_ = true;
-      vip().release(handle(), [this, next, reason, send_handover](const status& released) {
-        if (released) {
-          view().previous.graceful = !has_local_fault();
-          if (tally_) release_lease();
-          send_handover(true);
-        }
-        view().last_active_period.reset();
-        if (next == role::ineligible) broadcast_heartbeat(farewell::leaving);
-        finish(next, reason, released);
-      });
-      return;
-    }
-    // Keep serving until the successor's first heartbeat as active makes this node step down.
-    send_handover(false);
+
+    const bool must_not_overlap = tally_ || group().fence || group().release_before_handover;
+    if (must_not_overlap)
+      release_and_hand_over(successor, next, reason);
+    else
+      hand_over_while_serving(successor, next, reason);
+  }
+
+  /// Releases the addresses before the handover, so that two nodes never hold them at once.
+  void release_and_hand_over(node_id successor, role next, const std::string& reason) {
+    draining_ = true;
+    vip().release(handle(), [this, successor, next, reason](const status& released) {
+      // If the addresses are still here, the successor must not add them.
+      if (released) {
+        view().previous.graceful = !has_local_fault();
+        if (tally_) release_lease();
+        send_handover(successor, /*is_released=*/true);
+      }
+      view().last_active_period.reset();
+      if (next == role::ineligible) broadcast_heartbeat(farewell::leaving);
+      finish(next, reason, released);
+    });
+  }
+
+  /// Keeps serving until the successor's first heartbeat as active makes this node step down.
+  void hand_over_while_serving(node_id successor, role next, const std::string& reason) {
+    send_handover(successor, /*is_released=*/false);
+
+    // If the successor does not take over in time, this node stays active, unless it is ineligible.
     const auto generation = ++handover_generation_;
     after(timing().heartbeat_timeout(), [this, generation, next, reason] {
       if (is_ending() || handover_generation_ != generation) return;
       successor_ = {};
-      if (next == role::ineligible) return release_and_step_down(next, reason, true);
-      check_eligibility();  // The conditions may have changed during the handover.
+      if (next == role::ineligible)
+        release_and_step_down(next, reason, /*planned=*/true);
+      else
+        check_eligibility();  // The conditions may have changed during the handover.
+    });
+  }
+
+  void send_handover(node_id successor, bool is_released) {
+    // With fencing, the next role repeats the message (role_base::repeat_handover()).
+    const auto next_epoch = view().highest_epoch.next();
+    if (group().fence)
+      view().unconfirmed_handover = {successor, next_epoch, !has_local_fault(), now()};
+
+    send_to<message::Handover>(successor, next_epoch, [&](message::Handover::Builder handover) {
+      handover.setReleased(is_released);
+      handover.setGraceful(!has_local_fault());
     });
   }
 
@@ -209,25 +433,10 @@ class active_actor final : public role_base {
                             handover_kind kind = handover_kind::required) {
     if (is_stepping_down()) return;
     const auto successor = best_successor(kind);
-    if (successor.is_none()) return release_and_step_down(next, reason, true);
-    hand_over_to(successor, next, reason);
-  }
-
-  void on_handover_command() override {
-    if (best_successor(handover_kind::requested).is_none())
-      return log_event("no node can take over from " + node().name);
-    step_down_gracefully(role::passive, "an operator requested a handover",
-                         handover_kind::requested);
-  }
-
-  void on_handover_request(const understudy::sender& from) {
-    if (step_down_if_expired() || !successor_.is_none() || !node().has_node(from.node)) return;
-    const auto& peer = view().peers[from.node];
-    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= priority() ||
-        peer.is_reluctant ||
-        node().observed->links.cut_links(from.node) > node().observed->links.cut_links(node().id))
-      return;
-    hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
+    if (successor.is_none())
+      release_and_step_down(next, reason, /*planned=*/true);
+    else
+      hand_over_to(successor, next, reason);
   }
 
   /// Returns true if `peer` is active and has a higher-ranked claim than this node.
@@ -236,70 +445,20 @@ class active_actor final : public role_base {
     return peer.is_active() && rules::outranks({peer.epoch, peer.priority, from}, own_claim);
   }
 
+  /// Steps down if this node may no longer be active, or is no longer selected.
   void check_eligibility() {
     const auto& local = view().local;
     if (const auto problem = view().ineligible_reason(); !problem.empty())
-      return step_down_gracefully(role::ineligible, problem);
-    if (!local.selection.selected) step_down_gracefully(role::passive, local.selection.reason);
+      step_down_gracefully(role::ineligible, problem);
+    else if (!local.selection.selected)
+      step_down_gracefully(role::passive, local.selection.reason);
   }
 
-  void on_conditions_changed() override {
-    check_eligibility();
-    give_way_if_failing();
-  }
-
-  void on_heartbeat(node_id from, const tracked_peer& peer) override {
-    // A draining node stops extending the hold deadline if a higher-ranked peer becomes active.
-    if (draining_ && is_outranked_by(from, peer)) return begin_ending();
-    if (step_down_if_expired()) return;
-    // A peer knows of an activation in a newer epoch. This can happen if a majority of the nodes
-    // lost their lease files.
-    if (view().previous.epoch > epoch() && peer.role != message::FailoverRole::ACTIVE)
-      return release_and_step_down(
-          role::passive, node().name_of(view().previous.node) + " was active with a newer epoch");
-    if (!peer.is_active()) {
-      if (rival_ != from) return;
-      // The rival has stepped down. Announce again to correct neighbors that cached the rival's MAC
-      // address.
-      rival_ = {};
-      start_announce_burst();
-      return;
-    }
-    const auto& name = node().name_of(from);
-    if (is_outranked_by(from, peer)) {
-      const auto problem = view().ineligible_reason();
-      const bool planned = successor_ == from;
-      return release_and_step_down(
-          problem.empty() ? role::passive : role::ineligible,
-          planned ? handover_reason_ : name + " is active with a higher-ranked claim");
-    }
-    if (std::exchange(rival_, from) != from)
-      log_event(name + " is also active and will step down: the claim of " + node().name +
-                " (epoch " + to_string(epoch()) + ") has a higher epoch or priority");
-    send_heartbeat(from);
-    vip().announce();
-  }
-
-  void on_tick(duration) override {
-    if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
-    if (tally_)
-      request_lease(*tally_);
-    else
-      extend_hold(heartbeat_hold_deadline());
-    report_abandoned_hooks();
-    hand_over_if_cut_off();
-    give_way_if_failing();
-  }
-
+  /// Hands over if the workload keeps failing, and a peer could do better.
   void give_way_if_failing() {
     if (is_stepping_down() || !workload_keeps_failing()) return;
     if (const auto next = best_successor(handover_kind::optional); !next.is_none())
       hand_over_to(next, role::passive, view().local.workload.error);
-  }
-
-  void on_peer_ran_hook(node_id peer) override {
-    // The loser of a split brain is about to step down, and must leave the clients to the winner.
-    if (!is_outranked_by(peer, view().peers[peer])) post(group().listener, peer_ran_hook{peer});
   }
 
   /// A peer that fell silent with a pending hook cannot report the end of that hook. Once the peer
@@ -307,9 +466,11 @@ class active_actor final : public role_base {
   void report_abandoned_hooks() {
     if (timing().hook_timeout == duration{0}) return;
     const auto wait = timing().lease + timing().heartbeat_timeout() + timing().hook_timeout * 2;
-    for (auto& [id, peer] : view().peers)
-      if (!peer.was_heard_within(wait, now()) && std::exchange(peer.is_hook_pending, false))
-        on_peer_ran_hook(id);
+    for (auto& [id, peer] : view().peers) {
+      if (!peer.is_hook_pending || peer.was_heard_within(wait, now())) continue;
+      peer.is_hook_pending = false;
+      on_peer_ran_hook(id);
+    }
   }
 
   /// Only a node that all others reach can serve all requests (link_table.hpp).
@@ -317,59 +478,11 @@ class active_actor final : public role_base {
     const auto& links = node().observed->links;
     if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;
     const auto next = best_successor(handover_kind::optional);
-    if (!is_stepping_down() && !next.is_none() && view().peers[next].priority > 0 &&
-        links.cut_links(next) < links.cut_links(node().id))
+    if (is_stepping_down() || next.is_none()) return;
+
+    // A standby with the priority 0 has a workload that failed (role_base::priority()).
+    if (view().peers[next].priority > 0 && links.cut_links(next) < links.cut_links(node().id))
       hand_over_to(next, role::passive, node().name + " cannot reach all other nodes");
-  }
-
-  void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
-    if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
-    if (!tally_ || from.epoch != epoch() || !reply.getGranted()) return;
-    if (node().has_node(from.node) &&
-        tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
-      extend_hold(tally_->held_until());
-  }
-
-  void on_address_event(const vip_event& event) override {
-    switch (event.kind) {
-      case vip_event_kind::expired: return release_and_step_down(role::passive, event.reason);
-      case vip_event_kind::removed:
-        log_event(event.reason + "; " + node().name + " adds it again");
-        return acquire_addresses();
-      case vip_event_kind::duplicate: {
-        if (view().is_member_mac(event.claimed_by)) return;
-        node()
-            .metrics
-            ->make_counter("understudy_vip_duplicates_total",
-                           "Number of times that a host outside the group claimed the address",
-                           {{"group", group().name}})
-            .add();
-        log_event("duplicate address: " + event.reason + ", which is not in the group; " +
-                  node().name + " announces it again");
-        return vip().announce();
-      }
-      case vip_event_kind::mac_changed: return start_announce_burst();
-      case vip_event_kind::link_down:
-      // The role supervisor reports link changes through node_conditions.
-      case vip_event_kind::link_up: return;
-    }
-  }
-
-  void acquire_addresses() {
-    vip().acquire(held_until_, handle(), [this](const status& released) {
-      // An attempt that came too late says nothing about the interface.
-      if (group().on_acquire && now() < held_until_) group().on_acquire(released);
-      if (is_ending()) return;
-      if (released) return view().acquire_error.clear();
-      if (now() < held_until_ && view().local.link_error.empty() && group().reports_obstacles) {
-        view().acquire_error = released.error().text;
-        view().backoff.record_failure(now());
-      }
-      view().campaign_not_before = now() + std::chrono::seconds{1};
-      // Another program may have added the addresses to this interface.
-      view().conflict_probe_done = false;
-      release_and_step_down(role::passive, released.error().text);
-    });
   }
 
   time_point started_at_{};

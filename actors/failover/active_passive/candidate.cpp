@@ -16,15 +16,25 @@ class candidate_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
-    started_at_ = progress_at_ = now();
+    started_at_ = now();
+    progress_at_ = started_at_;
+
+    // Campaign in an epoch above every known one, which becomes the fencing token.
     auto& newest = view().highest_epoch;
     newest = std::max({newest.next(), handoff().epoch, lowest_epoch()});
     set_epoch(newest);
     if (group().safety == safety::lease) tally_ = make_lease_tally();
+
+    // With fencing, each peer that may be active must consent or be fenced. The node that was
+    // active last comes first, because it is the most likely to hold the addresses.
     unaccounted_ = takeover().unaccounted_rivals(handoff().handed_over);
     std::stable_partition(unaccounted_.begin(), unaccounted_.end(),
                           [this](node_id each) { return each == handoff().previous; });
-    if (!unaccounted_.empty()) ask_for_consent(candidacy_number_ = node().ports.random->next() | 1);
+    if (!unaccounted_.empty()) {
+      candidacy_number_ = node().ports.random->next() | 1;  // 0 would ask for no consent.
+      ask_for_consent(candidacy_number_);
+    }
+
     dispatch_table table{
         {on<message::LeaseReply>(std::bind_front(&candidate_actor::on_lease_reply, this)),
          on<message::TakeoverConsent>(std::bind_front(&candidate_actor::on_consent, this)),
@@ -34,10 +44,163 @@ class candidate_actor final : public role_base {
            defer_to_next_role(local_message{f});
          })}};
     auto behavior = serve_role(std::move(table));
+
+    // Without a lease and without fencing, there is nothing to wait for.
     has_started_ = true;
     check_eligibility();
     advance();
     return behavior;
+  }
+
+  void on_tick(duration lateness) override {
+    // After a pause, what this node knows about its peers may be outdated.
+    if (lateness > duration{0}) {
+      abandon_candidacy("the process was paused");
+      return;
+    }
+    if (has_campaign_timed_out()) {
+      abandon_candidacy("no majority granted the lease");
+      return;
+    }
+    if (has_lost_permission()) {
+      abandon_candidacy("the operator's command has ended");
+      return;
+    }
+
+    // Repeat the request, which may have been lost. That also renews the lease during a fence.
+    has_renewed_early_ = false;
+    if (tally_) request_ = request_lease(*tally_);
+    if (has_started_) advance();
+  }
+
+  void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (!tally_ || !node().has_node(from.node)) return;
+    if (reply.getGranted())
+      on_lease_granted(reply, from);
+    else
+      on_lease_rejected(reply, from);
+  }
+
+  void on_lease_granted(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    if (from.epoch != epoch()) return;
+    const bool has_majority = tally_->record_grant(reply.getRound(), from.node, reply.getSince());
+    if (!has_majority) return;
+
+    // If the grants came too late, ask again at once, but only once between two ticks.
+    if (has_fresh_lease()) {
+      advance();
+    } else if (!has_renewed_early_) {
+      has_renewed_early_ = true;
+      request_ = request_lease(*tally_);
+    }
+  }
+
+  void on_lease_rejected(message::LeaseReply::Reader reply, const understudy::sender& from) {
+    // The request may have overtaken the release of the previous holder, which uses another link.
+    if (reply.getHolder() != 0 && !asked_twice_.contains(from.node)) {
+      asked_twice_.insert(from.node);
+      (void)node().send(from.node, *request_);
+    }
+
+    // Giving up would not help against a slow disk, because the next epoch needs another write.
+    if (reply.getWriting()) progress_at_ = now();
+
+    // A granter names its own lease duration only if this node has asked for a longer one.
+    if (reply.getLeaseMicros() != 0) {
+      abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
+      return;
+    }
+
+    // If the granter has promised this epoch to another node, the other granters may still form a
+    // majority. A promise in a newer epoch ends the campaign.
+    const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
+    if (granted_epoch == epoch() && !has_lost_vote_) {
+      has_lost_vote_ = true;
+      progress_at_ = now();
+    }
+    if (granted_epoch > epoch()) {
+      view().highest_epoch = std::max(view().highest_epoch, granted_epoch);
+      abandon_candidacy(node().name_of(from.node) + " has granted a lease in a newer epoch");
+    }
+  }
+
+  void on_consent(message::TakeoverConsent::Reader consent, const understudy::sender& from) {
+    // A consent to an earlier candidacy says nothing about the peer's present role.
+    if (consent.getCandidacy() != candidacy_number_) return;
+    const bool was_unaccounted = std::erase(unaccounted_, from.node) > 0;
+    if (was_unaccounted) advance();
+  }
+
+  void on_fence_ended(const fence_ended& outcome) override {
+    progress_at_ = now();
+    // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
+    const bool is_own_fence = std::exchange(fencing_, false);
+    if (is_own_fence) {
+      if (outcome.error.empty()) {
+        std::erase(unaccounted_, outcome.victim);
+      } else if (!takeover().is_vouched_down(outcome.victim)) {
+        abandon_candidacy(outcome.error);
+        return;
+      }
+    }
+    advance();
+  }
+
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
+    // A rival candidate consents only after it has given up, which will_not_consent() waits for.
+    const bool is_candidate = peer.role == message::FailoverRole::CANDIDATE;
+    if (is_candidate && peer.hears_this_node) rival_campaigned_at_ = now();
+
+    // Without a lease, two candidates would wait for each other's consent, so the lower one yields.
+    const bool awaits_consent = std::ranges::count(unaccounted_, from) > 0;
+    const bool is_deadlocked = is_candidate && !peer.left_at && !tally_ && awaits_consent;
+    if (is_deadlocked &&
+        rules::rank(own_contender(), {{peer.priority, from, peer.is_reluctant}}) == 1) {
+      abandon_candidacy(node().name_of(from) + " is a higher-ranked candidate");
+      return;
+    }
+
+    // The heartbeat may have shown that a peer has stopped.
+    if (!peer.is_active()) {
+      advance();
+      return;
+    }
+
+    // During a handover, the previous node is still active in the older epoch.
+    if (handoff().handed_over && peer.epoch < epoch()) return;
+    abandon_candidacy(node().name_of(from) + " is active");
+  }
+
+  void on_conditions_changed() override { check_eligibility(); }
+
+  void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
+
+  /// Takes the next step, if any is possible: fences a peer, or becomes active.
+  void advance() {
+    if (is_ending() || fencing_) return;
+
+    // The lease comes first, so that only a node with a majority fences.
+    if (tally_ && !has_fresh_lease()) return;
+
+    // Take over once every peer has consented, is stopped, or is down by the operator's word.
+    std::erase_if(unaccounted_,
+                  [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
+    const auto is_vouched_down = [this](node_id each) { return takeover().is_vouched_down(each); };
+    if (std::ranges::all_of(unaccounted_, is_vouched_down)) {
+      // The operator's word outlasts the command only if the takeover succeeds.
+      for (const auto each : unaccounted_)
+        view().peers[each].stopped_at = view().last_overrule.given_at;
+      become_active();
+      return;
+    }
+
+    // Fence one peer at a time. The fence of an earlier candidacy may still be running.
+    if (view().is_fencing) return;
+    for (const auto each : unaccounted_) {
+      if (is_vouched_down(each) || !will_not_consent(each)) continue;
+      fence(each);
+      return;
+    }
   }
 
   /// Returns an epoch above all those that the granters of a lost majority may have granted, so
@@ -55,6 +218,8 @@ class candidate_actor final : public role_base {
     const auto timeout = static_cast<std::uint64_t>(timing().heartbeat_timeout().count());
     const auto backoff = node().ports.random->between(timeout / 2, timeout * 2);
     view().campaign_not_before = now() + duration{static_cast<duration::rep>(backoff)};
+
+    // Free the granters for other candidates.
     if (tally_) release_lease();
     const auto problem = view().ineligible_reason();
     transition_to(problem.empty() ? role::passive : role::ineligible,
@@ -65,6 +230,7 @@ class candidate_actor final : public role_base {
     const auto& selection = view().local.selection;
     if (!view().ineligible_reason().empty() || !selection.selected)
       abandon_candidacy(selection.reason);
+    // An ineligible node's own reason replaces that of the selection.
   }
 
   void become_active() {
@@ -80,28 +246,12 @@ class candidate_actor final : public role_base {
     return tally_->held_until() - now() >= rules::hold_time(timing().lease, timing().drift_ppm) / 2;
   }
 
-  /// Takes the next step, if any is possible: fences a peer, or becomes active.
-  void advance() {
-    if (is_ending() || fencing_ || (tally_ && !has_fresh_lease())) return;
-    std::erase_if(unaccounted_,
-                  [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
-    const auto is_vouched_down = [this](node_id each) { return takeover().is_vouched_down(each); };
-    if (std::ranges::all_of(unaccounted_, is_vouched_down)) {
-      // The operator's word outlasts the command only if the takeover succeeds.
-      for (const auto each : unaccounted_)
-        view().peers[each].stopped_at = view().last_overrule.given_at;
-      return become_active();
-    }
-    if (view().is_fencing) return;
-    for (const auto each : unaccounted_)
-      if (!is_vouched_down(each) && will_not_consent(each)) return fence(each);
-  }
-
   /// A peer that still sends heartbeats gets time to consent, and so does any peer in a handover.
   bool will_not_consent(node_id id) {
     const auto& peer = view().peers[id];
     const bool has_died = peer.left_at && peer.role == message::FailoverRole::ACTIVE;
-    if (!handoff().handed_over && (has_died || takeover().is_silent(id)))
+    const bool is_gone = has_died || takeover().is_silent(id);
+    if (is_gone && !handoff().handed_over)
       return now() - started_at_ >= takeover().fence_delay(id, priority());
     return now() - std::max(started_at_, rival_campaigned_at_) >= timing().heartbeat_timeout() * 2;
   }
@@ -110,6 +260,8 @@ class candidate_actor final : public role_base {
     fencing_ = true;
     const auto name = node().name_of(victim);
     log_event(node().name + " is fencing " + name + ", epoch " + to_string(epoch()));
+
+    // The outcome goes to the supervisor, because this role may have ended by then.
     view().is_fencing = true;
     group().fence({group().name, name, epoch(), transition_reason()}, supervisor(),
                   [receiver = supervisor(), name,
@@ -120,82 +272,21 @@ class candidate_actor final : public role_base {
                   });
   }
 
-  void on_fence_ended(const fence_ended& outcome) override {
-    progress_at_ = now();
-    // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
-    if (std::exchange(fencing_, false)) {
-      if (outcome.error.empty())
-        std::erase(unaccounted_, outcome.victim);
-      else if (!takeover().is_vouched_down(outcome.victim))
-        return abandon_candidacy(outcome.error);
-    }
-    advance();
-  }
+  /// Returns true if the candidate has waited too long for a majority of the granters.
+  bool has_campaign_timed_out() {
+    if (fencing_ || !tally_ || has_fresh_lease()) return false;
 
-  void on_consent(message::TakeoverConsent::Reader consent, const understudy::sender& from) {
-    if (consent.getCandidacy() == candidacy_number_ && std::erase(unaccounted_, from.node) > 0)
-      advance();
-  }
-
-  void on_lease_granted() {
-    if (has_fresh_lease()) return advance();
-    if (!std::exchange(has_renewed_early_, true)) request_ = request_lease(*tally_);
-  }
-
-  void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
-    if (!tally_ || !node().has_node(from.node)) return;
-    if (reply.getGranted()) {
-      if (from.epoch == epoch() &&
-          tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
-        on_lease_granted();
-      return;
-    }
-    // The request may have overtaken the release of the previous holder, which uses another link.
-    if (reply.getHolder() != 0 && asked_twice_.insert(from.node).second)
-      (void)node().send(from.node, *request_);
-    // Giving up would not help against a slow disk, because the next epoch needs another write.
-    if (reply.getWriting()) progress_at_ = now();
-    if (reply.getLeaseMicros() != 0)
-      return abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
-    const understudy::epoch granted_epoch{reply.getGrantedEpoch()};
-    if (granted_epoch == epoch() && !std::exchange(has_lost_vote_, true)) progress_at_ = now();
-    if (granted_epoch > epoch()) {
-      view().highest_epoch = std::max(view().highest_epoch, granted_epoch);
-      abandon_candidacy(node().name_of(from.node) + " has granted a lease in a newer epoch");
-    }
-  }
-
-  void on_tick(duration lateness) override {
     // A candidate may have to outwait the previous lease, but no wait ends a split vote.
     const auto campaign_timeout = has_lost_vote_
                                       ? timing().heartbeat_timeout()
                                       : (timing().lease + timing().heartbeat_timeout()) * 2;
-    if (lateness > duration{0}) return abandon_candidacy("the process was paused");
-    if (!fencing_ && tally_ && !has_fresh_lease() && now() - progress_at_ > campaign_timeout)
-      return abandon_candidacy("no majority granted the lease");
-    if (has_started_ && !fencing_ && view().last_overrule.ends_at > started_at_ &&
-        takeover().startup_obstacle())
-      return abandon_candidacy("the operator's command has ended");
-    has_renewed_early_ = false;
-    if (tally_) request_ = request_lease(*tally_);
-    if (has_started_) advance();
+    return now() - progress_at_ > campaign_timeout;
   }
 
-  void on_conditions_changed() override { check_eligibility(); }
-  void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
-
-  void on_heartbeat(node_id from, const tracked_peer& peer) override {
-    if (peer.role == message::FailoverRole::CANDIDATE && peer.hears_this_node)
-      rival_campaigned_at_ = now();
-    // Two candidates would wait for each other's consent.
-    if (peer.role == message::FailoverRole::CANDIDATE && !peer.left_at && !tally_ &&
-        std::ranges::count(unaccounted_, from) > 0 &&
-        rules::rank(own_contender(), {{peer.priority, from, peer.is_reluctant}}) == 1)
-      return abandon_candidacy(node().name_of(from) + " is a higher-ranked candidate");
-    if (!peer.is_active()) return advance();
-    // During a handover, the previous node is still active in the older epoch.
-    if (handoff().handed_over && peer.epoch < epoch()) return;
-    abandon_candidacy(node().name_of(from) + " is active");
+  /// Returns true if only an operator's command has allowed this candidacy, and has ended.
+  bool has_lost_permission() {
+    if (!has_started_ || fencing_) return false;
+    return view().last_overrule.ends_at > started_at_ && takeover().startup_obstacle();
   }
 
   time_point started_at_{};

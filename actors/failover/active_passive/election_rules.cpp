@@ -13,24 +13,29 @@ bool outranks(const claim& lhs, const claim& rhs) {
 }
 
 std::size_t rank(const contender& own, const std::vector<contender>& others) {
-  return static_cast<std::size_t>(
-      std::count_if(others.begin(), others.end(), [&own](const contender& other) {
-        if (other.is_reluctant != own.is_reluctant) return own.is_reluctant;
-        if (other.priority != own.priority) return other.priority > own.priority;
-        return other.node < own.node;
-      }));
+  const auto precedes_own = [&own](const contender& other) {
+    if (other.is_reluctant != own.is_reluctant) return own.is_reluctant;
+    if (other.priority != own.priority) return other.priority > own.priority;
+    return other.node < own.node;
+  };
+  return static_cast<std::size_t>(std::ranges::count_if(others, precedes_own));
 }
 
 time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
                              std::size_t rank) {
+  // A node that is known to be gone needs no timeout.
   if (observed.left_at) return *observed.left_at + timing.skew(rank);
+
+  // Silence counts only from the time at which this node began to listen.
   const auto last_contact = observed.last_contact.value_or(observed.listening_since);
   return std::max(last_contact, observed.listening_since) + timing.timeout() + timing.skew(rank);
 }
 
 duration overlap_duration(duration own_active_for, duration own_ended_ago,
                           duration other_active_for) {
-  return std::max(std::min(own_active_for, other_active_for - own_ended_ago), duration{0});
+  // Both periods are measured back from the moment at which the local node stepped down.
+  const auto other_active_before = other_active_for - own_ended_ago;
+  return std::max(std::min(own_active_for, other_active_before), duration{0});
 }
 
 void flap_damper::record_activation(time_point now) {
@@ -39,8 +44,8 @@ void flap_damper::record_activation(time_point now) {
 }
 
 bool flap_damper::is_damped(time_point now) const {
-  return activations_max_ > 0 && activations_.size() >= activations_max_ &&
-         now - activations_.front() < window_;
+  if (activations_max_ == 0 || activations_.size() < activations_max_) return false;
+  return now - activations_.front() < window_;
 }
 
 void give_way_backoff::record_failure(time_point now) {

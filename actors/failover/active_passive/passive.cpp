@@ -18,10 +18,11 @@ std::string format_ms(duration length) {
 /// out. Returns null if no peer is recorded as active.
 const std::pair<const node_id, tracked_peer>* last_active(group_tracker& view) {
   const std::pair<const node_id, tracked_peer>* newest = nullptr;
-  for (const auto& peer : view.peers)
-    if (peer.second.role == message::FailoverRole::ACTIVE && peer.second.last_contact &&
-        (newest == nullptr || *peer.second.last_contact > *newest->second.last_contact))
-      newest = &peer;
+  for (const auto& entry : view.peers) {
+    const auto& peer = entry.second;
+    if (peer.role != message::FailoverRole::ACTIVE || !peer.last_contact) continue;
+    if (newest == nullptr || *peer.last_contact > *newest->second.last_contact) newest = &entry;
+  }
   return newest;
 }
 
@@ -29,8 +30,7 @@ const std::pair<const node_id, tracked_peer>* last_active(group_tracker& view) {
 /// nullopt if no peer has left.
 std::optional<time_point> latest_departure(group_tracker& view) {
   std::optional<time_point> newest;
-  for (const auto& [node, peer] : view.peers)
-    if (peer.left_at && (!newest || *peer.left_at > *newest)) newest = peer.left_at;
+  for (const auto& [node, peer] : view.peers) newest = std::max(newest, peer.left_at);
   return newest;
 }
 
@@ -42,15 +42,148 @@ class passive_actor final : public role_base {
  private:
   caf::behavior make_role_behavior() override {
     was_selected_ = view().local.selection.selected;
+    // The heartbeat timeout starts anew, so that a node that has just given up leaves its peers a
+    // turn.
     view().listening_since = std::max(view().listening_since, now());
-    dispatch_table table{{on<message::Handover>(
-        [this](auto handover, const understudy::sender& from) { on_handover(handover, from); })}};
+
+    // role_base handles the heartbeats, and the messages of the supervisor.
+    dispatch_table table{
+        {on<message::Handover>(std::bind_front(&passive_actor::on_handover, this))}};
     auto behavior = serve_role(std::move(table));
+
+    // The conditions may have changed during the role change.
     check_eligibility();
     if (is_ending()) return behavior;
     probe_for_conflict();
     schedule_takeover_check();
     return behavior;
+  }
+
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
+    if (peer.is_active()) {
+      report_overlap(from, peer);
+      // If the active node now hands over, the successor gets a full timeout before this node
+      // campaigns.
+      view().listening_since = now();
+    }
+    schedule_takeover_check();
+  }
+
+  void on_tick(duration lateness) override {
+    if (lateness > duration{0}) {
+      // The local process was paused and may have missed heartbeats, so restart the timeout.
+      view().listening_since = now();
+      preferred_since_.reset();
+      schedule_takeover_check();
+    }
+    maybe_preempt();
+  }
+
+  /// Becomes a candidate at once, in the epoch that the active node has chosen.
+  void on_handover(message::Handover::Reader handover, const understudy::sender& from) {
+    // An epoch that is known already means that the Handover is a repetition, or is outdated.
+    if (!node().has_node(from.node) || from.epoch <= view().highest_epoch) return;
+    if (!view().local.selection.selected) return;
+
+    // A sender that has released the addresses need not be fenced (takeover_rules.hpp).
+    view().previous.merge({from.node, from.epoch.previous(), handover.getGraceful()});
+    if (handover.getReleased()) view().peers[from.node].open_claim.reset();
+
+    role_handoff handoff;
+    handoff.epoch = from.epoch;
+    handoff.handed_over = true;
+    handoff.previous = from.node;
+    transition_to(role::candidate, takeover_reason(node().name_of(from.node) + " hands over"),
+                  handoff);
+  }
+
+  void on_conditions_changed() override {
+    check_eligibility();
+    if (is_ending()) return;
+
+    if (!group().selector_name.empty()) {
+      // This node may have just been selected.
+      broadcast_heartbeat();
+    } else {
+      // A node that was kept out of the elections may not have heard the active node so far.
+      if (!was_selected_) view().listening_since = now();
+      was_selected_ = view().local.selection.selected;
+    }
+    schedule_takeover_check();
+  }
+
+  void check_takeover() {
+    if (!view().local.selection.selected) return;
+    if (is_blocked() || now() < takeover_deadline())
+      schedule_takeover_check();
+    else
+      become_candidate();
+  }
+
+  /// Sets the takeover timer, and so cancels the previous one.
+  void schedule_takeover_check() {
+    if (!view().local.selection.selected) return;
+    const auto generation = ++timer_generation_;
+    // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
+    // instead of spinning.
+    const auto remaining = std::max(takeover_deadline() - now(), duration{0});
+    const bool must_poll = remaining == duration{0} && is_blocked();
+    after(must_poll ? timing().heartbeat : remaining, [this, generation] {
+      if (!is_ending() && timer_generation_ == generation) check_takeover();
+    });
+  }
+
+  void become_candidate() {
+    // The candidate learns which node was active, and the operator learns what became of that node.
+    const auto* active = last_active(view());
+    role_handoff handoff;
+    std::string reason = "no node was active";
+    if (active != nullptr) {
+      const auto& [id, peer] = *active;
+      const auto& name = node().name_of(id);
+      handoff.previous = id;
+      reason = peer.left_at
+                   ? name + " is gone"
+                   : name + " sent no heartbeat for " + format_ms(now() - *peer.last_contact);
+    }
+    transition_to(role::candidate, takeover_reason(reason), handoff);
+  }
+
+  /// Returns the time at which this node becomes a candidate, unless a heartbeat intervenes.
+  time_point takeover_deadline() {
+    // Find out what is known about the end of the last active node.
+    rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
+    auto pace = takeover_timing();
+    if (const auto* active = last_active(view())) {
+      pace = timing_for(active->second);
+      observed.last_contact = active->second.last_contact;
+      observed.left_at = active->second.left_at;
+    } else if (const auto left_at = latest_departure(view());
+               left_at && *left_at > view().listening_since) {
+      // No peer is recorded as active, but one has left since this node began to listen.
+      observed.left_at = left_at;
+    } else if (!group().selector_name.empty() &&
+               view().peer_released_at >= view().listening_since) {
+      // Only the selected node may campaign, so there is no need to wait for a successor.
+      observed.left_at = view().peer_released_at;
+    }
+
+    // Also wait for the backoffs after this node's own failures, and for better candidates.
+    const auto fence_retry_at = view().fence_error.empty() ? time_point{} : view().fence_retry_at;
+    return std::max({rules::takeover_deadline(observed, pace, own_rank()),
+                     view().campaign_not_before, fence_retry_at, defer_to_candidates_until()});
+  }
+
+  /// Returns true if this node must not campaign now, whatever its deadline.
+  bool is_blocked() {
+    if (!current_active().is_none()) return true;
+
+    // Wait for a running probe. Addresses that a peer has just released need none, as in a
+    // handover.
+    if (probing_since_ > view().peer_released_at) return true;
+
+    const bool has_just_connected = !view().has_met_group || view().connected_at;
+    return has_just_connected && takeover().startup_obstacle();
   }
 
   /// Returns the slower one of the timings of `peer` and this node.
@@ -70,79 +203,24 @@ class passive_actor final : public role_base {
     if (own.is_reluctant) reluctant_until_ = now() + timing().heartbeat_timeout();
     own.is_reluctant = now() < reluctant_until_;
     time_point until{};
-    for (const auto& [node, peer] : view().peers)
-      if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
-          rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
+    for (const auto& [node, peer] : view().peers) {
+      const bool is_campaigning =
+          peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at;
+      if (is_campaigning && rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
         until = std::max(until, *peer.last_contact + timing_for(peer).timeout());
+    }
     return until;
   }
 
-  time_point takeover_deadline() {
-    rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
-    auto pace = takeover_timing();
-    if (const auto* active = last_active(view())) {
-      pace = timing_for(active->second);
-      observed.last_contact = active->second.last_contact;
-      observed.left_at = active->second.left_at;
-    } else if (const auto left_at = latest_departure(view());
-               left_at && *left_at > view().listening_since) {
-      observed.left_at = left_at;
-    } else if (!group().selector_name.empty() &&
-               view().peer_released_at >= view().listening_since) {
-      // Only the selected node may campaign, so there is no need to wait for a successor.
-      observed.left_at = view().peer_released_at;
-    }
-    return std::max({rules::takeover_deadline(observed, pace, own_rank()),
-                     view().campaign_not_before,
-                     view().fence_error.empty() ? time_point{} : view().fence_retry_at,
-                     defer_to_candidates_until()});
-  }
-
-  /// Addresses that a peer has just released need no probe, as in a handover.
-  bool is_blocked() {
-    return !current_active().is_none() || probing_since_ > view().peer_released_at ||
-           ((!view().has_met_group || view().connected_at) && takeover().startup_obstacle());
-  }
-
-  void schedule_takeover_check() {
-    if (!view().local.selection.selected) return;
-    const auto generation = ++timer_generation_;
-    // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
-    // instead of spinning.
-    const auto remaining = std::max(takeover_deadline() - now(), duration{0});
-    after(remaining == duration{0} && is_blocked() ? timing().heartbeat : remaining,
-          [this, generation] {
-            if (!is_ending() && timer_generation_ == generation) check_takeover();
-          });
-  }
-
-  void become_candidate() {
-    const auto* active = last_active(view());
-    role_handoff handoff;
-    std::string reason = "no node was active";
-    if (active != nullptr) {
-      const auto& [id, peer] = *active;
-      const auto& name = node().name_of(id);
-      handoff.previous = id;
-      reason = peer.left_at
-                   ? name + " is gone"
-                   : name + " sent no heartbeat for " + format_ms(now() - *peer.last_contact);
-    }
-    transition_to(role::candidate, takeover_reason(reason), handoff);
-  }
-
-  void check_takeover() {
-    if (!view().local.selection.selected) return;
-    if (is_blocked() || now() < takeover_deadline()) return schedule_takeover_check();
-    become_candidate();
-  }
-
+  /// Returns true if the group would be better off with this node than with the node `active`.
   bool is_preferable_to(node_id active) {
     if (active.is_none() || !view().local.selection.selected) return false;
+    if (priority() <= view().peers[active].priority || own_contender().is_reluctant) return false;
+
+    // A node that is leaving the cluster would have to hand over again.
     const auto cluster = node().view();
     const auto* own = cluster->find(node().id);
-    return priority() > view().peers[active].priority && !own_contender().is_reluctant &&
-           own != nullptr && own->membership == node_membership::active;
+    return own != nullptr && own->membership == node_membership::active;
   }
 
   /// Requests a handover if this node has been preferable to the active node for `preempt_delay`.
@@ -150,13 +228,20 @@ class passive_actor final : public role_base {
     if (!group().preempt) return;
     const auto time = now();
     const auto active = current_active();
-    if (!is_preferable_to(active)) return preferred_since_.reset();
-    preferred_since_ = preferred_since_.value_or(time);
+    if (!is_preferable_to(active)) {
+      preferred_since_.reset();
+      return;
+    }
+
+    // The delay also starts anew when another node becomes active.
+    if (!preferred_since_) preferred_since_ = time;
     const auto since =
         std::max(*preferred_since_, view().peers[active].active_since.value_or(time));
-    if (time - since < timing().preempt_delay || view().damper.is_damped(time) ||
-        time - handover_requested_at_ < timing().heartbeat_timeout())
-      return;
+    if (time - since < timing().preempt_delay) return;
+
+    // A node that flaps must not keep moving the addresses, and an earlier request needs time.
+    if (view().damper.is_damped(time)) return;
+    if (time - handover_requested_at_ < timing().heartbeat_timeout()) return;
     handover_requested_at_ = time;
     send_to<message::HandoverRequest>(active, view().highest_epoch, [](auto) {});
   }
@@ -166,67 +251,33 @@ class passive_actor final : public role_base {
       transition_to(role::ineligible, problem);
   }
 
-  void on_conditions_changed() override {
-    check_eligibility();
-    if (is_ending()) return;
-    if (!group().selector_name.empty())
-      broadcast_heartbeat();  // This node may have just been selected.
-    else if (!std::exchange(was_selected_, view().local.selection.selected))
-      view().listening_since = now();  // The node may not have heard the active node so far.
-    schedule_takeover_check();
-  }
-
-  void on_tick(duration lateness) override {
-    if (lateness > duration{0}) {
-      // The local process was paused and may have missed heartbeats, so restart the timeout.
-      view().listening_since = now();
-      preferred_since_.reset();
-      schedule_takeover_check();
-    }
-    maybe_preempt();
-  }
-
-  void on_heartbeat(node_id from, const tracked_peer& peer) override {
-    if (peer.is_active()) {
-      report_overlap(from, peer);
-      // If the active node now hands over, the successor gets a full timeout before this node
-      // campaigns.
-      view().listening_since = now();
-    }
-    schedule_takeover_check();
-  }
-
-  void on_handover(message::Handover::Reader handover, const understudy::sender& from) {
-    if (!node().has_node(from.node) || from.epoch <= view().highest_epoch) return;
-    if (!view().local.selection.selected) return;
-    view().previous.merge({from.node, from.epoch.previous(), handover.getGraceful()});
-    if (handover.getReleased()) view().peers[from.node].open_claim.reset();
-    role_handoff handoff;
-    handoff.epoch = from.epoch;
-    handoff.handed_over = true;
-    handoff.previous = from.node;
-    transition_to(role::candidate, takeover_reason(node().name_of(from.node) + " hands over"),
-                  handoff);
-  }
-
   /// Makes the node ineligible if a host outside the group uses the virtual IPs, because a takeover
   /// would create a duplicate address.
   void on_conflict_probe_result(const std::vector<hardware_address>& holders) {
     probing_since_.reset();
     view().conflict_probe_done = true;
-    auto& conflict = view().address_conflict = find_address_conflict(holders);
-    if (conflict.empty()) return check_takeover();
+    auto& conflict = view().address_conflict;
+    conflict = find_address_conflict(holders);
+    if (conflict.empty()) {
+      check_takeover();
+      return;
+    }
     view().acquire_error.clear();  // The conflict explains that failure, and its end is noticed.
     transition_to(role::ineligible, conflict);
   }
 
+  /// Asks the network who uses the virtual IPs. The node does not campaign meanwhile.
   void probe_for_conflict() {
     if (view().conflict_probe_done) return;
     probing_since_ = now();
     const auto timeout = takeover_timing().timeout();
     vip().probe(timeout, handle(), [this, timeout](const auto& holders) {
       if (is_ending()) return;
-      if (find_address_conflict(holders).empty()) return on_conflict_probe_result(holders);
+      if (find_address_conflict(holders).empty()) {
+        on_conflict_probe_result(holders);
+        return;
+      }
+
       // The unknown MAC address may be a peer's new address. Wait for the peer's next heartbeats.
       after(timeout, [this, holders] {
         if (!is_ending()) on_conflict_probe_result(holders);

@@ -23,6 +23,160 @@ role_base::role_base(caf::actor_config& config, role_args args,
   ensure(view_ != nullptr);
 }
 
+caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
+  // The first tick tells the peers of the new role at once.
+  next_tick_at_ = now();
+  tick();
+
+  // Every role receives the peers' heartbeats, and these local messages through the supervisor.
+  extra_handlers.add(
+      on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
+  return serve(
+      std::move(extra_handlers),
+      {[this](const node_conditions& current) { on_conditions(current); },
+       [this](const fence_ended& outcome) { record_fence(outcome); },
+       [this](const epoch_promised& promise) {
+         view().highest_epoch = std::max(view().highest_epoch, promise.epoch);
+       },
+       [this](const hook_obstacle_changed& update) { view().hook_obstacle = update.current; },
+       [this](const takeover_command& command) { on_takeover_command(command); },
+       [this](handover_command) { on_handover_command(); },
+       [this](const address_notification& notice) { on_address_event(notice.event); },
+       [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
+      [](const frame&) {});  // Drop frames that only another role handles.
+}
+
+void role_base::tick() {
+  if (is_ending()) return;
+
+  // Keep a steady rhythm, but do not catch up on the ticks that a pause has skipped.
+  const auto lateness = now() - next_tick_at_;
+  next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
+  after(next_tick_at_ - now(), [this] { tick(); });
+
+  // The role acts first, because it may end, and must then not advertise itself any more.
+  follow_startup();
+  on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+  if (is_ending()) return;
+  broadcast_heartbeat();
+  repeat_handover();
+  report_obstacle();
+}
+
+void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
+                                 const understudy::sender& from) {
+  if (from.node == node().id || !node().has_node(from.node)) return;
+
+  // A new peer is the occasion to forget those that have left the cluster.
+  if (!view().peers.contains(from.node))
+    std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
+  auto& peer = view().peers[from.node];
+
+  // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
+  if (peer.is_active() && from.epoch < peer.epoch) return;
+
+  // Compare the heartbeat with the previous one, before recording it.
+  const bool ran_hook =
+      may_have_run_hook(peer, heartbeat) && std::ranges::count(group_->witnesses, from.node) == 0;
+  record_heartbeat(peer, heartbeat, from.epoch);
+
+  // Learn what the peer knows about the group.
+  if (peer.is_active()) view().fence_error.clear();
+  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
+  view().previous.merge({{heartbeat.getLastActiveNode()},
+                         {heartbeat.getLastActiveEpoch()},
+                         heartbeat.getLastActiveGraceful()});
+  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
+  const auto peer_state = peer;  // Copy, because the handler may modify the view.
+  if (peer.hears_this_node) adopt_stopped_peers(heartbeat);
+  follow_startup();
+
+  // Consent to a candidacy, but only if this node certainly holds no address and seeks none.
+  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
+                       advertised_role_ == message::FailoverRole::INELIGIBLE;
+  if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
+    send_to<message::TakeoverConsent>(from.node, from.epoch, [&](auto consent) {
+      consent.setCandidacy(heartbeat.getCandidacy());
+    });
+
+  // The rest depends on the role.
+  if (ran_hook) on_peer_ran_hook(from.node);
+  on_heartbeat(from.node, peer_state);
+}
+
+void role_base::on_conditions(const node_conditions& current) {
+  view().adopt(current, timing(), now());
+  on_conditions_changed();
+}
+
+void role_base::on_takeover_command(const takeover_command& command) {
+  // The command lifts the waits after a start, but cannot make the node eligible.
+  if (advertised_role_ == message::FailoverRole::INELIGIBLE) {
+    log_event(node().name + " refuses to take over: " + view().ineligible_reason());
+    return;
+  }
+  if (advertised_role_ == message::FailoverRole::ACTIVE) return;
+  log_event("an operator allows " + node().name + " to take over" +
+            (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
+
+  // The permission lasts for one campaign, in which every rival may have to be fenced.
+  const auto current = takeover();
+  const auto rivals = current.rivals();
+  const auto fences = group_->fence ? rivals.size() : 0;
+  auto& permission = view().last_overrule;
+  permission = {now(), now() + rules::overrule_time(timing(), timing().hook_timeout, fences)};
+  for (const auto each : rivals)
+    if (command.without_fence && current.is_silent(each)) permission.vouched_down.push_back(each);
+
+  // Do not wait for the backoff after a failed fence.
+  view().fence_error.clear();
+  on_conditions_changed();
+}
+
+void role_base::record_fence(const fence_ended& outcome) {
+  view().is_fencing = false;
+
+  // Fences that fail in a row are repeated ever more rarely. A success clears the error, and the
+  // time of the retry then has no effect.
+  const bool is_repeated = !view().fence_error.empty();
+  view().fence_error = outcome.error;
+  const auto first = timing().heartbeat_timeout();
+  const backoff series{first, 2 * std::max(first, timing().hook_timeout)};
+  view().fence_backoff = is_repeated ? series.next(view().fence_backoff) : series.first;
+  view().fence_retry_at = now() + view().fence_backoff;
+
+  // A victim that was heard with a new nonce may have restarted after the fence.
+  auto& peer = view().peers[outcome.victim];
+  if (outcome.error.empty() && peer.nonce == outcome.victim_nonce) {
+    peer.stopped_at = outcome.began_at;
+    peer.is_hook_pending = false;
+  }
+  on_fence_ended(outcome);
+}
+
+void role_base::on_connection_refused(node_id node) {
+  const auto it = view().peers.find(node);
+  if (it == view().peers.end() || it->second.left_at) return;
+  // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
+  it->second.left_at = now();
+
+  // The role reacts as it does to a farewell. It gets a copy, because it may modify the view.
+  const auto peer_state = it->second;
+  on_heartbeat(node, peer_state);
+}
+
+void role_base::on_late_message(const local_message& msg) {
+  // Do not defer node_conditions: the supervisor passes the current value to the next role.
+  if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
+}
+
+void role_base::transition_to(role next, std::string reason,
+                              understudy::active_passive::role_handoff next_handoff) {
+  if (!view_) return;  // The role has ended already.
+  auto box = std::make_shared<std::unique_ptr<group_tracker>>(std::move(view_));
+  hand_over(local_message{role_ended{next, std::move(reason), next_handoff, std::move(box)}});
+}
+
 void role_base::on_exit() {
   supervised_role::on_exit();
   view_.reset();
@@ -53,21 +207,32 @@ std::size_t role_base::own_rank() {
 
 node_id role_base::best_successor(handover_kind kind) {
   auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+
+  // A handover that is not needed is not worth a reluctant successor.
   if (kind == handover_kind::optional)
     std::erase_if(eligible, [](const auto& each) { return each.is_reluctant; });
+
+  // For an operator's request, undo the demotion of the peers whose workload has failed.
   if (kind == handover_kind::requested)
     for (auto& each : eligible) each.priority = view().peers[each.node].configured_priority;
+
+  // A node that is leaving the cluster is the last resort.
   const auto is_draining = [cluster = node().view()](const rules::contender& each) {
     const auto* found = cluster->find(each.node);
     return found == nullptr || found->membership != node_membership::active;
   };
   if (!std::ranges::all_of(eligible, is_draining)) std::erase_if(eligible, is_draining);
+
+  // Keep only the peers that reach the most nodes (link_table.hpp).
   const auto cut_links = [this](const rules::contender& each) {
     return node().observed->links.cut_links(each.node);
   };
-  if (!eligible.empty())
-    std::erase_if(eligible, [&, fewest = cut_links(std::ranges::min(eligible, {}, cut_links))](
-                                const auto& each) { return cut_links(each) > fewest; });
+  if (!eligible.empty()) {
+    const auto fewest = cut_links(std::ranges::min(eligible, {}, cut_links));
+    std::erase_if(eligible, [&](const auto& each) { return cut_links(each) > fewest; });
+  }
+
+  // Among those, the takeover order decides.
   for (const auto& each : eligible)
     if (rules::rank(each, eligible) == 0) return each.node;
   return {};
@@ -92,10 +257,13 @@ void role_base::log_event(const std::string& text) {
 }
 
 rules::lease_tally role_base::make_lease_tally() const {
-  return {rules::hold_time(timing().lease, timing().drift_ppm), node().ports.random->next() >> 2};
+  // The shift leaves room to count the rounds without an overflow.
+  const auto first_round = node().ports.random->next() >> 2;
+  return {rules::hold_time(timing().lease, timing().drift_ppm), first_round};
 }
 
 frame role_base::request_lease(rules::lease_tally& tally) {
+  // The round starts before the request is sent, so the holder's lease ends before any granter's.
   const auto current = granters();
   const auto round = tally.start_round(now(), current);
   const auto fill = [&](message::LeaseRequest::Builder request) {
@@ -113,6 +281,8 @@ void role_base::release_lease() {
 }
 
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
+  // The role and the rank. A node that would not take over advertises itself as ineligible, so that
+  // no peer waits for it.
   const bool leaving = kind != farewell::none;
   const bool is_unselected =
       advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
@@ -121,10 +291,14 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
   heartbeat.setPriority(static_cast<std::uint16_t>(priority()));
   heartbeat.setConfiguredPriority(static_cast<std::uint16_t>(configured_priority()));
   heartbeat.setLeaving(leaving);
+
+  // The timing, by which the peers judge this node's silence.
   heartbeat.setIntervalMicros(static_cast<std::uint64_t>(timing().heartbeat / microseconds{1}));
   heartbeat.setMissedHeartbeats(static_cast<std::uint8_t>(timing().missed_heartbeats));
   if (group_->safety == safety::lease)
     heartbeat.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
+
+  // The current and the last activation, from which the peers find overlaps and the newest epoch.
   if (active_since_ && !leaving)
     heartbeat.setActiveMicros(
         static_cast<std::uint64_t>(duration_cast<microseconds>(now() - *active_since_).count()));
@@ -132,14 +306,18 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
   heartbeat.setLastActiveNode(previous.node.value);
   heartbeat.setLastActiveEpoch(previous.epoch.value);
   heartbeat.setLastActiveGraceful(previous.graceful);
+
+  // The MAC address, by which the peers tell this node from a foreign host.
   if (group_->vip) {
     const auto mac = group_->vip->mac_address();
     heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
   }
+
+  // What the peers need for the takeover rules (takeover_rules.hpp).
   const bool is_active = advertised_role_ == message::FailoverRole::ACTIVE;
   const bool is_candidate = advertised_role_ == message::FailoverRole::CANDIDATE;
-  is_reluctant_ = (is_candidate || advertised_role_ == message::FailoverRole::PASSIVE) &&
-                  takeover().is_reluctant();
+  const bool is_standby = is_candidate || advertised_role_ == message::FailoverRole::PASSIVE;
+  is_reluctant_ = is_standby && takeover().is_reluctant();
   const auto& local = view_->local;
   heartbeat.setNonce(view_->nonce);
   heartbeat.setReluctant(is_reluctant_);
@@ -147,14 +325,21 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
   heartbeat.setHearsActive(!current_active().is_none());
   heartbeat.setCandidacy(candidacy_);
   heartbeat.setStopped(kind == farewell::stopped && !view_->release_failed);
+
+  // The hook `active`. If this node's hook may end after theirs, the peers must repeat their own.
+  const bool is_workload_working =
+      local.workload.epoch == epoch_ && local.workload.state == workload_state::working;
   heartbeat.setHookRuns(local.hook.ended_runs);
   heartbeat.setHookPending(local.hook.is_running || is_candidate ||
-                           (is_active && (local.workload.epoch != epoch_ ||
-                                          local.workload.state != workload_state::working)));
-  if (group_->fence || (group_->reports_obstacles && group_->selector_name.empty()))
+                           (is_active && !is_workload_working));
+
+  // Only fencing and the report of obstacles use the lists, which grow with the group.
+  const bool elects_by_priority = group_->selector_name.empty();
+  if (group_->fence || (group_->reports_obstacles && elects_by_priority))
     fill_peer_lists(heartbeat);
 }
 
+/// Lists the peers that this node hears and, if it is active, those that it knows to be stopped.
 void role_base::fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat) {
   std::vector<std::uint64_t> heard;
   std::vector<std::pair<node_id, time_point>> stopped;
@@ -165,10 +350,13 @@ void role_base::fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat) {
       stopped.emplace_back(id, *peer.stopped_at);
   }
   heartbeat.setHeardNonces(kj::ArrayPtr<const std::uint64_t>{heard.data(), heard.size()});
-  for (unsigned i = 0;
-       auto each : heartbeat.initStoppedPeers(static_cast<unsigned>(stopped.size()))) {
-    each.setNode(stopped[i].first.value);
-    each.setAgoMicros(static_cast<std::uint64_t>((now() - stopped[i++].second) / microseconds{1}));
+
+  // The clocks of two nodes differ, so the heartbeat carries ages instead of times.
+  auto list = heartbeat.initStoppedPeers(static_cast<unsigned>(stopped.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& [id, stopped_at] = stopped[i];
+    list[i].setNode(id.value);
+    list[i].setAgoMicros(static_cast<std::uint64_t>((now() - stopped_at) / microseconds{1}));
   }
 }
 
@@ -188,8 +376,8 @@ std::vector<node_id> role_base::heartbeat_recipients() const {
   const bool is_selected = !group_->selector_name.empty() && view_->local.selection.selected;
   std::vector<node_id> recipients;
   if (advertised_role_ == message::FailoverRole::ACTIVE || is_selected) {
-    for (const auto cluster = node().view(); const auto& each : cluster->nodes)
-      recipients.push_back(each.id);
+    const auto cluster = node().view();
+    for (const auto& each : cluster->nodes) recipients.push_back(each.id);
   } else if (const auto current = granters(); current.involves(node().id)) {
     recipients = current.involved_nodes();
   }
@@ -203,40 +391,12 @@ void role_base::broadcast_heartbeat(farewell kind) {
       [&](auto heartbeat) { fill_heartbeat(heartbeat, kind); });
 }
 
-void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
-                                 const understudy::sender& from) {
-  if (from.node == node().id || !node().has_node(from.node)) return;
-  if (!view().peers.contains(from.node))
-    std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
-  auto& peer = view().peers[from.node];
-  // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
-  if (peer.is_active() && from.epoch < peer.epoch) return;
-  const bool ran_hook =
-      may_have_run_hook(peer, heartbeat) && std::ranges::count(group_->witnesses, from.node) == 0;
-  record_heartbeat(peer, heartbeat, from.epoch);
-  if (peer.is_active()) view().fence_error.clear();
-  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
-  view().previous.merge({{heartbeat.getLastActiveNode()},
-                         {heartbeat.getLastActiveEpoch()},
-                         heartbeat.getLastActiveGraceful()});
-  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
-  const auto peer_state = peer;  // Copy, because the handler may modify the view.
-  if (peer.hears_this_node) adopt_stopped_peers(heartbeat);
-  follow_startup();
-  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
-                       advertised_role_ == message::FailoverRole::INELIGIBLE;
-  if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
-    send_to<message::TakeoverConsent>(from.node, from.epoch, [&](auto consent) {
-      consent.setCandidacy(heartbeat.getCandidacy());
-    });
-  if (ran_hook) on_peer_ran_hook(from.node);
-  on_heartbeat(from.node, peer_state);
-}
-
 void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
                                  understudy::epoch sender_epoch) {
   const bool was_active = peer.is_active();
   const bool has_restarted = peer.nonce != heartbeat.getNonce();
+
+  // Record the peer's role and rank.
   peer.nonce = heartbeat.getNonce();
   peer.role = heartbeat.getRole();
   peer.epoch = sender_epoch;
@@ -245,34 +405,49 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   peer.last_contact = now();
   peer.left_at.reset();
   if (heartbeat.getLeaving()) peer.left_at = now();
-  // Only the active role says farewell without having stopped.
-  if (was_active ? peer.role != message::FailoverRole::ACTIVE
-                 : heartbeat.getLeaving() && !heartbeat.getStopped())
-    view().peer_released_at = now();
+
+  // Note when a peer has released the addresses. Either it was active and now has another role, or
+  // it says farewell without having stopped, which only the active role does.
+  const bool has_changed_role = was_active && peer.role != message::FailoverRole::ACTIVE;
+  const bool has_stepped_down = !was_active && heartbeat.getLeaving() && !heartbeat.getStopped();
+  if (has_changed_role || has_stepped_down) view().peer_released_at = now();
+
+  // A witness sends no MAC address.
   const auto mac = heartbeat.getMacAddress();
   if (mac.size() == peer.mac_address.size())
     std::copy(mac.begin(), mac.end(), peer.mac_address.begin());
+
+  // Translate the start of the peer's active period to the local clock, once for each period.
   if (peer.role != message::FailoverRole::ACTIVE)
     peer.active_since.reset();
   else if (!was_active || !peer.active_since)
     peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
+
+  // Copy what the takeover rules need. Within one start, a reordered heartbeat must not lower the
+  // count of hook runs.
   peer.timing = timing_of(heartbeat);
   peer.is_reluctant = heartbeat.getReluctant();
   peer.can_grant = !heartbeat.getCannotGrant();
   peer.hears_active = heartbeat.getHearsActive();
   peer.is_hook_pending = heartbeat.getHookPending();
   peer.hook_runs = std::max(has_restarted ? 0 : peer.hook_runs, heartbeat.getHookRuns());
+
+  // The peer hears this node if it lists the nonce of this node's current start.
   peer.hears_this_node = false;
-  for (const auto each : heartbeat.getHeardNonces()) peer.hears_this_node |= each == view().nonce;
+  for (const auto each : heartbeat.getHeardNonces())
+    if (each == view().nonce) peer.hears_this_node = true;
   peer.knows_this_node = peer.hears_this_node || (peer.knows_this_node && !has_restarted);
+
   // A heartbeat from before the claim has a lower epoch, and so does not close the claim.
   if (peer.role == message::FailoverRole::ACTIVE || peer.role == message::FailoverRole::CANDIDATE)
     peer.open_claim = std::max(peer.open_claim, std::optional{sender_epoch});
   else if (peer.open_claim <= sender_epoch)
     peer.open_claim.reset();
+
+  // A peer that is heard is running, unless this heartbeat is its last one.
   peer.stopped_at.reset();
-  if (heartbeat.getStopped() && !peer.open_claim && takeover().may_rely_on_shutdown(peer))
-    peer.stopped_at = now();
+  const bool has_shut_down = heartbeat.getStopped() && !peer.open_claim;
+  if (has_shut_down && takeover().may_rely_on_shutdown(peer)) peer.stopped_at = now();
 }
 
 /// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
@@ -282,11 +457,14 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
 bool role_base::may_have_run_hook(const tracked_peer& peer,
                                   message::FailoverHeartbeat::Reader heartbeat) {
   if (timing().hook_timeout == duration{0}) return false;
+
+  // Without a restart, the peer's count of runs tells.
   if (heartbeat.getNonce() == peer.nonce) return heartbeat.getHookRuns() > peer.hook_runs;
+
+  const bool excludes_overlaps = group_->fence || group_->safety == safety::lease;
   const bool was_kept_passive =
-      group_->fence || group_->safety == safety::lease
-          ? peer.stopped_at || peer.epoch >= epoch_
-          : peer.stopped_at && now() - *peer.stopped_at < timing().startup_listen;
+      excludes_overlaps ? peer.stopped_at || peer.epoch >= epoch_
+                        : peer.stopped_at && now() - *peer.stopped_at < timing().startup_listen;
   return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
 }
 
@@ -295,7 +473,10 @@ void role_base::adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat
   constexpr std::uint64_t ago_micros_max = std::uint64_t{1} << 50;  // Fits into a time_point.
   for (const auto each : heartbeat.getStoppedPeers()) {
     const node_id id{each.getNode()};
-    if (id == node().id || !node().has_node(id) || each.getAgoMicros() > ago_micros_max) continue;
+    const bool is_peer = id != node().id && node().has_node(id);
+    if (!is_peer || each.getAgoMicros() > ago_micros_max) continue;
+
+    // A peer that this node has heard after that time is running again.
     const time_point stopped_at = now() - microseconds{each.getAgoMicros()};
     if (auto& peer = view().peers[id]; !peer.stopped_at && peer.last_contact < stopped_at)
       peer.stopped_at = stopped_at;
@@ -308,146 +489,69 @@ void role_base::follow_startup() {
   if (own.has_met_group && !own.connected_at) return;
   const auto current = takeover();
   const bool had_to_wait = static_cast<bool>(current.startup_obstacle());
-  own.has_met_group = own.has_met_group || current.has_heard_group(own.started_at);
-  if (own.connected_at && (now() - *own.connected_at >= timing().startup_listen ||
-                           current.has_heard_group(*own.connected_at)))
-    own.connected_at.reset();
+
+  // The wait for the permission to fence ends only when the group has been heard.
+  if (!own.has_met_group) own.has_met_group = current.has_heard_group(own.started_at);
+
+  // The listening ends then too, or after its time.
+  if (own.connected_at) {
+    const bool has_listened_enough = now() - *own.connected_at >= timing().startup_listen;
+    if (has_listened_enough || current.has_heard_group(*own.connected_at)) own.connected_at.reset();
+  }
+
   // Peers stop waiting at about the same time, and must then campaign in the order of their ranks.
   if (had_to_wait) own.listening_since = now();
-}
-
-void role_base::on_takeover_command(const takeover_command& command) {
-  if (advertised_role_ == message::FailoverRole::INELIGIBLE)
-    return log_event(node().name + " refuses to take over: " + view().ineligible_reason());
-  if (advertised_role_ == message::FailoverRole::ACTIVE) return;
-  log_event("an operator allows " + node().name + " to take over" +
-            (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
-  const auto current = takeover();
-  const auto rivals = current.rivals();
-  auto& word = view().last_overrule = {
-      now(), now() + rules::overrule_time(timing(), timing().hook_timeout,
-                                          group_->fence ? rivals.size() : 0)};
-  for (const auto each : rivals)
-    if (command.without_fence && current.is_silent(each)) word.vouched_down.push_back(each);
-  view().fence_error.clear();
-  on_conditions_changed();
-}
-
-void role_base::record_fence(const fence_ended& outcome) {
-  view().is_fencing = false;
-  const auto first = timing().heartbeat_timeout();
-  const bool is_repeated = !std::exchange(view().fence_error, outcome.error).empty();
-  const backoff series{first, 2 * std::max(first, timing().hook_timeout)};
-  view().fence_backoff = is_repeated ? series.next(view().fence_backoff) : series.first;
-  view().fence_retry_at = now() + view().fence_backoff;
-  // A victim that was heard with a new nonce may have restarted after the fence.
-  if (auto& peer = view().peers[outcome.victim];
-      outcome.error.empty() && peer.nonce == outcome.victim_nonce) {
-    peer.stopped_at = outcome.began_at;
-    peer.is_hook_pending = false;
-  }
-  on_fence_ended(outcome);
 }
 
 /// Without the Handover, the next candidate would have to fence every silent peer.
 void role_base::repeat_handover() {
   auto& sent = view().unconfirmed_handover;
   if (!sent || now() - sent->sent_at < timing().heartbeat / 2) return;
-  if (view().highest_epoch >= sent->epoch || now() - sent->sent_at > timing().heartbeat_timeout())
-    return sent.reset();
+
+  // Stop once the successor campaigns in that epoch, or has had time enough to do so.
+  const bool is_confirmed = view().highest_epoch >= sent->epoch;
+  if (is_confirmed || now() - sent->sent_at > timing().heartbeat_timeout()) {
+    sent.reset();
+    return;
+  }
   send_to<message::Handover>(sent->successor, sent->epoch, [&](auto handover) {
     handover.setReleased(true);
     handover.setGraceful(sent->graceful);
   });
 }
 
-void role_base::on_conditions(const node_conditions& current) {
-  view().adopt(current, timing(), now());
-  on_conditions_changed();
-}
-
+/// Tells the supervisor when the reason why this node could not take over has changed.
 void role_base::report_obstacle() {
   if (!group_->reports_obstacles) return;
   auto found = advertised_role_ == message::FailoverRole::ACTIVE ? obstacle{}
                                                                  : takeover().standby_obstacle();
-  if (std::exchange(reported_obstacle_, found) != found)
-    post(supervisor(), obstacle_changed{std::move(found)});
-}
-
-void role_base::on_connection_refused(node_id node) {
-  const auto it = view().peers.find(node);
-  if (it == view().peers.end() || it->second.left_at) return;
-  // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
-  it->second.left_at = now();
-  const auto peer_state = it->second;
-  on_heartbeat(node, peer_state);
-}
-
-void role_base::tick() {
-  if (is_ending()) return;
-  const auto lateness = now() - next_tick_at_;
-  next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
-  after(next_tick_at_ - now(), [this] { tick(); });
-  follow_startup();
-  on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
-  if (is_ending()) return;
-  broadcast_heartbeat();
-  repeat_handover();
-  report_obstacle();
+  if (reported_obstacle_ == found) return;
+  reported_obstacle_ = found;
+  post(supervisor(), obstacle_changed{std::move(found)});
 }
 
 void role_base::report_overlap(node_id rival, const tracked_peer& peer_state) {
   auto& last = view().last_active_period;
   if (!last || !peer_state.active_since || peer_state.epoch < last->epoch) return;
+
+  // The peer's heartbeat says for how long it has been active, so no clocks are compared.
   const auto length = rules::overlap_duration(
       last->ended_at - last->started_at, now() - last->ended_at, now() - *peer_state.active_since);
   last.reset();
   if (length <= duration{0}) return;
-  const auto ms = std::to_string(duration_cast<microseconds>(length).count() / 1000);
+
+  const auto ms = std::to_string(duration_cast<std::chrono::milliseconds>(length).count());
   log_event(node().name + " and " + node().name_of(rival) + " were both active for " + ms + " ms");
   const metrics::labels labels{{"group", group_->name}};
-  node()
-      .metrics
-      ->make_counter("understudy_vip_overlap_seconds_total",
-                     "Time during which this node and another node were both active", labels)
+  auto& registry = *node().metrics;
+  registry
+      .make_counter("understudy_vip_overlap_seconds_total",
+                    "Time during which this node and another node were both active", labels)
       .add(std::chrono::duration<double>(length).count());
-  node()
-      .metrics
-      ->make_counter("understudy_vip_overlaps_total",
-                     "Number of times that this node and another node were both active", labels)
+  registry
+      .make_counter("understudy_vip_overlaps_total",
+                    "Number of times that this node and another node were both active", labels)
       .add();
-}
-
-void role_base::transition_to(role next, std::string reason,
-                              understudy::active_passive::role_handoff next_handoff) {
-  if (!view_) return;
-  auto box = std::make_shared<std::unique_ptr<group_tracker>>(std::move(view_));
-  hand_over(local_message{role_ended{next, std::move(reason), next_handoff, std::move(box)}});
-}
-
-void role_base::on_late_message(const local_message& msg) {
-  // Do not defer node_conditions: the supervisor passes the current value to the next role.
-  if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
-}
-
-caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
-  next_tick_at_ = now();
-  tick();
-  extra_handlers.add(
-      on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
-  return serve(
-      std::move(extra_handlers),
-      {[this](const node_conditions& current) { on_conditions(current); },
-       [this](const fence_ended& outcome) { record_fence(outcome); },
-       [this](const epoch_promised& promise) {
-         view().highest_epoch = std::max(view().highest_epoch, promise.epoch);
-       },
-       [this](const hook_obstacle_changed& update) { view().hook_obstacle = update.current; },
-       [this](const takeover_command& command) { on_takeover_command(command); },
-       [this](handover_command) { on_handover_command(); },
-       [this](const address_notification& notice) { on_address_event(notice.event); },
-       [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},
-      [](const frame&) {});  // Drop frames that only another role handles.
 }
 
 }  // namespace understudy::active_passive

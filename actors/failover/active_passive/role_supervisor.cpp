@@ -37,41 +37,21 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
     : basic_role_supervisor(config, std::move(node), {"group", group->name}, role::passive),
       group_(std::move(group)),
       report_(shared_node(), group_) {
-  set_stop_handler([this] {
-    if (!granter_) return quit();  // No role runs before the lease file is loaded.
-    update_conditions([](node_conditions& c) { c.stopping = true; });
-  });
-}
-
-void role_supervisor::on_exit() {
-  basic_role_supervisor::on_exit();
-  // Release the virtual IPs for every exit reason, because no role remains to manage the addresses.
-  if (group_->vip) {
-    group_->vip->watch({}, {});
-    group_->vip->release({}, {});
-  }
-  sync_.reset();
-  granter_.reset();
-  report_.withdraw();
+  set_stop_handler([this] { on_stop(); });
 }
 
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->supervisor_key);
-  conditions_.witness = group_->witness;
-  conditions_.selection = group_->initial_selection;
-  conditions_.health_error = group_->pending_checks;
-  conditions_.checks_pending = !group_->pending_checks.empty();
-  if (!group_->selector_name.empty())
-    conditions_.selection = {false, group_->selector_name + " is not known yet"};
-  if (group_->vip) {
-    group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
-    if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
-  }
+  start_watching_conditions();
   if (group_->node_table) check_node_liveness();
+
+  // The first role starts once the lease file is loaded (on_lease_file_loaded()).
   load_lease_file();
   if (group_->reports_obstacles)
     after(group_->timing.write_time_max, [this] { on_lease_file_timeout(); });
   post(node().registry->find(partition_manager_key()), watch_view{handle()});
+
+  // Frames that have no handler here go to the current role.
   auto table = granter_handlers();
   table.add(on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
     track_heartbeat(f);
@@ -81,43 +61,19 @@ caf::behavior role_supervisor::make_behavior() {
       [this](auto, const understudy::sender& from) { send_status(from); }));
   return supervise(
       std::move(table),
-      {[this](const view_changed&) {
-         if (granter_) follow_view();
-       },
-       [this](const health_changed& health) {
-         update_conditions([&](node_conditions& c) {
-           c.health_error = health.health_error;
-           c.checks_pending = false;
-         });
-       },
-       [this](const workload_changed& update) {
-         if (update.epoch >= conditions_.workload.epoch)
-           update_conditions([&](node_conditions& c) { c.workload = update; });
-       },
-       [this](const hook_progress& progress) {
-         if (progress != conditions_.hook)
-           update_conditions([&](node_conditions& c) { c.hook = progress; });
-       },
+      {[this](const view_changed&) { on_view_changed(); },
+       [this](const health_changed& health) { on_health_changed(health); },
+       [this](const workload_changed& update) { on_workload_changed(update); },
+       [this](const hook_progress& progress) { on_hook_progress(progress); },
        [this](const obstacle_changed& update) { report_.set_obstacle(update.current); },
-       [this](const maintenance_changed& update) {
-         if (granter_)
-           granter_->set_maintenance(update.enabled);
-         else
-           pending_maintenance_ = update.enabled;
-         update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
-       },
-       [this](const takeover_command& command) {
-         // A queued permission to skip the fence would take effect after the operator has left.
-         if (!granter_) return log_event("refuses to take over: its lease file is not loaded");
-         forward(local_message{command});
-       },
-       [this](const selection_changed& update) {
-         if (update.current != conditions_.selection)
-           update_conditions([&](node_conditions& c) { c.selection = update.current; });
-       }});
+       [this](const maintenance_changed& update) { on_maintenance_changed(update); },
+       [this](const takeover_command& command) { on_takeover_command(command); },
+       [this](const selection_changed& update) { on_selection_changed(update); }});
 }
 
+/// Returns the handlers of the lease protocol, which work in every role.
 dispatch_table role_supervisor::granter_handlers() {
+  // Until the lease file is loaded, the node does not know what it has promised, and stays silent.
   const auto accepts = [this](const understudy::sender& from) {
     return granter_ && node().has_node(from.node);
   };
@@ -136,9 +92,105 @@ dispatch_table role_supervisor::granter_handlers() {
        })}};
 }
 
+void role_supervisor::on_view_changed() {
+  // Without a granter, on_lease_file_loaded() will read the view that is current by then.
+  if (granter_) follow_view();
+}
+
+void role_supervisor::on_health_changed(const health_changed& health) {
+  update_conditions([&](node_conditions& c) {
+    c.health_error = health.health_error;
+    c.checks_pending = false;
+  });
+}
+
+void role_supervisor::on_workload_changed(const workload_changed& update) {
+  // A late report about an earlier activation must not replace that of the current one.
+  if (update.epoch < conditions_.workload.epoch) return;
+  update_conditions([&](node_conditions& c) { c.workload = update; });
+}
+
+void role_supervisor::on_hook_progress(const hook_progress& progress) {
+  if (progress == conditions_.hook) return;
+  update_conditions([&](node_conditions& c) { c.hook = progress; });
+}
+
+void role_supervisor::on_maintenance_changed(const maintenance_changed& update) {
+  // The granter stores the mode in the lease file, so that it survives a restart.
+  if (granter_)
+    granter_->set_maintenance(update.enabled);
+  else
+    pending_maintenance_ = update.enabled;
+  update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
+}
+
+void role_supervisor::on_takeover_command(const takeover_command& command) {
+  // A queued permission to skip the fence would take effect after the operator has left.
+  if (granter_)
+    forward(local_message{command});
+  else
+    log_event("refuses to take over: its lease file is not loaded");
+}
+
+void role_supervisor::on_selection_changed(const selection_changed& update) {
+  if (update.current == conditions_.selection) return;
+  update_conditions([&](node_conditions& c) { c.selection = update.current; });
+}
+
+void role_supervisor::on_address_event(const vip_event& event) {
+  // The link is a condition of the node in every role. The other events concern the current role.
+  if (event.kind == vip_event_kind::link_down)
+    update_conditions([&](node_conditions& c) { c.link_error = event.reason; });
+  else if (event.kind == vip_event_kind::link_up)
+    update_conditions([](node_conditions& c) { c.link_error.clear(); });
+  else
+    forward(local_message{address_notification{event}});
+}
+
+/// Starts a graceful shutdown. The role hands over if it is active, and then exits.
+void role_supervisor::on_stop() {
+  // No role runs before the lease file is loaded.
+  if (!granter_) {
+    quit();
+    return;
+  }
+  update_conditions([](node_conditions& c) { c.stopping = true; });
+}
+
+void role_supervisor::on_exit() {
+  basic_role_supervisor::on_exit();
+  // Release the virtual IPs for every exit reason, because no role remains to manage the addresses.
+  if (group_->vip) {
+    group_->vip->watch({}, {});
+    group_->vip->release({}, {});
+  }
+  sync_.reset();
+  granter_.reset();
+  report_.withdraw();
+}
+
+/// Sets the conditions with which the node starts, and subscribes to the events of its interface.
+void role_supervisor::start_watching_conditions() {
+  conditions_.witness = group_->witness;
+  conditions_.selection = group_->initial_selection;
+  conditions_.health_error = group_->pending_checks;
+  conditions_.checks_pending = !group_->pending_checks.empty();
+  if (!group_->selector_name.empty())
+    conditions_.selection = {false, group_->selector_name + " is not known yet"};
+
+  // A witness has no addresses, and so no interface.
+  if (group_->vip) {
+    group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
+    if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
+  }
+}
+
+/// Adopts the group's assignment from the current cluster view.
 void role_supervisor::follow_view() {
   const auto view = node().view();
   const bool has_changed = granter_->follow(*view);
+
+  // Only granters campaign, unless another component selects the active node.
   std::string exclusion;
   if (view->is_provisional)
     exclusion = "the node waits for the cluster view";
@@ -147,21 +199,32 @@ void role_supervisor::follow_view() {
   if (exclusion != conditions_.exclusion)
     update_conditions([&](node_conditions& c) { c.exclusion = exclusion; });
   follow_granter();
+
+  // A new assignment may require a merge of promises, or a report on a move (granter_sync.hpp).
   if (!has_changed || view->generation() == 0) return;
   sync_.emplace(*this, group_, *granter_);
-  sync_granter(++sync_generation_);
+  ++sync_generation_;
+  sync_granter(sync_generation_);
 }
 
 void role_supervisor::sync_granter(std::uint64_t generation) {
-  if (generation == sync_generation_ && sync_->tick())
+  if (generation != sync_generation_) return;
+  const bool has_work_left = sync_->tick();
+  if (has_work_left)
     after(group_->timing.heartbeat, [this, generation] { sync_granter(generation); });
 }
 
+/// Passes the granter's state on to the operator and to the role.
 void role_supervisor::follow_granter() {
   report_.set_disk_error(granter_->disk_error());
-  if (const auto promised = granter_->durable_record().grant.epoch;
-      std::exchange(promised_epoch_, promised) < promised)
-    forward(local_message{epoch_promised{promised}});
+
+  // The role must not campaign in an epoch that this node has promised already.
+  const auto promised = granter_->durable_record().grant.epoch;
+  const bool is_newer = promised > promised_epoch_;
+  promised_epoch_ = promised;
+  if (is_newer) forward(local_message{epoch_promised{promised}});
+
+  // The heartbeats tell the peers whether they can count on this node's grant.
   const bool can_grant = granter_->counts() && granter_->disk_error().empty();
   if (can_grant != conditions_.can_grant)
     update_conditions([&](node_conditions& c) { c.can_grant = can_grant; });
@@ -180,56 +243,85 @@ void role_supervisor::load_lease_file() {
       },
       [this](const result<lease_record>& record) {
         has_disk_responded_ = true;
+        // After a timeout, the node may have started without the file.
         if (!granter_) on_lease_file_loaded(record);
       });
 }
 
 void role_supervisor::on_lease_file_timeout() {
   if (has_disk_responded_) return;
+
+  // A lease is unsafe without the stored promise, so only a node in heartbeat mode starts anyway.
   constexpr auto error = "the disk does not respond";
-  if (group_->safety == safety::lease) return report_.set_disk_error(error);
-  on_lease_file_loaded(failure{errc::io_failed, error});
+  if (group_->safety == safety::lease)
+    report_.set_disk_error(error);
+  else
+    on_lease_file_loaded(failure{errc::io_failed, error});
 }
 
 void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
-  const bool is_corrupted = !record && record.error().code == errc::corrupted;
+  if (record)
+    start_with(*record);
+  else
+    on_lease_file_unreadable(record.error());
+}
+
+void role_supervisor::on_lease_file_unreadable(const failure& error) {
   // Without a lease, the file holds no promise, and the group needs an active node.
-  if (!record && group_->safety == safety::heartbeat &&
-      (is_corrupted || group_->reports_obstacles)) {
+  const bool is_corrupted = error.code == errc::corrupted;
+  if (group_->safety == safety::heartbeat && (is_corrupted || group_->reports_obstacles)) {
     log_event(
         "starts without its epoch and maintenance mode, because its lease file is unreadable");
-    return on_lease_file_loaded(lease_record{});
+    start_with(lease_record{});
+    return;
   }
+
+  // Any other error of the disk may pass, so let the parent supervisor restart this actor.
+  if (!is_corrupted) {
+    node().ports.log->write(severity::event, group_->name + ": " + error.text);
+    fail(error.text);
+    return;
+  }
+
   // As after the loss of its disk, the node grants nothing until it has merged (promise_merge.hpp).
-  if (is_corrupted && can_merge(*group_, *node().view())) {
+  if (can_merge(*group_, *node().view())) {
     log_event("asks the other granters for the last grant, because its lease file is corrupted");
-    return on_lease_file_loaded(lease_record{});
+    start_with(lease_record{});
+    return;
   }
-  if (is_corrupted) {
-    report_.set_corruption(record.error().text);
-    if (group_->is_standalone) return fail(record.error().text);
-    // Wait for the operator, because a failure would escalate and end the node's services.
-    return after(group_->timing.lease, [this] { load_lease_file(); });
-  }
-  if (!record) {
-    node().ports.log->write(severity::event, group_->name + ": " + record.error().text);
-    return fail(record.error().text);
-  }
-  granter_.emplace(*this, group_, *record, [this] { follow_granter(); });
+
+  // Only the operator can help. A node with services waits for that, because a failure would
+  // escalate and end the services.
+  report_.set_corruption(error.text);
+  if (group_->is_standalone)
+    fail(error.text);
+  else
+    after(group_->timing.lease, [this] { load_lease_file(); });
+}
+
+/// Starts the granter with the stored `record`, and then the first role.
+void role_supervisor::start_with(const lease_record& record) {
+  granter_.emplace(*this, group_, record, [this] { follow_granter(); });
   behind_until_ = now() + (group_->safety == safety::lease ? group_->timing.lease
                                                            : group_->timing.heartbeat_timeout());
   follow_view();
   if (group_->timing.disk_probe_interval > duration{0}) probe_disk();
-  conditions_.maintenance = pending_maintenance_.value_or((*record).maintenance);
+
+  // A mode that the operator has set since the start is newer than the stored one.
+  conditions_.maintenance = pending_maintenance_.value_or(record.maintenance);
   granter_->set_maintenance(conditions_.maintenance);
+
+  // Create the state that each role passes on to the next.
   auto view = std::make_unique<group_tracker>();
-  view->highest_epoch = (*record).grant.epoch;
+  view->highest_epoch = record.grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
   view->backoff = rules::give_way_backoff{group_->timing.give_way_backoff};
-  view->nonce = node().ports.random->next() | 1;
+  view->nonce = node().ports.random->next() | 1;  // 0 stands for a peer that was never heard.
   view->started_at = now();
   if (group_->timing.startup_listen > duration{0}) view->connected_at = now();
   view->has_met_group = !group_->fence;
+
+  // An exclusion is normal at a start, and so is not given as the reason.
   const auto cause = conditions_.ineligibility();
   start_role({cause ? role::ineligible : role::passive,
               cause && conditions_.exclusion.empty() ? cause.reason : "the node started",
@@ -240,28 +332,36 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
 caf::actor role_supervisor::spawn_role(role_ended previous) {
   const auto& reason = previous.reason;
   transition_reason_ = reason;
+
+  // The conditions may have changed while no role was running.
   (*previous.view)->adopt(conditions_, group_->timing, now());
   ineligible_cause_ = previous.next == role::ineligible ? (*previous.view)->ineligibility().kind
                                                         : obstacle_kind::none;
   report_.set_role(previous.next);
+
+  // An active node reports the epoch that it has won, and any other node the highest known one.
   epoch_ = previous.handoff.epoch;
   if (previous.next != role::active) epoch_ = std::max(epoch_, (*previous.view)->highest_epoch);
+
   role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
   caf::actor next;
   switch (previous.next) {
     case role::passive: next = spawn_passive(system(), std::move(args)); break;
     case role::candidate: next = spawn_candidate(system(), std::move(args)); break;
     case role::active:
+      // Without a lease, no promise records the epoch, which a restart must not use again.
       if (group_->safety == safety::heartbeat) granter_->persist_epoch(epoch_);
       log_event("is active, epoch " + to_string(epoch_) + ": " + reason);
       next = spawn_active(system(), std::move(args));
       break;
     case role::ineligible:
+      // Log only what the operator would not expect.
       if (!group_->witness && conditions_.exclusion.empty() && !conditions_.checks_pending)
         log_event("is ineligible: " + reason);
       next = spawn_ineligible(system(), std::move(args));
       break;
   }
+
   post(group_->listener,
        role_changed{group_->name, previous.next, epoch_, reason, ineligible_cause_});
   return next;
@@ -277,25 +377,20 @@ void role_supervisor::log_event(const std::string& text) {
                           {{"event", "takeover"}});
 }
 
-void role_supervisor::on_address_event(const vip_event& event) {
-  if (event.kind == vip_event_kind::link_down)
-    update_conditions([&](node_conditions& c) { c.link_error = event.reason; });
-  else if (event.kind == vip_event_kind::link_up)
-    update_conditions([](node_conditions& c) { c.link_error.clear(); });
-  else
-    forward(local_message{address_notification{event}});
-}
-
+/// Applies `update` to the node's conditions, and sends the result to the current role.
 void role_supervisor::update_conditions(const std::function<void(node_conditions&)>& update) {
   update(conditions_);
   post(current_actor(), conditions_);
+
+  // An ineligible node may stay so for another cause. No role change tells the listener of that.
   if (current_role() != role::ineligible) return;
   const auto cause = conditions_.ineligibility();
   if (!cause) return;  // The role is about to change, unless there is an address conflict.
   transition_reason_ = cause.reason;
-  if (std::exchange(ineligible_cause_, cause.kind) != cause.kind)
-    post(group_->listener,
-         role_changed{group_->name, role::ineligible, epoch_, cause.reason, cause.kind});
+  if (ineligible_cause_ == cause.kind) return;
+  ineligible_cause_ = cause.kind;
+  post(group_->listener,
+       role_changed{group_->name, role::ineligible, epoch_, cause.reason, cause.kind});
 }
 
 /// Records the active node and the liveness of the sender for status reports.
@@ -304,20 +399,29 @@ void role_supervisor::track_heartbeat(const frame& f) {
   if (from == node().id || !node().has_node(from)) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
-  // With a lease, the promises of a majority keep an epoch from being used twice.
+
+  // Store the epochs that the peers use. With a lease, that is not needed, because the promises of
+  // a majority keep an epoch from being used twice.
   if (granter_ && group_->safety == safety::heartbeat) granter_->persist_epoch(f.head().epoch);
+
+  // A peer with a slower timing is judged by its own timeout.
   const auto advertised = timing_of(heartbeat);
   report_.compare_timing(from, advertised);
   const auto timeout = std::max(group_->timing.heartbeat_timeout(), advertised.takeover.timeout());
-  // After a failed candidacy, this node knows a higher epoch than that of the active node.
-  if (heartbeat.getRole() == message::FailoverRole::ACTIVE &&
-      (f.head().epoch >= epoch_ || active_node_ == from || now() > active_silent_at_)) {
+
+  // Believe an active peer even in an older epoch if no other is heard. After a failed candidacy,
+  // this node knows a higher epoch than that of the active node.
+  const bool is_credible =
+      f.head().epoch >= epoch_ || active_node_ == from || now() > active_silent_at_;
+  if (heartbeat.getRole() == message::FailoverRole::ACTIVE && is_credible) {
     active_node_ = from;
     active_silent_at_ = now() + timeout;
     if (current_role() != role::active) epoch_ = std::max(epoch_, f.head().epoch);
   } else if (active_node_ == from) {
     active_node_ = {};
   }
+
+  // Publish the peer's liveness, if the owner of the group has given it a table for that.
   if (!group_->node_table) return;
   peer_timeouts_[from] = timeout;
   auto& status = nodes_[from];
@@ -326,15 +430,18 @@ void role_supervisor::track_heartbeat(const frame& f) {
   status.name = node().name_of(from);
   status.state = heartbeat.getLeaving() ? node_state::suspected : node_state::alive;
   status.last_contact = now();
-  if (was_alive) return group_->node_table->record_contact(from, now());
-  group_->node_table->put(status);
+  if (was_alive)
+    group_->node_table->record_contact(from, now());
+  else
+    group_->node_table->put(status);
 }
 
+/// Marks the peers that have fallen silent as suspected, once per heartbeat timeout.
 void role_supervisor::check_node_liveness() {
   const auto timeout = group_->timing.heartbeat_timeout();
   for (auto& [id, status] : nodes_) {
-    if (status.state != node_state::alive || now() - *status.last_contact < peer_timeouts_[id])
-      continue;
+    if (status.state != node_state::alive) continue;
+    if (now() - *status.last_contact < peer_timeouts_[id]) continue;
     status.state = node_state::suspected;
     group_->node_table->put(status);
   }
@@ -360,6 +467,8 @@ vote_state role_supervisor::update_vote(node_id active) {
   const bool follows_active = !active.is_none() && (group_->safety == safety::heartbeat ||
                                                     granter_->current_holder() == active);
   if (follows_active || !granter_->counts()) behind_until_ = {};
+
+  // A granter that has not merged the promises of the others is of no use in an election.
   if (granter_->granters().has_replica(node().id) && !granter_->counts())
     return vote_state::ABSTAINS;
   return now() < behind_until_ ? vote_state::BEHIND : vote_state::CURRENT;
@@ -367,45 +476,59 @@ vote_state role_supervisor::update_vote(node_id active) {
 
 void role_supervisor::send_status(const understudy::sender& from) {
   // A node that is not a granter hears only the active node, and so misses that node's step down.
-  if ((!granter_ || group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
-      now() > active_silent_at_)
+  const bool may_miss_step_down = !granter_ || !granter_->granters().involves(node().id);
+  if ((may_miss_step_down || group_->reports_obstacles) && now() > active_silent_at_)
     active_node_ = {};
+
+  constexpr std::size_t status_words = 64;
   (void)send_frame<message::ServiceStatus>(
       from.reply_address(), epoch_,
-      [this](message::ServiceStatus::Builder status) {
-        status.setName(group_->name);
-        status.setRole(!granter_         ? message::Role::OPENING
-                       : group_->witness ? message::Role::WITNESS
-                                         : static_cast<message::Role>(current_role()));
-        status.setEpoch(epoch_.value);
-        status.setCaughtUp(true);
-        const auto active = current_role() == role::active ? node().id : active_node_;
-        const auto vote = update_vote(active);
-        status.setIncomplete(vote == vote_state::ABSTAINS);
-        if (!active.is_none()) status.setLeader(node().name_of(active));
-        status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
-                             ? transition_reason_
-                             : conditions_.selection.reason);
-        if (vote == vote_state::BEHIND && current_role() == role::passive)
-          status.setReason("the node has just started, and does not follow an active node yet");
-        if (current_role() == role::ineligible && !conditions_.exclusion.empty())
-          status.setReason(conditions_.exclusion);
-        if (const auto found = current_obstacle();
-            found && group_->reports_obstacles && !group_->witness) {
-          status.setObstacle(found.reason);
-          status.setObstacleAdvice(found.next_step);
-        }
-        write_condition(status, condition_of({.role = current_role(),
-                                              .grant = vote,
-                                              .is_witness = group_->witness,
-                                              .has_obstacle = status.hasObstacle(),
-                                              .hears_holder = !active.is_none()}));
-        if (!group_->vip || group_->vip->addresses().empty()) return;
-        const auto& held = group_->vip->addresses();
-        auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));
-        for (unsigned i = 0; i < addresses.size(); ++i) addresses.set(i, to_string(held[i]));
-      },
-      64);
+      [this](message::ServiceStatus::Builder status) { fill_status(status); }, status_words);
+}
+
+void role_supervisor::fill_status(message::ServiceStatus::Builder status) {
+  // The group appears as a service without a log, whose leader is the active node.
+  status.setName(group_->name);
+  status.setRole(reported_role());
+  status.setEpoch(epoch_.value);
+  status.setCaughtUp(true);
+  const auto active = current_role() == role::active ? node().id : active_node_;
+  const auto vote = update_vote(active);
+  status.setIncomplete(vote == vote_state::ABSTAINS);
+  if (!active.is_none()) status.setLeader(node().name_of(active));
+
+  // Say why the node has its role. Each later reason is more specific, and replaces the earlier.
+  const bool is_ineligible = current_role() == role::ineligible;
+  const auto& selection_reason = conditions_.selection.reason;
+  status.setReason(selection_reason.empty() || is_ineligible ? transition_reason_
+                                                             : selection_reason);
+  if (vote == vote_state::BEHIND && current_role() == role::passive)
+    status.setReason("the node has just started, and does not follow an active node yet");
+  if (is_ineligible && !conditions_.exclusion.empty()) status.setReason(conditions_.exclusion);
+
+  // A witness never takes over, so nothing is an obstacle to it.
+  const auto found = current_obstacle();
+  if (found && group_->reports_obstacles && !group_->witness) {
+    status.setObstacle(found.reason);
+    status.setObstacleAdvice(found.next_step);
+  }
+  write_condition(status, condition_of({.role = current_role(),
+                                        .grant = vote,
+                                        .is_witness = group_->witness,
+                                        .has_obstacle = status.hasObstacle(),
+                                        .hears_holder = !active.is_none()}));
+
+  // List the group's addresses, whether or not this node holds them.
+  if (!group_->vip || group_->vip->addresses().empty()) return;
+  const auto& configured = group_->vip->addresses();
+  auto addresses = status.initAddresses(static_cast<unsigned>(configured.size()));
+  for (unsigned i = 0; i < addresses.size(); ++i) addresses.set(i, to_string(configured[i]));
+}
+
+message::Role role_supervisor::reported_role() const {
+  if (!granter_) return message::Role::OPENING;
+  if (group_->witness) return message::Role::WITNESS;
+  return static_cast<message::Role>(current_role());
 }
 
 }  // namespace understudy::active_passive

@@ -47,6 +47,15 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   caf::behavior make_behavior() override;
 
  private:
+  void start_watching_conditions();
+  void on_stop();
+  void on_view_changed();
+  void on_health_changed(const health_changed& health);
+  void on_workload_changed(const workload_changed& update);
+  void on_hook_progress(const hook_progress& progress);
+  void on_maintenance_changed(const maintenance_changed& update);
+  void on_takeover_command(const takeover_command& command);
+  void on_selection_changed(const selection_changed& update);
   dispatch_table granter_handlers();
   void follow_view();
   void sync_granter(std::uint64_t generation);
@@ -55,6 +64,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void probe_disk();
   void follow_granter();
   void on_lease_file_loaded(const result<lease_record>& record);
+  void on_lease_file_unreadable(const failure& error);
+  void start_with(const lease_record& record);
   caf::actor spawn_role(role_ended previous) override;
   void on_role_exited(role_ended ended) override;
   void log_event(const std::string& text);
@@ -65,6 +76,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   obstacle current_obstacle() const;
   vote_state update_vote(node_id active);
   void send_status(const understudy::sender& from);
+  void fill_status(message::ServiceStatus::Builder status);
+  message::Role reported_role() const;
 
   group_ptr group_;
   std::optional<lease_granter> granter_;

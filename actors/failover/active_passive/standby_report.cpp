@@ -40,6 +40,7 @@ constexpr std::string_view safety_key = "safety";
 
 /// Returns the first key whose value differs between `own` and `peer`, or an empty string.
 std::string_view differing_key(const group& own, const peer_timing& peer) {
+  // A heartbeat without an interval advertises no timing to compare.
   if (peer.takeover.heartbeat == duration{0}) return {};
   const bool uses_lease = own.safety == safety::lease;
   if (uses_lease != (peer.lease > duration{0})) return safety_key;
@@ -59,6 +60,7 @@ void standby_report::set_role(role current) {
 }
 
 void standby_report::set_obstacle(const obstacle& current) {
+  // This wait does not end by itself if the peer is dead, so the operator must hear of it.
   if (current.kind == obstacle_kind::unheard_peer && current != obstacle_)
     log_event(node_->name + " does not take over: " + current.reason + "; " + current.next_step);
   obstacle_ = current;
@@ -67,12 +69,17 @@ void standby_report::set_obstacle(const obstacle& current) {
 
 void standby_report::set_disk_error(const std::string& error) {
   if (error == disk_error_) return;
-  const bool was_failing = !std::exchange(disk_error_, error).empty();
+  const bool was_failing = !disk_error_.empty();
+  disk_error_ = error;
   update_metrics();
+
   if (error.empty()) {
     log_event(node_->name + " can use the lease file again");
-    return node_->notices->replace(disk_notice_source(*group_), {});
+    node_->notices->replace(disk_notice_source(*group_), {});
+    return;
   }
+
+  // Log only the first error of a series. The notice always shows the latest one.
   if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
   // Without a lease, the file only keeps the epoch and the maintenance mode across a restart.
   const auto notice = group_->safety == safety::heartbeat
@@ -82,7 +89,9 @@ void standby_report::set_disk_error(const std::string& error) {
 }
 
 void standby_report::set_corruption(const std::string& error) {
-  if (std::exchange(disk_error_, error) == error) return;
+  // The supervisor reads the file again and again, and each read reports the same error.
+  if (disk_error_ == error) return;
+  disk_error_ = error;
   update_metrics();
   const auto notice = findings::lease_file_corrupted({node_->name}, group_->name, error);
   log_event(notice.reason + "; " + notice.next_step);
@@ -91,8 +100,13 @@ void standby_report::set_corruption(const std::string& error) {
 
 void standby_report::compare_timing(node_id peer, const peer_timing& advertised) {
   if (!group_->reports_obstacles || !group_->selector_name.empty()) return;
+
+  // This runs for every heartbeat, so report only a change.
   const auto current = differing_key(*group_, advertised);
-  if (std::exchange(differing_keys_[peer], current) == current) return;
+  auto& known = differing_keys_[peer];
+  if (known == current) return;
+  known = current;
+
   const auto describe = [this](node_id other, std::string_view key) {
     const auto other_name = node_->name_of(other);
     return key == safety_key
@@ -109,8 +123,9 @@ void standby_report::compare_timing(node_id peer, const peer_timing& advertised)
 
 void standby_report::withdraw() {
   const auto node = std::exchange(node_, nullptr);
-  if (node && !disk_error_.empty()) node->notices->replace(disk_notice_source(*group_), {});
-  if (node && !differing_keys_.empty()) node->notices->replace(timing_notice_source(*group_), {});
+  if (!node) return;
+  if (!disk_error_.empty()) node->notices->replace(disk_notice_source(*group_), {});
+  if (!differing_keys_.empty()) node->notices->replace(timing_notice_source(*group_), {});
 }
 
 void standby_report::log_event(const std::string& text) {
@@ -125,13 +140,19 @@ void standby_report::update_metrics() {
       .make_gauge("understudy_vip_lease_file_failing",
                   "1 while this node cannot write its lease file", labels)
       .set(disk_error_.empty() ? 0 : 1);
+
+  // A node that is no standby by design must cause no alert. With a selector, the owner of the
+  // group publishes the readiness.
   const bool has_standby = node_->nodes().size() > group_->witnesses.size() + 1;
   if (!has_standby || group_->witness || !group_->selector_name.empty()) return;
   const bool is_active = role_ == role::active;
+  const bool is_ready = !is_active && role_ != role::ineligible && !obstacle_;
   registry
       .make_gauge("understudy_vip_standby_ready",
                   "1 when this node is not active and could take over", labels)
-      .set(is_active || role_ == role::ineligible || obstacle_ ? 0 : 1);
+      .set(is_ready ? 1 : 0);
+
+  // Every cause has a series, so that one which has ended drops to 0.
   for (const auto* cause : {"starting", "maintenance", "link", "check", "conflict", "address",
                             "backoff", "unheard_peer", "fence", "majority"})
     registry

@@ -31,15 +31,22 @@ bool takeover_rules::is_silent(node_id peer) const {
 }
 
 bool takeover_rules::is_vouched_down(node_id peer) const {
-  const auto& word = view_.last_overrule;
-  return now_ < word.ends_at && std::ranges::count(word.vouched_down, peer) > 0 &&
-         state_of(peer).last_contact < word.given_at;
+  const auto& permission = view_.last_overrule;
+  if (now_ >= permission.ends_at) return false;
+  return std::ranges::count(permission.vouched_down, peer) > 0 &&
+         state_of(peer).last_contact < permission.given_at;
 }
 
 bool takeover_rules::may_rely_on_shutdown(const tracked_peer& leaving) const {
+  if (!group_.fence) return true;
+
+  // The active node tells restarted peers who is stopped. It does not list itself, nor a node that
+  // it has heard.
   const auto& active = state_of(view_.previous.node);
-  return !group_.fence || view_.previous.node == self_ || active.knows_this_node ||
-         (!leaving.hears_active && !active.is_active());
+  if (view_.previous.node == self_ || active.knows_this_node) return true;
+
+  // Without an active node, nobody has such a list.
+  return !leaving.hears_active && !active.is_active();
 }
 
 std::vector<node_id> takeover_rules::rivals() const {
@@ -54,11 +61,15 @@ bool takeover_rules::has_heard_group(time_point since) const {
   const auto was_heard = [since](const tracked_peer& peer) { return peer.last_contact >= since; };
   for (const auto& [node, peer] : view_.peers)
     if (peer.is_active() && was_heard(peer)) return true;
-  return !granters_.empty() && std::ranges::all_of(rivals(), [&](node_id each) {
+
+  // Without granters, the node has no cluster view yet, and does not know whom to wait for.
+  if (granters_.empty()) return false;
+  return std::ranges::all_of(rivals(), [&](node_id each) {
     return was_heard(state_of(each)) || state_of(each).stopped_at;
   });
 }
 
+/// Returns true if this node hears a majority of the granters, none of which hears an active node.
 bool takeover_rules::is_in_majority_without_active() const {
   std::size_t members = 0;
   for (const auto each : granters_) {
@@ -70,15 +81,21 @@ bool takeover_rules::is_in_majority_without_active() const {
 }
 
 obstacle takeover_rules::startup_obstacle() const {
+  // An operator's command lifts both waits.
   if (now_ < view_.last_overrule.ends_at) return {};
+
+  // A node that may fence, or need not, only has to finish listening.
   const bool may_fence = !group_.fence || view_.has_met_group || group_.safety == safety::lease ||
                          is_in_majority_without_active();
   const obstacle listening{obstacle_kind::listening,
                            "the node has just connected, and listens for an active node",
                            "wait a few seconds, or start the other nodes"};
   if (may_fence) return view_.connected_at ? listening : obstacle{};
+
   // In an ordinary start, the first heartbeats are on their way.
   if (now_ - view_.started_at < group_.timing.heartbeat_timeout()) return listening;
+
+  // The wait may now last forever, so name the missing peers and the way out.
   std::string names;
   for (const auto each : rivals())
     if (!state_of(each).last_contact) names += (names.empty() ? "" : " and ") + name_of(each);
@@ -91,47 +108,67 @@ obstacle takeover_rules::startup_obstacle() const {
 
 obstacle takeover_rules::lease_obstacle(node_id failed) const {
   if (group_.safety != safety::lease || !group_.selector_name.empty()) return {};
+  // Count the granters that would grant, and collect why the others would not.
   std::size_t grants = 0;
   std::string causes;
   for (const auto each : granters_) {
     if (each == failed) continue;
-    const auto& peer = state_of(each);
-    const bool is_linked = each == self_ || (!is_silent(each) && !peer.left_at &&
-                                             (peer.hears_this_node || !group_.reports_obstacles));
-    const bool is_shorter =
-        each != self_ && peer.timing.lease > duration{0} && peer.timing.lease < group_.timing.lease;
-    if (is_linked && !is_shorter && (each == self_ ? view_.local.can_grant : peer.can_grant))
+    const auto cause = why_no_grant(each);
+    if (cause.empty()) {
       ++grants;
-    else
-      causes += (causes.empty() ? "" : ", and ") + name_of(each) +
-                (!is_linked   ? " is unreachable"
-                 : is_shorter ? " has a shorter lease_ms"
-                              : " cannot write its lease file");
+      continue;
+    }
+    if (!causes.empty()) causes += ", and ";
+    causes += name_of(each) + " " + std::string{cause};
   }
+
   if (2 * grants > granters_.size()) return {};
   return {obstacle_kind::majority, "no majority would grant the lease, because " + causes,
           "start these nodes, or repair their disks or the network"};
 }
 
+/// Returns why `granter` would not grant the lease to this node, or an empty string if it would.
+std::string_view takeover_rules::why_no_grant(node_id granter) const {
+  constexpr std::string_view disk_fails = "cannot write its lease file";
+  if (granter == self_) return view_.local.can_grant ? "" : disk_fails;
+
+  // The link must work in both directions. Only a group that reports obstacles checks the second.
+  const auto& peer = state_of(granter);
+  const bool is_heard = !is_silent(granter) && !peer.left_at;
+  const bool hears_this_node = peer.hears_this_node || !group_.reports_obstacles;
+  if (!is_heard || !hears_this_node) return "is unreachable";
+
+  // A granter rejects a request for a longer lease than its own.
+  if (peer.timing.lease > duration{0} && peer.timing.lease < group_.timing.lease)
+    return "has a shorter lease_ms";
+  return peer.can_grant ? "" : disk_fails;
+}
+
 obstacle takeover_rules::standby_obstacle() const {
+  // First come the obstacles that rule a takeover out.
   if (auto found = view_.ineligibility()) return found;
-  if (const auto& selection = view_.local.selection;
-      !selection.selected && group_.selector_name.empty())
+  const auto& selection = view_.local.selection;
+  const bool elects_by_priority = group_.selector_name.empty();
+  if (!selection.selected && elects_by_priority)
     return {obstacle_kind::listening, selection.reason,
             "wait a few seconds; if nothing changes, check the certificates of the nodes"};
   if (auto found = lease_obstacle(view_.current_active(now_, group_.timing.heartbeat_timeout())))
     return found;
+
+  // Then come the waits, and the failures of earlier takeovers. A failed fence hides most of them,
+  // because it needs the operator more urgently.
+  const bool has_fence_failed = !view_.fence_error.empty();
   const auto waiting = startup_obstacle();
-  if (waiting && view_.fence_error.empty()) return waiting;
-  if (view_.hook_obstacle && view_.fence_error.empty()) return view_.hook_obstacle;
-  if (!view_.acquire_error.empty() && group_.selector_name.empty())
+  if (waiting && !has_fence_failed) return waiting;
+  if (view_.hook_obstacle && !has_fence_failed) return view_.hook_obstacle;
+  if (!view_.acquire_error.empty() && elects_by_priority)
     return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
             "repair the interface, and restart the node"};
-  if (view_.backoff.is_backing_off(now_) && group_.selector_name.empty() &&
-      view_.fence_error.empty())
+  if (view_.backoff.is_backing_off(now_) && elects_by_priority && !has_fence_failed)
     return {obstacle_kind::workload, "the node backs off, because its last takeover has failed",
             "read the log of " + name_of(self_) + ", and repair its hook active"};
-  if (view_.fence_error.empty()) return {};
+
+  if (!has_fence_failed) return {};
   return {
       obstacle_kind::fence, view_.fence_error,
       std::string{"repair the hook fence"} + (waiting ? ", and repeat `guard takeover`" : "") +
@@ -140,18 +177,24 @@ obstacle takeover_rules::standby_obstacle() const {
 }
 
 bool takeover_rules::is_reluctant() const {
-  if (view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty() || view_.hook_obstacle ||
-      lease_obstacle({}))
-    return true;
+  // A takeover by this node would probably fail.
+  const bool has_failed_before = view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty();
+  if (has_failed_before || view_.hook_obstacle) return true;
+  if (lease_obstacle({})) return true;
+
+  // A handover to this node would cost a fence, if a rival cannot give its consent.
   // The active node accounts for itself in a handover. After its failure, any successor must fence.
   const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());
-  return !active.is_none() && std::ranges::any_of(unaccounted_rivals(true), [&](node_id each) {
+  if (active.is_none()) return false;
+  return std::ranges::any_of(unaccounted_rivals(/*is_handover=*/true), [&](node_id each) {
     return each != active && (is_silent(each) || !state_of(each).hears_this_node);
   });
 }
 
 std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const {
   if (!group_.fence) return {};
+
+  // In a handover, a peer that has heard this node and has not campaigned since needs no fence.
   auto found = rivals();
   std::erase_if(found, [&](node_id each) {
     const auto& peer = state_of(each);
@@ -161,16 +204,21 @@ std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const 
 }
 
 duration takeover_rules::fence_delay(node_id victim, unsigned priority) const {
+  // With a lease, only one side of a partition fences. Fencing an active node never waits, and
+  // neither does fencing a peer that was never heard, whose rank is unknown.
+  if (group_.safety == safety::lease) return {};
   const auto& peer = state_of(victim);
-  if (group_.safety == safety::lease || peer.role == message::FailoverRole::ACTIVE ||
-      !peer.last_contact)
-    return {};
+  if (peer.role == message::FailoverRole::ACTIVE || !peer.last_contact) return {};
+
   const auto fence_time = group_.timing.hook_timeout;
   // The victim may take this node for active, and then fences at once. Otherwise it waits at most
   // for one fence.
   if (view_.previous.node == self_) return fence_time * 2;
+
+  // Of two standbys, the lower-ranked one waits for the fence of the other.
   const auto by_rank =
       fence_time * static_cast<int>(rank({priority, self_}, {{peer.priority, victim}}));
+
   // A node that has lost the active node and the victim together is probably the one that is cut
   // off. The victim needs time to fence the active node, to wait by rank, and to fence this node.
   const auto& active = state_of(view_.previous.node);

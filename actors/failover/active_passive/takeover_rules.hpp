@@ -84,6 +84,7 @@ class takeover_rules {
   bool is_in_majority_without_active() const;
   /// Returns why the granters other than `failed` would grant no lease to this node, if so.
   obstacle lease_obstacle(node_id failed) const;
+  std::string_view why_no_grant(node_id granter) const;
   std::string name_of(node_id node) const;
 
   const group& group_;

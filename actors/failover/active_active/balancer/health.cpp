@@ -9,7 +9,8 @@ bool can_eject(std::size_t ejected, std::size_t known) {
 }
 
 bool should_panic(std::size_t usable, std::size_t known) {
-  return usable == 0 || usable * 10 < known * 3;
+  constexpr std::size_t usable_percent_min = 30;
+  return usable == 0 || usable * 100 < known * usable_percent_min;
 }
 
 double slow_start_weight(duration since_recovery) {
@@ -23,6 +24,8 @@ void target_health::eject(time_point now) {
     const auto forgiven = (now - ejected_until_) / ejection_time_max;
     ejections_ -= static_cast<unsigned>(std::min<std::int64_t>(ejections_, forgiven));
   }
+
+  // The node stays out for longer each time, and its slow start begins when it returns.
   ++ejections_;
   consecutive_failures_ = 0;
   ejected_until_ = now + std::min<duration>(ejection_time_base * ejections_, ejection_time_max);
@@ -30,6 +33,7 @@ void target_health::eject(time_point now) {
 }
 
 double target_health::weight(time_point now) const {
+  // A node that has never failed needs no slow start.
   if (recovered_at_ == time_point{}) return 1;
   return slow_start_weight(now - recovered_at_);
 }

@@ -6,6 +6,7 @@ namespace understudy {
 
 void target::set_state(instance_state next, time_point now) {
   if (next == instance_state::running && state != next) {
+    // The first start is no recovery, so a new instance gets its full share at once.
     if (has_run) health.record_recovery(now);
     has_run = true;
   }
@@ -13,9 +14,12 @@ void target::set_state(instance_state next, time_point now) {
 }
 
 void target_table::set_nodes(const std::vector<peer>& nodes) {
+  // Forget the nodes that have left the cluster.
   std::erase_if(targets_, [&](const target& each) {
     return std::ranges::find(nodes, each.node, &peer::id) == nodes.end();
   });
+
+  // Add the new nodes, and note which nodes are leaving.
   for (const auto& each : nodes) {
     auto* known = find(each.id);
     if (known == nullptr) known = &targets_.emplace_back(target{each.id});
@@ -30,8 +34,11 @@ target* target_table::find(node_id node) {
 
 target* target_table::choose(time_point now, random_source& random,
                              std::span<const node_id> excluded) {
+  // Admit one rank after the other, until there is a candidate. In panic mode, the ejected
+  // instances are admitted from the start.
   const auto first_rank = is_in_panic(now) ? rank::ejected : rank::healthy;
   for (const auto worst : {first_rank, rank::ejected, rank::draining}) {
+    // Collect the running instances of the admitted ranks, with their loads.
     candidates_.clear();
     for (std::size_t i = 0; i < targets_.size(); ++i) {
       const auto& each = targets_[i];
@@ -40,6 +47,8 @@ target* target_table::choose(time_point now, random_source& random,
       candidates_.push_back({i, each.in_flight(), each.health.weight(now)});
     }
     if (candidates_.empty()) continue;
+
+    // Balance among them.
     const auto chosen = choose_power_of_two(candidates_, random.next());
     return &targets_[candidates_[chosen].target];
   }
@@ -47,7 +56,12 @@ target* target_table::choose(time_point now, random_source& random,
 }
 
 bool target_table::record_failure(target& failed, time_point now) {
-  if (failed.health.is_ejected(now) || !failed.health.record_failure()) return false;
+  // Calls that were in flight at the ejection may still fail, and must not prolong it.
+  if (failed.health.is_ejected(now)) return false;
+  const bool has_failed_too_often = failed.health.record_failure();
+  if (!has_failed_too_often) return false;
+
+  // If the calls fail everywhere, ejecting every node would only overload the last ones.
   std::size_t known = 0;
   std::size_t ejected = 0;
   for (const auto& each : targets_) {

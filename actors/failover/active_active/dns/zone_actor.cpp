@@ -28,8 +28,8 @@ class zone_actor final : public node_actor {
  private:
   void tick();
   void on_check_changed(const check_changed& change);
-  void handle_check_view(message::HealthReport::Reader view, const understudy::sender& from);
-  void broadcast_view();
+  void on_health_report(message::HealthReport::Reader report, const understudy::sender& from);
+  void broadcast_report();
   void update_zone();
   void update_name_servers();
   void publish_answers();
@@ -41,19 +41,20 @@ class zone_actor final : public node_actor {
   std::size_t index_of(std::string_view backend) const;
 
   zone_actor_setup setup_;
-  health_table view_;
-  std::vector<std::string> down_reasons_;
-  std::vector<bool> healthy_;
+  health_table health_;
+  std::vector<std::string> down_reasons_;  ///< For each backend, why this node's check fails.
+  std::vector<bool> healthy_;              ///< For each backend, what the published answers assume.
   std::vector<metrics::gauge> alive_gauges_;
   const std::map<std::string, std::vector<std::size_t>> names_ = balanced_names(setup_.zone);
-  bool serving_ = false;
-  time_point startup_deadline_;
-  std::uint64_t sequence_ = 0;
+  bool serving_ = false;         ///< True once the first answer table has been published.
+  time_point startup_deadline_;  ///< When the actor stops waiting for the first check results.
+  std::uint64_t sequence_ = 0;   ///< The number of this node's latest HealthReport.
   std::uint64_t followed_version_ = 0;  ///< The cluster view that the name servers come from.
   std::uint32_t serial_ = 0;  ///< The highest SOA serial known to have been served by any node.
   caf::actor checker_;
 };
 
+/// Several reports in a row must be lost before this node's votes expire at a peer.
 constexpr int broadcasts_per_ttl = 4;
 
 /// The file that stores the highest SOA serial that this node has served. Without the file, a
@@ -63,7 +64,8 @@ constexpr auto serial_path = "zone-serial";
 
 /// Returns the stored SOA serial, or 0 if the file is missing or unreadable.
 std::uint32_t load_serial(disk& from) {
-  auto text = read_whole_file(from, serial_path, 16);
+  constexpr std::size_t file_bytes_max = 16;
+  auto text = read_whole_file(from, serial_path, file_bytes_max);
   std::uint32_t serial = 0;
   if (text) std::from_chars(text->data(), text->data() + text->size(), serial);
   return serial;
@@ -72,9 +74,10 @@ std::uint32_t load_serial(disk& from) {
 zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_setup setup)
     : node_actor(config, std::move(context)),
       setup_(std::move(setup)),
-      view_(setup_.targets.size(), node().timing.heartbeat_timeout),
+      health_(setup_.targets.size(), node().timing.heartbeat_timeout),
       down_reasons_(setup_.targets.size()),
       healthy_(setup_.targets.size(), true) {
+  // Every backend counts as alive until a vote says otherwise.
   std::chrono::milliseconds longest{0};
   for (const auto& target : setup_.targets) {
     longest = std::max(longest, target.check.timeout);
@@ -84,6 +87,8 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
         {{"backend", target.name}}));
     alive_gauges_.back().set(1);
   }
+
+  // The node is not ready until the slowest check has had time for a result.
   startup_deadline_ = now() + longest + node().timing.heartbeat;
   serial_ = load_serial(*node().ports.disk);
   node().notices->replace(name(), {findings::checks_pending({node().name})});
@@ -91,14 +96,15 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
 }
 
 caf::behavior zone_actor::make_behavior() {
+  // The link ends this actor with the checker, without which the local results would go stale.
   checker_ = spawn_checker(system(), shared_node(), setup_.prober, setup_.targets, handle());
   link_to(checker_);
   after(startup_deadline_ - now(), [this] { update_zone(); });
   tick();
-  dispatch_table table{{on<message::HealthReport>(
-      [this](message::HealthReport::Reader view, const understudy::sender& from) {
-        handle_check_view(view, from);
-      })}};
+
+  // The actor receives the results of the local checks, and those of the other nodes.
+  dispatch_table table{
+      {on<message::HealthReport>(std::bind_front(&zone_actor::on_health_report, this))}};
   return serve(std::move(table),
                {[this](const check_changed& change) { on_check_changed(change); }});
 }
@@ -109,54 +115,64 @@ void zone_actor::on_exit() {
   node_actor::on_exit();
 }
 
+/// Follows the cluster view, renews this node's votes at the peers, and expires theirs.
 void zone_actor::tick() {
   update_name_servers();
-  broadcast_view();
-  if (view_.expire(now()) || !serving_) update_zone();
+  broadcast_report();
+  const bool has_lost_votes = health_.expire(now());
+  if (has_lost_votes || !serving_) update_zone();
   after(node().timing.heartbeat_timeout / broadcasts_per_ttl, [this] { tick(); });
 }
 
 void zone_actor::on_check_changed(const check_changed& change) {
   const auto index = index_of(change.target);
   if (index == setup_.targets.size()) return;
-  view_.set_local(index, change.state);
+  health_.set_local(index, change.state);
   down_reasons_[index] = change.reason;
-  broadcast_view();
+
+  // The peers learn of the change at once, so that all name servers answer alike.
+  broadcast_report();
   update_zone();
 }
 
-void zone_actor::handle_check_view(message::HealthReport::Reader view,
-                                   const understudy::sender& from) {
+void zone_actor::on_health_report(message::HealthReport::Reader report,
+                                  const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
+
+  // Match the backends by name, because the peer's configuration may list other ones.
   check_states states(setup_.targets.size(), check_state::unknown);
-  for (auto target : view.getTargets()) {
+  for (auto target : report.getTargets()) {
     const auto index = index_of(target.getName().cStr());
     if (index == states.size()) continue;
     if (target.getState() == message::HealthReport::State::UP) states[index] = check_state::up;
     if (target.getState() == message::HealthReport::State::DOWN) states[index] = check_state::down;
   }
-  if (view_.merge(from.node, {view.getIncarnation(), view.getSequence()}, std::move(states), now()))
-    update_zone();
-  if (view.getSerial() > serial_) {
-    serial_ = view.getSerial();
+  const health_table::view_version version{report.getIncarnation(), report.getSequence()};
+  const bool is_news = health_.merge(from.node, version, std::move(states), now());
+  if (is_news) update_zone();
+
+  // Adopt a higher serial, so that a secondary name server sees the same one at every node.
+  if (report.getSerial() > serial_) {
+    serial_ = report.getSerial();
     if (serving_) publish_answers();
   }
 }
 
-void zone_actor::broadcast_view() {
+/// Sends this node's check results and its SOA serial to all other nodes.
+void zone_actor::broadcast_report() {
   ++sequence_;
   for (const auto& peer_node : node().nodes()) {
     if (peer_node.id == node().id) continue;
     (void)send_frame<message::HealthReport>(
         {peer_node.id, key()}, {},
-        [this](message::HealthReport::Builder view) {
-          view.setIncarnation(node().incarnation);
-          view.setSequence(sequence_);
-          view.setSerial(serial_);
-          auto targets = view.initTargets(static_cast<unsigned>(setup_.targets.size()));
+        [this](message::HealthReport::Builder report) {
+          report.setIncarnation(node().incarnation);
+          report.setSequence(sequence_);
+          report.setSerial(serial_);
+          auto targets = report.initTargets(static_cast<unsigned>(setup_.targets.size()));
           for (unsigned i = 0; i < targets.size(); ++i) {
             targets[i].setName(setup_.targets[i].name);
-            targets[i].setState(static_cast<message::HealthReport::State>(view_.local()[i]));
+            targets[i].setState(static_cast<message::HealthReport::State>(health_.local()[i]));
           }
         },
         32 + 8 * setup_.targets.size());
@@ -164,15 +180,19 @@ void zone_actor::broadcast_view() {
 }
 
 bool zone_actor::can_start_serving(const std::vector<health_votes>& votes) const {
-  return now() >= startup_deadline_ ||
-         std::all_of(votes.begin(), votes.end(),
-                     [](const health_votes& t) { return t.has_votes(); });
+  return now() >= startup_deadline_ || std::ranges::all_of(votes, &health_votes::has_votes);
 }
 
+/// Counts the votes, and publishes new answers if the healthy backends have changed.
 void zone_actor::update_zone() {
-  const auto votes = view_.count_votes();
+  const auto votes = health_.count_votes();
   update_backend_table(votes);
+
+  // The first answers wait for the cluster view and for the checks, so that they name no dead
+  // backend.
   if (!serving_ && (node().view()->is_provisional || !can_start_serving(votes))) return;
+
+  // Report each backend whose health differs from what the answers assume.
   std::vector<bool> healthy(votes.size());
   for (std::size_t i = 0; i < votes.size(); ++i) {
     healthy[i] = votes[i].is_healthy();
@@ -180,7 +200,10 @@ void zone_actor::update_zone() {
     log_backend_change(i, votes[i]);
     alive_gauges_[i].set(healthy[i] ? 1 : 0);
   }
-  if (std::exchange(serving_, true) && healthy == healthy_) return;
+
+  // The first table is published even if nothing has changed.
+  if (serving_ && healthy == healthy_) return;
+  serving_ = true;
   healthy_ = healthy;
   serial_ = next_serial();
   publish_answers();
@@ -198,15 +221,20 @@ void zone_actor::update_name_gauges() const {
             std::ranges::count_if(backends, [this](std::size_t i) { return healthy_[i]; })));
 }
 
+/// Takes the zone's name servers from the nodes of the cluster view, once for each version.
 void zone_actor::update_name_servers() {
   const auto cluster = node().view();
-  if (!setup_.name_server_of ||
-      std::exchange(followed_version_, cluster->version) == cluster->version)
-    return;
+  if (!setup_.name_server_of || followed_version_ == cluster->version) return;
+  followed_version_ = cluster->version;
+
   std::vector<name_server> servers;
   for (const auto& each : cluster->nodes)
     if (auto server = setup_.name_server_of(contact_of(each))) servers.push_back(*server);
-  if (std::exchange(setup_.zone.name_servers, servers) == servers || !serving_) return;
+  if (setup_.zone.name_servers == servers) return;
+  setup_.zone.name_servers = std::move(servers);
+
+  // Before the first table, update_zone() will publish the new servers.
+  if (!serving_) return;
   serial_ = next_serial();
   publish_answers();
 }
@@ -240,12 +268,13 @@ void zone_actor::log_backend_change(std::size_t backend, const health_votes& vot
   node().ports.log->write(severity::event, text);
 }
 
+/// Publishes the state of each backend for the status API.
 void zone_actor::update_backend_table(const std::vector<health_votes>& votes) const {
   std::vector<backend_info> backends;
   for (std::size_t i = 0; i < votes.size(); ++i)
     backends.push_back({setup_.targets[i].name,
                         votes[i].is_healthy(),
-                        view_.local()[i],
+                        health_.local()[i],
                         votes[i],
                         down_reasons_[i],
                         {},
@@ -255,6 +284,7 @@ void zone_actor::update_backend_table(const std::vector<health_votes>& votes) co
   setup_.table->put(std::move(backends));
 }
 
+/// Returns the position of `backend` among the targets, or their number if it is unknown.
 std::size_t zone_actor::index_of(std::string_view backend) const {
   const auto& targets = setup_.targets;
   const auto index = std::find_if(targets.begin(), targets.end(),

@@ -8,6 +8,7 @@
 namespace understudy::active_passive {
 
 void fitness_judge::set_obstacle(std::string obstacle, time_point now) {
+  // A node whose obstacle has just gone is not trusted at once, because a link may flap.
   if (obstacle.empty() && !obstacle_.empty()) recovering_until_ = now + first_hold_;
   obstacle_ = std::move(obstacle);
 }
@@ -25,6 +26,7 @@ void fitness_judge::record_success() {
 }
 
 address_report fitness_judge::report(time_point now) const {
+  // A present obstacle counts more than a past failure, and that more than a past obstacle.
   if (!obstacle_.empty()) return {address_fitness::unfit, obstacle_};
   if (!error_.empty())
     return {now < unfit_until_ ? address_fitness::unfit : address_fitness::doubtful, error_};

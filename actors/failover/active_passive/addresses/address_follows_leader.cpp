@@ -50,27 +50,37 @@ class leader_watcher final : public node_actor {
   caf::behavior make_behavior() override {
     node().observed->leaders.subscribe(replica_key(service_), handle());
     tick();
-    return serve({}, {[this](const partition_leader& current) {
-                        leader_ = current;
-                        update();
-                      },
-                      [this](const role_changed& change) {
-                        active_passive::update_role_metrics(*node().metrics, change);
-                        role_ = change;
-                        update();
-                        notify_supervisor();
-                      },
-                      [this](const acquire_finished& attempt) {
-                        if (attempt.outcome)
-                          judge_.record_success();
-                        else
-                          judge_.record_failure(attempt.outcome.error().text, now());
-                        update();
-                      }});
+    return serve({}, {[this](const partition_leader& current) { on_leader_changed(current); },
+                      [this](const role_changed& change) { on_role_changed(change); },
+                      [this](const acquire_finished& attempt) { on_acquire_finished(attempt); }});
   }
 
  private:
+  /// The first hold-down time of a node that has failed to add the addresses, in election timeouts.
   static constexpr int first_hold_timeouts = 10;
+
+  void on_leader_changed(const partition_leader& current) {
+    leader_ = current;
+    update();
+  }
+
+  void on_role_changed(const role_changed& change) {
+    active_passive::update_role_metrics(*node().metrics, change);
+    role_ = change;
+    update();
+
+    // The role supervisor may have restarted, and then knows no selection.
+    notify_supervisor();
+  }
+
+  void on_acquire_finished(const acquire_finished& attempt) {
+    if (attempt.outcome)
+      judge_.record_success();
+    else
+      judge_.record_failure(attempt.outcome.error().text, now());
+    update();
+  }
+
   /// Follows the hold-down times and the reports of the other nodes.
   void tick() {
     update();
@@ -78,14 +88,19 @@ class leader_watcher final : public node_actor {
   }
 
   void update() {
+    // Publish this node's fitness first, because the choice of the holder depends on it.
     judge_.set_obstacle(find_obstacle(), now());
     node().observed->address_reports.set(node().id, service_, judge_.report(now()));
+
+    // Tell the group whether this node is the chosen one, and the operator what is wrong.
     const auto holders = possible_holders();
     const auto chosen = choose_holder(holders);
-    if (std::exchange(selection_, select(chosen)) != selection_) notify_supervisor();
+    const auto previous = std::exchange(selection_, select(chosen));
+    if (previous != selection_) notify_supervisor();
     report(holders, chosen);
   }
 
+  /// Returns what keeps this node from holding the addresses, or an empty string.
   std::string find_obstacle() const {
     // All nodes of a new cluster are excluded until the first view, which must not move the leader.
     const bool is_kept_out = role_.new_role == role::ineligible &&
@@ -120,6 +135,7 @@ class leader_watcher final : public node_actor {
   node_id choose_holder(const std::vector<node_id>& holders) const {
     auto chosen = leader_.leader;
     if (chosen.is_none() || has_single_leader()) return chosen;
+    // A lower value means a fitter node, and a tie keeps the earlier choice.
     for (const auto each : holders)
       if (node().observed->links.is_running(each) &&
           report_of(each).fitness < report_of(chosen).fitness)
@@ -127,6 +143,7 @@ class leader_watcher final : public node_actor {
     return chosen;
   }
 
+  /// Returns whether this node is the node `chosen`, with the explanation for the operator.
   selection select(node_id chosen) const {
     if (chosen.is_none()) return {false, "no leader of " + service_ + " is known"};
     const bool is_own = chosen == node().id;
@@ -170,6 +187,7 @@ class leader_watcher final : public node_actor {
     std::vector<std::string> problems;
     for (const auto each : standbys)
       if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
+    // Even a fit standby is of no use without a majority.
     if (problems.size() < standbys.size()) return find_missing_majority(node().id);
     return findings::no_standby({node().name}, service_,
                                 fmt::format("{}", fmt::join(problems, "; ")));
@@ -177,19 +195,20 @@ class leader_watcher final : public node_actor {
 
   /// Each node reports its own problem, and the holder reports that it has no standby.
   void report(std::vector<node_id> holders, node_id chosen) const {
-    const bool may_hold = std::erase(holders, node().id) > 0;
+    const bool may_hold = std::erase(holders, node().id) > 0;  // Leaves only the other nodes.
     const auto [fitness, reason] = report_of(node().id);
     const bool is_fit = fitness < address_fitness::doubtful;
     const bool is_active = role_.new_role == role::active;
-    publish_standby(may_hold && is_fit && !is_active && !find_missing_majority(chosen),
-                    holders.size() + may_hold);
+    const bool is_standby = may_hold && is_fit && !is_active;
+    publish_standby(is_standby && !find_missing_majority(chosen), holders.size() + may_hold);
+
     std::vector<finding> notices;
     if (may_hold && !is_fit)
       notices.push_back(fitness == address_fitness::unfit
                             ? findings::address_unfit({node().name}, service_, reason)
                             : findings::address_failed_before({node().name}, service_, reason));
-    if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt)
-      notices.push_back(std::move(*found));
+    if (is_active && !holders.empty())
+      if (auto found = find_missing_standby(holders)) notices.push_back(std::move(*found));
     node().notices->replace(group_, std::move(notices));
   }
 
@@ -197,7 +216,10 @@ class leader_watcher final : public node_actor {
   void publish_standby(bool is_ready, std::size_t holder_count) const {
     constexpr auto metric = "understudy_vip_standby_ready";
     const metrics::labels labels{{"group", group_}};
-    if (holder_count < 2) return node().metrics->remove_gauge(metric, labels);
+    if (holder_count < 2) {
+      node().metrics->remove_gauge(metric, labels);
+      return;
+    }
     node()
         .metrics->make_gauge(metric, "1 when this node is not active and could take over", labels)
         .set(is_ready ? 1 : 0);
@@ -227,6 +249,8 @@ std::string leader_address_name(const std::string& service) {
 caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
                                 const std::string& service, const address_config& config,
                                 const std::shared_ptr<vip_manager>& vip) {
+  // The service's leader election replaces the priorities, and the addresses never overlap in a
+  // handover.
   auto group = std::make_shared<active_passive::group>(
       active_passive::make_group(leader_address_name(service), config));
   group->timing.announce_interval = config.announce_interval;
@@ -235,21 +259,24 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
   group->selector_name = "the leader of " + service;
   group->release_before_handover = true;
   group->vip = vip;
+
+  // The watcher starts first, because the role supervisor takes a copy of the settings, with the
+  // watcher's handle. For the same reason, a restart of the watcher restarts the supervisor.
+  const auto start_watcher = [node, group, service](caf::actor_system& actors) {
+    group->listener = actors.spawn<leader_watcher>(node, service, *group);
+    group->on_acquire = [watcher = group->listener](const status& outcome) {
+      post(watcher, acquire_finished{outcome});
+    };
+    return group->listener;
+  };
+  const auto start_role_supervisor = [node, group](caf::actor_system& actors) {
+    return active_passive::spawn_role_supervisor(actors, node, *group);
+  };
   supervisor_spec spec;
   spec.name = group->name;
   spec.strategy = strategy::rest_for_one;
-  spec.children = {{.name = "leader watch",
-                    .start =
-                        [node, group, service](caf::actor_system& actors) {
-                          group->listener = actors.spawn<leader_watcher>(node, service, *group);
-                          group->on_acquire = [watcher = group->listener](const status& outcome) {
-                            post(watcher, acquire_finished{outcome});
-                          };
-                          return group->listener;
-                        }},
-                   {.name = "role supervisor", .start = [node, group](caf::actor_system& actors) {
-                      return active_passive::spawn_role_supervisor(actors, node, *group);
-                    }}};
+  spec.children = {{.name = "leader watch", .start = start_watcher},
+                   {.name = "role supervisor", .start = start_role_supervisor}};
   return spawn_supervisor(system, node, std::move(spec)).root;
 }
 

@@ -18,12 +18,17 @@ void hook_schedule::on_role_changed(const role_changed& change) {
   const auto want_once = [&](hook_kind kind) {
     if (!wanted_ || wanted_->kind != kind) want({kind, change.epoch, change.reason});
   };
+
+  // Each activation runs the hook `active`, because it has a new epoch. A candidacy changes nothing
+  // on the machine.
   switch (change.new_role) {
     case role::candidate: return;
     case role::active: return want({hook_kind::active, change.epoch, change.reason});
     case role::passive: return want_once(hook_kind::passive);
     case role::ineligible: break;
   }
+
+  // The node is ineligible, and the cause decides whether that is a fault.
   switch (change.cause) {
     case obstacle_kind::maintenance:
     case obstacle_kind::link:
@@ -37,19 +42,22 @@ void hook_schedule::on_role_changed(const role_changed& change) {
 
 void hook_schedule::want(hook_call call) {
   wanted_ = std::move(call);
+  // The hook is due at once. The outcome of a hook that still runs no longer counts.
   due_at_ = time_point::min();
   failures_.reset();
   if (running_) running_->is_superseded = true;
 }
 
 void hook_schedule::repeat_active(std::string reason) {
-  if (!wanted_ || wanted_->kind != hook_kind::active || due_at_) return;
+  const bool is_active = wanted_ && wanted_->kind == hook_kind::active;
+  if (!is_active || due_at_) return;
   wanted_->reason = std::move(reason);
   due_at_ = time_point::min();
 }
 
 std::optional<hook_call> hook_schedule::start_next(time_point now) {
-  if (running_ || !due_at_ || now < *due_at_) return std::nullopt;
+  const bool is_due = due_at_ && now >= *due_at_;
+  if (running_ || !is_due) return std::nullopt;
   due_at_.reset();
   running_ = run{wanted_->kind};
   return wanted_;
@@ -59,6 +67,8 @@ void hook_schedule::on_ended(const std::string& error, time_point now) {
   const auto ended = *std::exchange(running_, std::nullopt);
   last_kind_ = ended.kind;
   last_error_ = error;
+
+  // The hook of the newer role is due already, whatever became of this one.
   if (ended.is_superseded) return;
   failures_ = error.empty() ? 0 : failures_.value_or(0) + 1;
   if (error.empty()) return;

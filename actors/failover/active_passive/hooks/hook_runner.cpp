@@ -24,6 +24,7 @@ struct fence_order {
   fence_callback callback;
 };
 
+/// How often the runner checks that the hooks' programs exist, long before a takeover needs them.
 constexpr std::chrono::seconds program_search_interval{5};
 
 class hook_runner final : public node_actor {
@@ -49,30 +50,114 @@ class hook_runner final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
+    // A witness never takes over, so a missing program does not matter there.
     publish();
     if (!is_witness_)
       for (const auto kind : guard_.hooks) watch_program(kind);
     return serve({}, {[this](const check_changed& change) { on_check_changed(change); },
                       [this](const role_changed& change) { on_role_changed(change); },
                       [this](const fence_order& order) { fence(order); },
-                      [this](const peer_ran_hook& other) {
-                        schedule_.repeat_active(node().name_of(other.peer) +
-                                                " may have run its hook active meanwhile");
-                        proceed();
-                      }});
+                      [this](const peer_ran_hook& other) { on_peer_ran_hook(other); }});
   }
 
  private:
+  void on_check_changed(const check_changed& change) {
+    node().ports.log->write(
+        severity::event, "check " + change.target + " is " + understudy::to_string(change.state) +
+                             (change.reason.empty() ? "" : ": " + change.reason));
+    check_errors_[change.target] =
+        change.state == check_state::up ? "" : "check " + change.target + ": " + change.reason;
+    report_health();
+  }
+
+  void on_role_changed(const role_changed& change) {
+    update_role_metrics(*node().metrics, change);
+    // The role supervisor has started, or restarted, after the checks had their results.
+    if (change.cause == obstacle_kind::checks_pending) report_health();
+    schedule_.on_role_changed(change);
+    proceed();
+  }
+
+  /// The peer's hook may have drawn the clients away, so this node's hook must draw them back.
+  void on_peer_ran_hook(const peer_ran_hook& other) {
+    schedule_.repeat_active(node().name_of(other.peer) + " may have run its hook active meanwhile");
+    proceed();
+  }
+
+  /// Runs the hook `fence` at once, beside any other hook, and returns the outcome to the group.
+  void fence(const fence_order& order) {
+    const auto& request = order.request;
+    guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
+                         handle(), [this, order](const std::string& error) {
+                           if (!error.empty()) record_failure(hook_kind::fence, error);
+                           post(order.receiver, task{[callback = order.callback, error] {
+                                  callback(error.empty(), error);
+                                }});
+                         });
+  }
+
+  void on_hook_ended(hook_kind kind, const std::string& error) {
+    if (kind == hook_kind::active) ++active_runs_;
+    if (!error.empty()) record_failure(kind, error);
+    schedule_.on_ended(error, now());
+
+    // Only a success of the hook `active` clears the error with which it kept failing.
+    const bool is_conclusive = error.empty() || schedule_.state() == workload_state::keeps_failing;
+    if (kind == hook_kind::active && is_conclusive) lasting_error_ = error;
+
+    proceed();
+    await_retry();
+  }
+
+  /// Starts the hook that is due, and reports the state.
+  void proceed() {
+    // A shutdown does not wait for the retry of a failed hook.
+    if (is_stopping() && schedule_.retry_at()) {
+      quit();
+      return;
+    }
+
+    // A hook that is not configured succeeds at once.
+    if (const auto call = schedule_.start_next(now())) {
+      if (guard_.hooks.contains(call->kind))
+        guard_.executor->run(*call, handle(), [this, kind = call->kind](const std::string& error) {
+          on_hook_ended(kind, error);
+        });
+      else
+        schedule_.on_ended({}, now());
+    }
+
+    // A shutdown waits for a running hook, whose end calls this function again.
+    if (is_stopping() && !schedule_.running())
+      quit();
+    else
+      publish();
+  }
+
+  /// Sets a timer for the retry of a failed hook, if one is waiting.
+  void await_retry() {
+    const auto due = schedule_.retry_at();
+    if (!due || is_stopping()) return;
+    after(*due - now(), [this, due] {
+      if (schedule_.retry_at() != due) return;  // A role change has cancelled the retry.
+      proceed();
+      await_retry();  // The timer may have fired early.
+    });
+  }
+
   template <class Message>
   void tell_group(Message message) {
     post(node().registry->find(replica_key(group_name_)), std::move(message));
   }
 
+  /// Looks for the program of the hook `kind` now and periodically, and reports each change.
   void watch_program(hook_kind kind) {
     if (is_stopping()) return;
     guard_.executor->find_program(kind, handle(), [this, kind](const std::string& error) {
       after(program_search_interval, [this, kind] { watch_program(kind); });
-      if (std::exchange(program_errors_[kind], error) == error) return;
+      auto& known_error = program_errors_[kind];
+      if (known_error == error) return;
+      known_error = error;
       if (!error.empty())
         node().ports.log->write(severity::event, group_name_ + ": " + missing_program(kind).reason);
       publish();
@@ -91,6 +176,7 @@ class hook_runner final : public node_actor {
     for (const auto& [kind, error] : program_errors_) {
       if (error.empty()) continue;
       const auto& missing = notices.emplace_back(missing_program(kind));
+      // Only these two hooks are part of a takeover.
       if (kind == hook_kind::active)
         found = {obstacle_kind::address, missing.reason, missing.next_step};
       if (kind == hook_kind::fence)
@@ -100,75 +186,16 @@ class hook_runner final : public node_actor {
     return notices;
   }
 
-  void on_check_changed(const check_changed& change) {
-    node().ports.log->write(
-        severity::event, "check " + change.target + " is " + understudy::to_string(change.state) +
-                             (change.reason.empty() ? "" : ": " + change.reason));
-    check_errors_[change.target] =
-        change.state == check_state::up ? "" : "check " + change.target + ": " + change.reason;
-    report_health();
-  }
-
+  /// Tells the group the first failing check, or that all checks pass.
   void report_health() {
+    // The node stays ineligible until every check has a result.
     if (check_errors_.size() < guard_.checks.size()) return;
-    for (const auto& [target, error] : check_errors_)
-      if (!error.empty()) return tell_group(health_changed{error});
-    tell_group(health_changed{});
-  }
-
-  void on_role_changed(const role_changed& change) {
-    update_role_metrics(*node().metrics, change);
-    // The role supervisor has started, or restarted, after the checks had their results.
-    if (change.cause == obstacle_kind::checks_pending) report_health();
-    schedule_.on_role_changed(change);
-    proceed();
-  }
-
-  /// Starts the hook that is due, and reports the state.
-  void proceed() {
-    if (is_stopping() && schedule_.retry_at()) return quit();
-    if (const auto call = schedule_.start_next(now())) {
-      if (guard_.hooks.contains(call->kind))
-        guard_.executor->run(*call, handle(), [this, kind = call->kind](const std::string& error) {
-          on_hook_ended(kind, error);
-        });
-      else
-        schedule_.on_ended({}, now());
+    for (const auto& [target, error] : check_errors_) {
+      if (error.empty()) continue;
+      tell_group(health_changed{error});
+      return;
     }
-    if (is_stopping() && !schedule_.running()) return quit();
-    publish();
-  }
-
-  void on_hook_ended(hook_kind kind, const std::string& error) {
-    if (kind == hook_kind::active) ++active_runs_;
-    if (!error.empty()) record_failure(kind, error);
-    schedule_.on_ended(error, now());
-    if (kind == hook_kind::active &&
-        (error.empty() || schedule_.state() == workload_state::keeps_failing))
-      lasting_error_ = error;
-    proceed();
-    await_retry();
-  }
-
-  void await_retry() {
-    const auto due = schedule_.retry_at();
-    if (!due || is_stopping()) return;
-    after(*due - now(), [this, due] {
-      if (schedule_.retry_at() != due) return;
-      proceed();
-      await_retry();  // The timer may have fired early.
-    });
-  }
-
-  void fence(const fence_order& order) {
-    const auto& request = order.request;
-    guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
-                         handle(), [this, order](const std::string& error) {
-                           if (!error.empty()) record_failure(hook_kind::fence, error);
-                           post(order.receiver, task{[callback = order.callback, error] {
-                                  callback(error.empty(), error);
-                                }});
-                         });
+    tell_group(health_changed{});
   }
 
   metrics::counter failure_counter(hook_kind kind) {
@@ -183,23 +210,33 @@ class hook_runner final : public node_actor {
     failure_counter(kind).add();
   }
 
-  void publish() {
-    const auto& wanted = schedule_.wanted();
+  void publish_metrics() {
     const bool is_failing = !schedule_.last_error().empty();
     for (const auto kind : guard_.hooks) {
+      // Create the counter, so that its series exists before the first failure.
       failure_counter(kind);
+
+      // The group repeats a failed fence by itself, and reports it as an obstacle.
       if (kind == hook_kind::fence) continue;
+      const bool fails_now = is_failing && schedule_.wanted()->kind == kind;
+      const bool failed_before = kind == hook_kind::active && !lasting_error_.empty();
       node()
           .metrics
           ->make_gauge("understudy_vip_hook_failing",
                        "1 from the failure of a hook until it succeeds",
                        {{"group", group_name_}, {"hook", to_string(kind)}})
-          .set((is_failing && wanted->kind == kind) ||
-                       (kind == hook_kind::active && !lasting_error_.empty())
-                   ? 1
-                   : 0);
+          .set(fails_now || failed_before ? 1 : 0);
     }
+  }
+
+  /// Reports the state of the hooks through the metrics, the notices and the group.
+  void publish() {
+    publish_metrics();
+    const auto& wanted = schedule_.wanted();
     if (!wanted) return;
+
+    // Tell the operator of missing programs, and of the hook that fails now.
+    const bool is_failing = !schedule_.last_error().empty();
     auto notices = report_programs();
     auto text = "the hook " + to_string(wanted->kind) + " has not ended yet";
     if (is_failing) {
@@ -207,11 +244,15 @@ class hook_runner final : public node_actor {
           findings::hook_failing({node().name}, to_string(wanted->kind), schedule_.last_error()));
       text = notices.back().reason;
     }
+
+    // An earlier failure of the hook `active` gets a notice too, unless the one above covers it.
     const bool wants_active = wanted->kind == hook_kind::active;
     if (!lasting_error_.empty() && !(is_failing && wants_active))
       notices.push_back(wants_active ? findings::hook_unconfirmed({node().name}, lasting_error_)
                                      : findings::hook_failed_before({node().name}, lasting_error_));
     node().notices->replace(name(), std::move(notices));
+
+    // The hook `active` is the group's workload, by which it decides whether to give way.
     if (!guard_.hooks.contains(hook_kind::active)) return;
     tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});
     if (wanted->kind == hook_kind::active)
@@ -262,7 +303,8 @@ std::vector<child_spec> guarded_group_children(
   children.push_back({.name = "hook runner",
                       .start =
                           [node, settings, guard, runner](caf::actor_system& system) {
-                            return *runner = system.spawn<hook_runner>(node, settings, guard);
+                            *runner = system.spawn<hook_runner>(node, settings, guard);
+                            return *runner;
                           },
                       // The running hook, and then the hook of the last role.
                       .drain_timeout = guard.hook_timeout * 2 + std::chrono::seconds{1}});

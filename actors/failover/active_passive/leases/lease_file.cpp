@@ -13,6 +13,7 @@ namespace understudy::active_passive {
 
 namespace {
 
+/// The room for one record: one sector, so that a torn write cannot damage the other record.
 constexpr std::size_t slot_bytes = 512;
 using slot = std::array<std::byte, slot_bytes>;
 
@@ -20,6 +21,7 @@ std::string lease_file_path(const std::string& directory) {
   return directory + "/promise";
 }
 
+/// Encodes `record` together with the id of the file `handle`, which a copy of the file lacks.
 frame to_frame(const lease_record& record, const file& handle) {
   return make_frame<message::LeaseRecord>({}, [&](message::LeaseRecord::Builder encoded) {
     encoded.setSequence(record.sequence);
@@ -45,6 +47,8 @@ std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
         auto encoded = opened.body<message::LeaseRecord>();
         record = lease_record{
             encoded.getSequence(), {{encoded.getEpoch()}, {}}, encoded.getMaintenance()};
+
+        // A copy, as from a backup, may lack later grants, so it proves no holder and no merge.
         if (is_copy(handle, encoded.getFileId())) return;
         record->grant.holder = {encoded.getHolder()};
         record->since = encoded.getSince();
@@ -54,8 +58,8 @@ std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
   return record;
 }
 
-bool is_blank(const slot& s) {
-  return std::all_of(s.begin(), s.end(), [](std::byte b) { return b == std::byte{}; });
+bool is_blank(const slot& bytes) {
+  return std::ranges::all_of(bytes, [](std::byte each) { return each == std::byte{}; });
 }
 
 /// Makes the first record durable before the second is written. The first record may have been
@@ -71,11 +75,14 @@ status rewrite_first_record(file& handle) {
 }  // namespace
 
 result<lease_record> load_lease_record(disk& from, const std::string& directory) {
+  // A node without the file has never granted a lease, or has lost its disk.
   auto file = from.open(lease_file_path(directory), open_mode::read);
   if (!file) {
     if (file.error().code == errc::not_found) return lease_record{};
     return file.error();
   }
+
+  // Take the newer of the two records. The other one may be torn.
   std::array<slot, 2> slots{};
   lease_record newest;
   for (std::size_t i = 0; i < slots.size(); ++i) {
@@ -84,6 +91,7 @@ result<lease_record> load_lease_record(disk& from, const std::string& directory)
     if (auto record = read_slot(slots[i], **file); record && record->sequence > newest.sequence)
       newest = *record;
   }
+
   // A torn first write, which goes to slot 1, is harmless. Slot 0 is written only after the first
   // write has completed.
   if (newest.sequence == 0 && !is_blank(slots[0]))
@@ -97,17 +105,22 @@ status save_lease_record(disk& to, const std::string& directory, const lease_rec
   if (!file) return file.error();
   if (record.sequence == 2)
     if (auto rewritten = rewrite_first_record(**file); !rewritten) return rewritten;
+
+  // A slot holds one frame with its checksum, and is padded with zeros.
   const auto f = to_frame(record, **file);
   const auto header = wire_header(f);
   slot bytes{};
   std::copy(header.begin(), header.end(), bytes.begin());
   std::copy(f.payload().begin(), f.payload().end(), bytes.begin() + wire_header_bytes);
-  if (auto written = (*file)->write_at(record.sequence % 2 * slot_bytes, bytes); !written)
-    return written;
+
+  // The slots alternate, so the previous record stays intact if this write is torn.
+  const auto offset = record.sequence % 2 * slot_bytes;
+  if (auto written = (*file)->write_at(offset, bytes); !written) return written;
   if (auto synced = (*file)->sync(); !synced) return synced;
-  if (record.sequence > 2) return done{};
+
   // Sync the directory entries for the first two records, because the file's name may not be
   // durable before then.
+  if (record.sequence > 2) return done{};
   if (auto directory_synced = to.sync_directory(directory); !directory_synced)
     return directory_synced;
   return to.sync_directory("");

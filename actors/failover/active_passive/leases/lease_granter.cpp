@@ -20,9 +20,11 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       on_change_(std::move(on_change)) {}
 
 bool lease_granter::follow(const cluster_view& view) {
+  // Only granters that can change need merges, which takes a lease and a row in the cluster view.
   const bool needed_merge = needs_merge_;
   needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
                  view.find_assignment(group_->name, 0) != nullptr;
+
   auto next = rules::granters_of(view, group_->name);
   // The first row of a new group may equal the default that the granter has assumed until now.
   if (next == granters_ && needs_merge_ == needed_merge) return false;
@@ -32,8 +34,12 @@ bool lease_granter::follow(const cluster_view& view) {
 
 bool lease_granter::counts() const {
   const auto self = host_.node().id;
-  return (granters_.has_replica(self) || std::ranges::count(granters_.previous, self) > 0) &&
-         (!needs_merge_ || durable_.since == granters_.since(self));
+  const bool is_granter =
+      granters_.has_replica(self) || std::ranges::count(granters_.previous, self) > 0;
+
+  // A merge stores the version that has added the node, so an older merge does not count.
+  const bool has_merged = !needs_merge_ || durable_.since == granters_.since(self);
+  return is_granter && has_merged;
 }
 
 void lease_granter::handle_request(message::LeaseRequest::Reader request,
@@ -46,34 +52,55 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
       request.getAssignmentVersion(),
       request.getRenewal() ? rules::lease_purpose::renewal : rules::lease_purpose::election};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
+
   // Reject, because the requester would rely on the lease for longer than this node honors the
   // grant.
-  if (requested_lease > group_->timing.lease)
-    return send_reply(pending, false, group_->timing.lease);
+  if (requested_lease > group_->timing.lease) {
+    send_reply(pending, /*granted=*/false, group_->timing.lease);
+    return;
+  }
+
   // The write in progress may hold a grant to another node, and would not record a grant made now.
-  if (unsaved_grant_) return send_reply(pending, false);
+  if (unsaved_grant_) {
+    send_reply(pending, /*granted=*/false);
+    return;
+  }
   evaluate(pending);
 }
 
+/// Grants or rejects `pending`, or starts the write after which it is evaluated again.
 void lease_granter::evaluate(const grant_request& pending) {
+  // A requester with an older assignment would count its majority among the wrong nodes.
   const bool is_outdated = pending.assignment_version < granters_.version;
-  if (is_outdated || !counts()) return send_reply(pending, false);
+  if (is_outdated || !counts()) {
+    send_reply(pending, /*granted=*/false);
+    return;
+  }
+
+  // An adopted promise belongs to the first process of its holder that asks.
   if (!promised_nonce_ && pending.grant.holder == ledger_.durable_grant().holder)
     promised_nonce_ = pending.nonce;
+
   // An epoch elects only the process that it was promised to. Suppose that b and c elect node a in
   // epoch 2, which the full disk of node a cannot record. After a restart, node a campaigns in
   // epoch 2 again. If it won, two activations would have the same fencing token.
-  if (pending.purpose == rules::lease_purpose::election &&
-      pending.grant == ledger_.durable_grant() && pending.nonce != promised_nonce_)
-    return send_reply(pending, false);
+  const bool is_repeated_election =
+      pending.purpose == rules::lease_purpose::election && pending.grant == ledger_.durable_grant();
+  if (is_repeated_election && pending.nonce != promised_nonce_) {
+    send_reply(pending, /*granted=*/false);
+    return;
+  }
+
   switch (ledger_.evaluate(pending.grant, host_.now(), pending.purpose)) {
-    case rules::grant_decision::granted: return send_reply(pending, true);
-    case rules::grant_decision::rejected: return send_reply(pending, false);
+    case rules::grant_decision::granted: send_reply(pending, /*granted=*/true); break;
+    case rules::grant_decision::rejected: send_reply(pending, /*granted=*/false); break;
     case rules::grant_decision::persist_first:
+      // A new promise must survive a restart, so the reply waits for the disk (on_persisted()).
       unsaved_grant_ = ledger_.promise_for(pending.grant);
       promised_nonce_ = pending.nonce;
       waiting_request_ = pending;
-      return persist();
+      persist();
+      break;
   }
 }
 
@@ -83,6 +110,8 @@ void lease_granter::handle_release(const understudy::sender& from) {
 
 void lease_granter::handle_query(message::PromiseQuery::Reader query,
                                  const understudy::sender& from) {
+  // A reply also vouches that this granter rejects requests of older assignments
+  // (promise_merge.hpp).
   if (query.getAssignmentVersion() != granters_.version) return;
   (void)host_.send_frame<message::PromiseReply>(from.reply_address(), durable_.grant.epoch,
                                                 [&](message::PromiseReply::Builder reply) {
@@ -95,7 +124,8 @@ void lease_granter::handle_query(message::PromiseQuery::Reader query,
 
 void lease_granter::adopt(const rules::lease_grant& promise, earlier_leases earlier) {
   auto next = durable_;
-  unsaved_grant_ = next.grant = promise;
+  next.grant = promise;
+  unsaved_grant_ = promise;
   next.since = granters_.since(host_.node().id);
   write(next, earlier);
 }
@@ -117,18 +147,21 @@ void lease_granter::cover(const rules::lease_grant& promise) {
 void lease_granter::create_disk_id() {
   if (writing_ || durable_.disk_id != 0) return;
   auto next = durable_;
-  next.disk_id = host_.node().ports.random->next() | 1;
+  next.disk_id = host_.node().ports.random->next() | 1;  // 0 would mean that there is no id.
   write(next);
 }
 
 void lease_granter::persist_epoch(understudy::epoch epoch) {
-  if (epoch <= durable_.grant.epoch || (unsaved_grant_ && unsaved_grant_->epoch >= epoch)) return;
+  const bool is_being_saved = unsaved_grant_ && unsaved_grant_->epoch >= epoch;
+  if (epoch <= durable_.grant.epoch || is_being_saved) return;
   unsaved_grant_ = rules::lease_grant{epoch, host_.node().id};
   persist();
 }
 
 void lease_granter::set_maintenance(bool enabled) {
-  if (std::exchange(maintenance_, enabled) != enabled) persist();
+  if (maintenance_ == enabled) return;
+  maintenance_ = enabled;
+  persist();
 }
 
 void lease_granter::persist() {
@@ -144,6 +177,8 @@ void lease_granter::write(lease_record next, std::optional<earlier_leases> adopt
   ++next.sequence;
   next.maintenance = maintenance_;
   attempt_write(next, adoption);
+
+  // A disk that hangs returns no error, so a timer reports it.
   host_.after(group_->timing.write_time_max, [this, sequence = next.sequence] {
     if (durable_.sequence < sequence && disk_error_.empty())
       set_disk_error("the disk does not respond");
@@ -158,7 +193,13 @@ void lease_granter::attempt_write(const lease_record& record,
         return save_lease_record(*disk, directory, record);
       },
       [this, record, adoption](const status& saved) {
-        if (saved) return on_persisted(record, adoption);
+        if (saved) {
+          on_persisted(record, adoption);
+          return;
+        }
+
+        // The record may have reached the disk in spite of the error, so no other may take its
+        // place.
         set_disk_error(saved.error().text);
         host_.after(group_->timing.lease,
                     [this, record, adoption] { attempt_write(record, adoption); });
@@ -174,14 +215,20 @@ void lease_granter::on_persisted(const lease_record& record,
                                  std::optional<earlier_leases> adoption) {
   writing_ = false;
   durable_ = record;
+
+  // The result of a merge replaces the ledger. As after a restart, its holder is protected for one
+  // lease duration, unless the merge has waited for that long already.
   if (adoption) {
     ledger_ = {record.grant, host_.now(), group_->timing.lease};
     promised_nonce_.reset();
   }
   if (adoption == earlier_leases::expired) ledger_.release(record.grant);
   ledger_.on_persisted(record.grant);
+
+  // Answer the request that has waited, and write whatever has changed meanwhile.
   if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();
-  if (auto pending = std::exchange(waiting_request_, std::nullopt)) evaluate(*pending);
+  const auto pending = std::exchange(waiting_request_, std::nullopt);
+  if (pending) evaluate(*pending);
   if (unsaved_grant_ || maintenance_ != durable_.maintenance) persist();
   set_disk_error({});
 }
@@ -193,7 +240,12 @@ void lease_granter::send_reply(const grant_request& pending, bool granted, durat
         reply.setGranted(granted);
         reply.setLeaseMicros(
             static_cast<std::uint64_t>(std::chrono::duration_cast<microseconds>(lease).count()));
-        if (granted) return reply.setSince(granters_.since(host_.node().id));
+        if (granted) {
+          reply.setSince(granters_.since(host_.node().id));
+          return;
+        }
+
+        // A rejection tells the candidate whether to wait, to ask again or to give up.
         reply.setGrantedEpoch(ledger_.durable_grant().epoch.value);
         reply.setHolder(ledger_.holder(host_.now()).value);
         reply.setWriting(unsaved_grant_ && disk_error_.empty());

@@ -223,7 +223,6 @@ void reset_contribution(cell& target, const dot& until, std::int64_t total,
 }
 
 const cell* cell_map::find(std::string_view id) const {
-  // The cells are sorted by id.
   const auto it = std::ranges::lower_bound(cells_, id, {}, &cell::id);
   return it != cells_.end() && it->id == id ? &*it : nullptr;
 }
@@ -280,10 +279,9 @@ std::vector<observed_total> observed_totals_of(const cell& observed,
 
 cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
   cell_delta delta{true, {}};
-  for (const auto& each : cells_)
 
-    // `resets_all` removes the versions. Only counters need a change of their own, with their
-    // totals.
+  // `resets_all` removes the versions. Only counters need their own change, for the totals.
+  for (const auto& each : cells_)
     if (!each.contributions.empty())
       delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
   return delta;

@@ -15,14 +15,20 @@ namespace {
 /// contain secrets and payloads.
 void name_server(span& named, std::string_view url) {
   std::int64_t port = url.starts_with("https") ? 443 : 80;
+
+  // Reduce `scheme://user@host:port/path` to `host:port`. Without an '@', npos + 1 is 0.
   url.remove_prefix(url.find("//") + 2);
   url = url.substr(0, url.find_first_of("/?#"));
   url.remove_prefix(url.rfind('@') + 1);
+
+  // An IPv6 address has colons of its own, and stands in brackets.
   if (const auto colon = url.rfind(':'); colon != url.npos && !url.ends_with(']')) {
     port = std::strtoll(std::string{url.substr(colon + 1)}.c_str(), nullptr, 10);
     url = url.substr(0, colon);
   }
   if (url.starts_with('[')) url = url.substr(1, url.size() - 2);
+
+  // The attribute names are those of OpenTelemetry.
   named.attributes["server.address"] = std::string{url};
   named.attributes["server.port"] = port;
 }
@@ -48,19 +54,23 @@ attempt_trace::attempt_trace(const node_context& node, const trace_context& pare
 
 trace_context attempt_trace::start_request() {
   const std::lock_guard lock{mutex_};
-  return request_count_ < spans_max ? own_.child(std::to_string(++request_count_))
-                                    : trace_context{};
+  if (request_count_ >= spans_max) return {};
+  ++request_count_;
+  return own_.child(std::to_string(request_count_));
 }
 
-/// A `traceparent` that the effect has set itself stays.
 http::response attempt_trace::exchange(const http::request& request, std::stop_token stop) {
   const auto traced = start_request();
   if (!traced) return transport_->exchange(request, stop);
+
+  // The header lets the server continue the trace. One that the effect has set itself stays.
   auto outgoing = request;
-  if (std::ranges::none_of(outgoing.headers, [](const auto& each) {
-        return ::strcasecmp(each.first.c_str(), "traceparent") == 0;
-      }))
-    outgoing.headers["traceparent"] = traced.traceparent();
+  const bool has_traceparent = std::ranges::any_of(outgoing.headers, [](const auto& header) {
+    return ::strcasecmp(header.first.c_str(), "traceparent") == 0;
+  });
+  if (!has_traceparent) outgoing.headers["traceparent"] = traced.traceparent();
+
+  // A request that fails gets its span too.
   const auto start_ns = clock_.now_ns();
   try {
     auto response = transport_->exchange(outgoing, stop);
@@ -74,7 +84,9 @@ http::response attempt_trace::exchange(const http::request& request, std::stop_t
 
 void attempt_trace::end_request(const trace_context& traced, const http::request& request,
                                 std::int64_t start_ns, int status) {
-  const auto outcome = status == 0 ? "no_response" : status < 400 ? "done" : std::to_string(status);
+  std::string outcome = "no_response";
+  if (status != 0) outcome = status < 400 ? "done" : std::to_string(status);
+
   auto made = make_span(traced, own_, request.method, "http", outcome);
   made.kind = span_kind::client;
   made.start_ns = start_ns;
@@ -83,6 +95,8 @@ void attempt_trace::end_request(const trace_context& traced, const http::request
   if (status != 0) made.attributes["http.response.status_code"] = std::int64_t{status};
   // A password with an unescaped '/' would look like the host, but such a URL reaches no server.
   if (status != 0 || request.url.find('@') == std::string::npos) name_server(made, request.url);
+
+  // Only the relay may report spans, so this one waits for report().
   const std::lock_guard lock{mutex_};
   requests_.push_back(std::move(made));
 }
@@ -95,10 +109,13 @@ void attempt_trace::report(tracer& to, message::StoredMessage::Reader effect,
   made.end_ns = start_ns_ + length.count();
   made.attributes["understudy.effect.id"] = std::string{effect.getEffectId().cStr()};
   made.attributes["understudy.effect.attempt"] = std::int64_t{number_};
+  // Tell the reader of the trace that further attempts follow without spans.
   if (number_ == spans_max && outcome == "failed")
     made.attributes["understudy.truncated"] = "attempts";
   name_entity(made, effect.getSender().getName().cStr(), text_of(effect.getSender().getKey()));
   to.report(made);
+
+  // Report the requests that the effect's threads have recorded.
   const std::lock_guard lock{mutex_};
   for (const auto& each : std::exchange(requests_, {})) to.report(each);
 }

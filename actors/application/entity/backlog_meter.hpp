@@ -35,23 +35,33 @@ class backlog_meter {
   /// that queue in `admission`.
   void on_progress(const std::string& name, queue_progress progress, time_point now,
                    duration request_timeout, flow_admission& admission) {
-    if (overloaded_until_ ? now >= *overloaded_until_ : progress.waiting == 0) *this = {};
+    // Start afresh once the overload has ended, or when the queue runs empty without one.
+    const bool has_recovered =
+        overloaded_until_ ? now >= *overloaded_until_ : progress.waiting == 0;
+    if (has_recovered) *this = {};
     if (progress.done == 0 || (progress.waiting == 0 && !overloaded_until_)) return;
+
+    // Add the progress to the current interval.
     if (!progress.awaiting_entity.empty()) entities_.insert(std::move(progress.awaiting_entity));
     done_ += static_cast<std::int64_t>(progress.done);
     has_waited_ |= progress.waiting > 0;
     since_ = std::min(since_, now);
-    const auto service_time = (service_time_sum_ += progress.service_time) /
-                              static_cast<std::int64_t>(done_sum_ += progress.done);
+    service_time_sum_ += progress.service_time;
+    done_sum_ += progress.done;
+    const auto service_time = service_time_sum_ / static_cast<std::int64_t>(done_sum_);
+
     // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
     const duration short_wait = request_timeout / 20;
     const auto wait_max = std::max(short_wait, service_time);
     if (now - since_ < wait_max) return;
 
+    // The interval is over. By Little's law, new work would wait for `per_item * length`.
     const bool has_waited = std::exchange(has_waited_, false);
     const auto faster = end_interval(now);
     const auto length = static_cast<std::int64_t>(progress.waiting);
     if (!overloaded_until_ && faster.per_item * length <= wait_max) return;
+
+    // The queue is overloaded. The allowances last until the next progress is overdue.
     const auto pause_max = std::min(2 * faster.length, request_timeout) + 2 * service_time;
     overloaded_until_ = has_waited ? now + pause_max : now;
     const auto target = std::max<std::int64_t>(wait_max / 2 / faster.per_item, 1);

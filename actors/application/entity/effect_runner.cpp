@@ -19,6 +19,11 @@ using namespace std::chrono_literals;
 
 constexpr duration effect_backoff_min = 100ms;
 constexpr duration effect_backoff_max = 60s;
+/// The pause of an effect that waits for the crash ledger's verdict, or for its abandonment.
+constexpr duration effect_recheck_delay = 1s;
+/// How much of an error's text is shown in the node's status, and how much the sender receives.
+constexpr std::size_t reported_error_bytes_max = 200;
+constexpr std::size_t answered_error_bytes_max = 4096;
 /// How long the index hides an active effect. If the relay restarts, the effect then reappears.
 constexpr duration effect_lease = 5s;
 /// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
@@ -79,10 +84,14 @@ struct effect_runner::attempt {
     call.attempt = number;
     call.stop = stop;
     call.http = http;
+
+    // If the handler crashes the process, the crash ledger learns which effect was running.
     const auto background = running_work::of_background(handler->label, work);
     const work_scope scope{recorder, background};
     handler->run(call);
     may_have_acted = true;
+
+    // The reply travels to the sender as a message, and so has the limit of one.
     if (size_in_bytes(reply) > host.message_bytes_max())
       return conclude(result_kind::rejected,
                       "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
@@ -100,12 +109,14 @@ struct effect_runner::attempt {
   }
 
   void conclude_after_exception(const node_context& node, const std::string& text) {
+    // A handler that was asked to stop is expected to throw.
     if (!stop.stop_requested())
       node.ports.observer->on_exception(std::string{"the handler "} + handler->label, text);
     conclude(result_kind::retry, text);
   }
 
   void conclude(result_kind kind, std::string text) {
+    // Only a rejection promises that the handler has done nothing.
     may_have_acted |= kind != result_kind::rejected;
     result = kind;
     content = std::move(text);
@@ -128,6 +139,7 @@ void effect_runner::with_queue(std::uint32_t partition, std::string_view destina
 }
 
 std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
+  // The line with fewer running attempts goes first. In a tie, the lines alternate.
   const bool favors_retries =
       retries == first_attempts ? last == effect_line::first_attempts : retries < first_attempts;
   if (favors_retries) return {effect_line::retries, effect_line::first_attempts};
@@ -137,6 +149,8 @@ std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
 time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions) {
   const auto now = relay_.now();
   auto next = time_point::max();
+
+  // Group the partitions by destination, because they share the slots of each effect class.
   std::erase_if(paused_until_, [now](const auto& each) { return each.second <= now; });
   std::map<std::string, std::vector<std::uint32_t>> senders;  // By destination.
   for (const auto partition : partitions) {
@@ -151,6 +165,9 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
       }
     });
   }
+
+  // Fill the free slots. An effect class that this version lacks gets one slot, so that run()
+  // reports the obstacle.
   std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
   for (const auto& [destination, from] : senders) {
     const auto* info = find_effect(destination);
@@ -161,17 +178,23 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
       if (!id) break;
       claimed[id->first].push_back(std::move(id->second));
     }
+
+    // Without a free slot, no wake-up is needed: release() wakes the relay.
     for (const auto partition : from)
       with_queue(partition, destination, [&](effect_queue& queue) {
         queue.note_slots_filled();
         if (used.total() < limit) next = std::min(next, queue.next_wake());
       });
   }
-  for (const auto& [partition, names] : claimed)
+
+  // The index has only the names of the effects, so read their records.
+  for (const auto& [partition, names] : claimed) {
     for (auto first = names.begin(); first != names.end();) {
       const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
-      fetch(partition, {std::exchange(first, last), last});
+      fetch(partition, {first, last});
+      first = last;
     }
+  }
   schedule_report();
   return next;
 }
@@ -182,8 +205,11 @@ std::optional<effect_runner::effect_id> effect_runner::claim_slot(
   for (const auto line : used.turns())
     while (const auto head = find_head(destination, line, partitions)) {
       const auto& [id, rank] = *head;
+      // Hiding the head lets the next find_head() see the effect behind it.
       hold(id, effect_lease);
       if (active_.contains(id)) continue;  // The attempt has outlasted its lease.
+
+      // The generation later tells an ended effect from a reset index (stop_ended_attempts()).
       const auto generation =
           owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
       active_.emplace(
@@ -208,13 +234,18 @@ std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::
 }
 
 void effect_runner::schedule_report() {
-  if (is_idle() || std::exchange(is_report_scheduled_, true)) return;
+  if (is_idle() || is_report_scheduled_) return;
+  is_report_scheduled_ = true;
+
   const auto& node = relay_.node();
   relay_.after(node.timing.heartbeat, [this, &node] {
+    // A stalled attempt is left out, so that another node may take its effect over.
     std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
     for (const auto& [id, effect] : active_)
       if (relay_.now() - effect.fetched_at < node.timing.stall_timeout)
         running[id.first].push_back(data_of(id.second));
+
+    // Any other replica of the partition may be its next leader.
     const auto view = node.view();
     for (const auto& each : running)
       for (const auto replica : view->replicas_of(owner_.name(), each.first))
@@ -224,6 +255,7 @@ void effect_runner::schedule_report() {
                 report.setPartition(each.first);
                 report.setNames(kj::arrayPtr(each.second.data(), each.second.size()));
               });
+
     is_report_scheduled_ = false;
     schedule_report();
   });
@@ -265,38 +297,50 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   const auto started = std::make_shared<attempt>(attempt{std::move(record)});
   started->http = relay_.node().ports.http;
   const stored_message pending{started->record};
+
+  // During an upgrade, a newer node may have stored an effect that this version cannot run.
   if (info != nullptr) started->handler = info->find(pending->getType());
   if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
     client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
     return defer(id, now_ms, effect_lease);
   }
-  // The procedure that abandons the effect is due, but may be late.
+
+  // The deadline has passed. The procedure that abandons the effect is due, but may be late.
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
-    return defer(id, now_ms, 1s);
+    return defer(id, now_ms, effect_recheck_delay);
+
   // A clock may have gone back since the failure.
   const auto retry_clock_ms = std::max(now_ms, pending->getFailedMillis());
   auto& active = active_.at(id);
   if (!active.is_ranked) return rank_retries(id, retry_clock_ms);
+
   // A new leader waits for the rest of the delay, but only once, since it cannot trust that clock.
-  if (const auto rest_ms = pending->getRetryAtMillis() - retry_clock_ms;
-      rest_ms > 0 && !pending->getIsBroughtForward() && failures_[id] < pending->getAttempts()) {
+  const auto rest_ms = pending->getRetryAtMillis() - retry_clock_ms;
+  const bool is_too_early = rest_ms > 0 && !pending->getIsBroughtForward();
+  if (is_too_early && failures_[id] < pending->getAttempts()) {
     failures_[id] = pending->getAttempts();
     return back_off(id, pending->getAttempts(), now_ms, rest_ms * 1ms);
   }
+
+  // The attempt's number also counts the failures that this node could not commit.
   started->now_ms = now_ms;
   active.sender = describe(pending->getSender());
   started->stop = active.stop.get_token();
   const auto uncommitted = failures_.find(id);
   started->number = 1 + std::max(pending->getAttempts(),
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
+
+  // An effect that has crashed nodes must not crash this one too.
   const auto work = effect_work(owner_, id.first, id.second);
   switch (relay_.node().crashes->verdict(work, *relay_.node().ports.clock)) {
-    case crash_verdict::wait: return defer(id, now_ms, 1s);
+    case crash_verdict::wait: return defer(id, now_ms, effect_recheck_delay);
     case crash_verdict::park:
       started->result = attempt::result_kind::crashed;
       return finish(id, started);
     case crash_verdict::run: break;
   }
+
+  // The handler may block, so it runs on a thread of its own. The relay receives the result.
   started->trace = attempt_trace::start(relay_.node(), *pending, started->number);
   if (started->trace && started->http) started->http = started->trace;
   relay_.node().ports.executor->run_blocking(
@@ -339,22 +383,33 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
       backoff_of(*stored_message{ended->record}, ended->number, relay_.node().ports.random->next());
   const auto delay = detail::delay_ms(std::max(backoff, ended->requested_delay)) * 1ms;
   const bool is_last = ended->number == stored_message(ended->record)->getAttemptsMax();
-  if (!is_last && is_pending(id))
-    client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
-                               " failed and will be retried: " + ended->content.substr(0, 200),
-                           delay, {}, active_.at(id).sender, [this, id] {
-                             return is_pending(id) ||
-                                    has_failing_effects(effect_destination(id.second));
-                           });
-  commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay,
-                 [this, id, ended, delay, is_last](bool is_committed) {
-                   if (!is_committed && is_last && is_pending(id))
-                     return relay_.after(effect_backoff_min,
-                                         [this, id, ended] { retry(id, ended); });
-                   failures_.erase(id);
-                   if (!is_committed) failures_[id] = ended->number;
-                   back_off(id, ended->number, ended->now_ms + ended->length / 1ms, delay);
-                 });
+
+  // Show the failure in the node's status for as long as effects of this class are failing.
+  if (!is_last && is_pending(id)) {
+    const auto is_current = [this, id] {
+      return is_pending(id) || has_failing_effects(effect_destination(id.second));
+    };
+    client_.report_blocked(
+        "the effect " + std::string{effect_destination(id.second)} +
+            " failed and will be retried: " + ended->content.substr(0, reported_error_bytes_max),
+        delay, {}, active_.at(id).sender, is_current);
+  }
+
+  const auto after_commit = [this, id, ended, delay, is_last](bool is_committed) {
+    // Only the commit of the last failure abandons the effect, and no further attempt may run.
+    // The effect therefore keeps its slot until that commit succeeds.
+    const bool must_commit_again = !is_committed && is_last && is_pending(id);
+    if (must_commit_again) {
+      relay_.after(effect_backoff_min, [this, id, ended] { retry(id, ended); });
+      return;
+    }
+
+    // Count an uncommitted failure here, so that the backoff still grows.
+    failures_.erase(id);
+    if (!is_committed) failures_[id] = ended->number;
+    back_off(id, ended->number, ended->now_ms + ended->length / 1ms, delay);
+  };
+  commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay, after_commit);
 }
 
 /// An operator can see and shorten only a committed delay. If the commit fails, as on a full disk,
@@ -372,7 +427,8 @@ void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
         failure.setFailure(error);
       },
       [this, id, number, error, retry_at, then](const outbox_reply* reply) {
-        if (reply == nullptr && relay_.now() + effect_backoff_max < retry_at && is_pending(id))
+        const bool is_long_delay = relay_.now() + effect_backoff_max < retry_at;
+        if (reply == nullptr && is_long_delay && is_pending(id))
           relay_.after(effect_backoff_max, [this, id, number, error, retry_at] {
             commit_failure(id, number, error, retry_at, [](bool) {});
           });
@@ -381,6 +437,8 @@ void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
 }
 
 void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  // Only the first try runs the answer's handler in the same commit, because that handler may be
+  // why the commit fails.
   const bool is_first_try = !std::exchange(ended->defers_answer, true);
   client_.submit(
       id.first,
@@ -391,21 +449,31 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
         result.setMayHaveActed(ended->may_have_acted);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
         if (!ended->error_code.empty()) result.setErrorCode(ended->error_code);
-        if (ended->result != attempt::result_kind::done)
-          return result.setFailure(ended->content.substr(0, 4096));
-        result.setReply(data_of(ended->content));
-        result.setReplyType(ended->handler->reply.getProto().getId());
+        if (ended->result == attempt::result_kind::done) {
+          result.setReply(data_of(ended->content));
+          result.setReplyType(ended->handler->reply.getProto().getId());
+        } else {
+          result.setFailure(ended->content.substr(0, answered_error_bytes_max));
+        }
       },
       [this, id, ended, is_first_try](const outbox_reply* reply) {
-        if (reply == nullptr && is_pending(id))
-          return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+        // Keep the slot and repeat only the commit, so that the handler does not run again.
+        if (reply == nullptr && is_pending(id)) {
+          relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+          return;
+        }
+
         // If the record is gone, a cancellation came first, or else an earlier try of this commit.
-        if (reply != nullptr && (*reply)->getTotal() == 0 && is_first_try)
-          ended->is_abandoned = true;
-        if (ended->result != attempt::result_kind::crashed)
-          report_attempt(*ended, reply == nullptr || (*reply)->getTotal() == 0 ? "unknown"
-                                 : ended->result == attempt::result_kind::done ? "done"
-                                                                               : "rejected");
+        const bool has_erased = reply != nullptr && (*reply)->getTotal() != 0;
+        if (reply != nullptr && !has_erased && is_first_try) ended->is_abandoned = true;
+
+        // A parked effect has had no attempt that could be reported.
+        if (ended->result != attempt::result_kind::crashed) {
+          const auto* outcome = ended->result == attempt::result_kind::done ? "done" : "rejected";
+          report_attempt(*ended, has_erased ? outcome : "unknown");
+        }
+
+        // The local index may not have seen the commit yet, so the effect stays hidden.
         failures_.erase(id);
         measure_backlog(id, *stored_message{ended->record});
         release(id, effect_lease);
@@ -427,7 +495,8 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
 }
 
 void effect_runner::release(const effect_id& id, duration delay) {
-  --slots_.find(effect_destination(id.second))->second.of(active_.at(id).line);
+  auto& used = slots_.find(effect_destination(id.second))->second;
+  --used.of(active_.at(id).line);
   active_.erase(id);
   hold(id, delay);
   wake_();
@@ -484,17 +553,21 @@ void effect_runner::stop_ended_attempts() {
       return work.generation == effect.generation;
     });
   };
-  for (auto& [id, effect] : active_)
-    if (!effect.sender.empty() && !effect.stop.stop_requested() && has_ended(id, effect))
+  for (auto& [id, effect] : active_) {
+    const bool is_fetched = !effect.sender.empty();
+    if (is_fetched && !effect.stop.stop_requested() && has_ended(id, effect))
       effect.stop.request_stop();
+  }
 }
 
 void effect_runner::tick() {
+  // A thread cannot be killed, so only the operator can help an attempt that never returns.
   for (const auto& [id, effect] : active_)
     if (relay_.now() - effect.fetched_at > relay_.node().timing.stall_timeout)
       client_.report_stuck("an attempt of the effect " +
                            std::string{effect_destination(id.second)} + " for " + effect.sender +
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
+
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
   std::erase_if(meters_, [this](const auto& each) {
     return owner_.index.effect_load(each.first) == queue_load::idle;

@@ -16,7 +16,11 @@ void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
 
 void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
                           reply_handler on_reply) {
-  if (!owner_.is_multi_writer) return submit(partition, fill, std::move(on_reply));
+  if (!owner_.is_multi_writer) {
+    submit(partition, fill, std::move(on_reply));
+    return;
+  }
+
   // The replies of one slice arrive in order. A missing barrier counts as a failure.
   const auto is_durable = std::make_shared<bool>(false);
   submit(
@@ -35,6 +39,8 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   auto request = body->initRoot<message::OutboxRequest>();
   request.setPartition(partition);
   fill(request);
+
+  // `kind` ties an obstacle to the partition and the action, so that the next success clears it.
   auto on_outcome = [this, on_reply = std::move(on_reply),
                      group = service + '/' + std::to_string(partition),
                      is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
@@ -43,17 +49,25 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
                         const call_outcome& result) {
     --pending_count_;
     if (result.kind != outcome_kind::done) {
+      // A freeze and a restore have findings of their own.
       if (result.reason == message::Reason::FROZEN || result.reason == message::Reason::RESTORING) {
         suspended_until_ = obstacle_expiry();
         return on_reply(nullptr);
       }
-      // A scan is expected to fail while the local replica starts.
-      if (is_scan ? is_handler_rejection(result.reason) || is_handler_bug(result.reason)
-                  : result.reason != message::Reason::STOPPING &&
-                        result.code != multi_writer::outdated_replica_code)
-        report_blocked(group + ": " + result.text, {}, kind);
+
+      // A scan is expected to fail while the local replica starts. Other steps are expected to
+      // fail at a node that stops, and at a replica that is outdated.
+      const bool is_handler_failure =
+          is_handler_rejection(result.reason) || is_handler_bug(result.reason);
+      const bool is_passing = result.reason == message::Reason::STOPPING ||
+                              result.code == multi_writer::outdated_replica_code;
+      const bool is_obstacle = is_scan ? is_handler_failure : !is_passing;
+      if (is_obstacle) report_blocked(group + ": " + result.text, {}, kind);
       return on_reply(nullptr);
     }
+
+    // A request that only reclaims space, or that was postponed, does not prove that the obstacle
+    // is gone.
     const outbox_reply reply{result.reply};
     if (!only_reclaims && !reply->getIsPostponed()) forget_failures(kind);
     for (const auto event : reply->getEvents())
@@ -62,6 +76,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
     on_reply(&reply);
   };
   ++pending_count_;
+
   // The steps that run handlers have a subflow each, so that they hold up no other step.
   request_flow flow;
   if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
@@ -75,6 +90,8 @@ void outbox_client::report_blocked(const std::string& reason, duration retry_del
                                    std::function<bool()> is_current) {
   constexpr std::size_t reasons_max = 16;
   const auto text = entity.empty() ? reason : reason + "; it holds up " + entity;
+
+  // Log only a new reason, because each retry reports its reason again.
   if (!obstacles_.contains(reason)) {
     if (obstacles_.size() == reasons_max) return;
     relay_.node().ports.log->write(severity::event,
@@ -95,7 +112,9 @@ void outbox_client::forget_failures(const std::string& request) {
 }
 
 void outbox_client::report_stuck(const std::string& symptom, std::function<bool()> is_current) {
-  if (obstacles_.size() == obstacles_.count(symptom) && relay_.now() >= suspended_until_)
+  const bool has_other_obstacle = obstacles_.size() > obstacles_.count(symptom);
+  const bool is_suspended = relay_.now() < suspended_until_;
+  if (!has_other_obstacle && !is_suspended)
     report_blocked(symptom, {}, {}, {}, std::move(is_current));
 }
 
@@ -104,6 +123,8 @@ void outbox_client::expire_blocked() {
     return each.second.until <= relay_.now() ||
            (each.second.is_current && !each.second.is_current());
   });
+
+  // The node's status has room for one reason.
   owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->second.text);
 }
 

@@ -29,8 +29,12 @@ constexpr duration relay_retry_delay = 100ms;
 constexpr duration relay_blocked_delay = 1s;
 /// After a failed step, the relay pauses for this many times the step's duration.
 constexpr int relay_pause_factor = 4;
+/// The time until the next run of a procedure whose messages have met a congested receiver.
 constexpr std::int64_t congested_procedure_delay_ms = 20;
+/// Beyond this difference between two clocks, the relay asks a partition for its time.
 constexpr std::int64_t relay_clock_tolerance_ms = 100;
+/// A replica that has ignored this many status requests in a row no longer drives the work.
+constexpr unsigned unanswered_requests_max = 3;
 constexpr std::size_t timers_per_request_max = 512;
 constexpr std::uint64_t messages_per_fetch_min = 8;
 constexpr std::uint64_t messages_per_fetch_max = 1024;
@@ -79,6 +83,8 @@ class relay_pacer {
     time = std::max(time, last_pass_ + std::min(delay, relay_pass_delay_max));
     if (next_pass_ && *next_pass_ <= time) return;
     next_pass_ = time;
+
+    // A timer cannot be cancelled, so one that an earlier pass has superseded does nothing.
     const auto run = [this, time] {
       if (next_pass_ != time) return;
       next_pass_.reset();
@@ -87,7 +93,10 @@ class relay_pacer {
       linger_ = 0ms;
       pass_(++pass_count_);
     };
-    time <= actor_.now() ? actor_.defer(run) : actor_.after(time - actor_.now(), run);
+    if (time <= actor_.now())
+      actor_.defer(run);
+    else
+      actor_.after(time - actor_.now(), run);
   }
 
   /// Returns true if `step` may start now, and marks the step as running. Otherwise arranges a pass
@@ -101,7 +110,8 @@ class relay_pacer {
     step.pass = pass_count_;
     step.started_at = actor_.now();
     ++open_steps_;
-    return step.is_running = true;
+    step.is_running = true;
+    return true;
   }
 
   /// Ends a step after which further work may be urgent, so the next pass does not linger.
@@ -133,7 +143,11 @@ class relay_pacer {
   void release(relay_step& step, duration retry_delay) {
     step.is_running = false;
     step.not_before = actor_.now() + retry_delay;
-    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
+
+    // The last step of a pass ends the wait for that pass.
+    const bool is_of_latest_pass = step.pass == pass_count_;
+    if (is_of_latest_pass) --open_steps_;
+    const bool was_last = is_of_latest_pass && open_steps_ == 0;
     wake_at(was_last ? actor_.now() : step.not_before);
   }
 
@@ -168,7 +182,9 @@ class channel_driver : driver_context {
  public:
   explicit channel_driver(const driver_context& context) : driver_context(context) {}
 
+  /// Starts the next batch of each channel that has messages and no batch in flight.
   void start() {
+    // Work on a copy, because the steps below use the index themselves.
     std::vector<std::pair<std::string, channel_backlog>> backlogs;
     owner_.index.with(partition_, [&](const partition_work& work) {
       backlogs.assign(work.channels.begin(), work.channels.end());
@@ -185,6 +201,8 @@ class channel_driver : driver_context {
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement();
       if (may_acknowledge_later && progress.delivered == backlog.last) continue;
       if (!has_room_for_request() || !pacer_.try_start(progress)) continue;
+
+      // Take the messages that the commit hook has left in the index, or else read them.
       progress.newest_number = backlog.last.number;
       const auto messages =
           owner_.index.next_messages(partition_, channel, progress.delivered, progress.fetch_count,
@@ -219,7 +237,8 @@ class channel_driver : driver_context {
 
   /// Erases the delivered messages of all channels of the partition in one later log entry.
   void schedule_acknowledgement() {
-    if (std::exchange(is_acknowledgement_scheduled_, true)) return;
+    if (is_acknowledgement_scheduled_) return;
+    is_acknowledgement_scheduled_ = true;
     actor_.after(relay_acknowledge_delay, [this] {
       is_acknowledgement_scheduled_ = false;
       for (const auto& [channel, progress] : channels_)
@@ -228,6 +247,7 @@ class channel_driver : driver_context {
     });
   }
 
+  /// Erases the messages of `channel` that its receiver has handled.
   void acknowledge(const std::string& channel) {
     auto& progress = channels_.at(channel);
     progress.is_acknowledging = true;
@@ -242,9 +262,11 @@ class channel_driver : driver_context {
           erased.getThrough().setNumber(delivered->number);
         },
         [this, channel, delivered](const outbox_reply* reply) {
+          // tick() may have forgotten the channel meanwhile.
           const auto found = channels_.find(channel);
           if (found == channels_.end()) return;
           found->second.is_acknowledging = false;
+          // If further messages were delivered meanwhile, they need another acknowledgement.
           if (reply && found->second.delivered == delivered) found->second.delivered.reset();
           if (found->second.delivered) pacer_.wake_at(actor_.now());
         });
@@ -268,17 +290,23 @@ class channel_driver : driver_context {
           // If erasing has failed, the fetched messages are old.
           if (reply == nullptr || fetching.delivered)
             return pacer_.end(fetching, relay_retry_delay);
+
           std::vector<capnp::Data::Reader> messages;
           for (const auto each : (*reply)->getRecords()) messages.push_back(each);
-          if (!messages.empty()) return deliver(channel, messages);
-          pacer_.end(fetching, had_delivered ? 0ms : relay_retry_delay);
+          if (messages.empty())
+            pacer_.end(fetching, had_delivered ? 0ms : relay_retry_delay);
+          else
+            deliver(channel, messages);
         });
   }
 
+  /// Sends one batch of `channel` to its receiver.
   void deliver(const std::string& channel, const std::vector<capnp::Data::Reader>& messages) {
     const auto to = channel_name::parse(channel);
     const auto first_number = stored_message(messages[0])->getNumber();
     const stored_message last{messages.back()};
+
+    // The sender erases what was delivered, so a failover must not undo the delivery.
     submit_options options;
     options.acknowledge = acknowledgement::quorum;
     client_.submit_to(
@@ -290,30 +318,50 @@ class channel_driver : driver_context {
         },
         [this, channel, first_number, entity = awaiting_entity(*stored_message{messages[0]}),
          last_number = last->getNumber()](const outbox_reply* reply) {
-          auto& progress = channels_.at(channel);
-          if (reply == nullptr) return pacer_.end_after_failure(progress);
-          const auto through = (*reply)->getThrough();
-          const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
-          progress.fetch_count =
-              std::clamp(2 * (through.getNumber() != last_number ? handled : progress.fetch_count),
-                         messages_per_fetch_min, messages_per_fetch_max);
-          if ((*reply)->getIsPostponed()) return pacer_.end(progress, relay_retry_delay);
-          const auto waiting =
-              std::max(progress.newest_number, through.getNumber()) - through.getNumber();
-          owner_.index.with(partition_, [&](partition_work& work) {
-            progress.meter.on_progress(
-                channel, {handled, (*reply)->hasBlocked() ? 0 : waiting, entity}, actor_.now(),
-                actor_.node().timing.request_timeout, work.admission);
-          });
-          if (through.getNumber() > 0) {
-            progress.delivered = {through.getCreatedMillis(), through.getNumber()};
-            progress.stuck_for = {};
-          }
-          if ((*reply)->hasBlocked()) return pacer_.end(progress, relay_blocked_delay);
-          const bool is_urgent = waiting > 0 || !entity.empty() || (*reply)->getHasCausedWork();
-          if (is_urgent) return pacer_.end(progress, 0ms);
-          pacer_.end_and_linger(progress);
+          if (reply == nullptr)
+            pacer_.end_after_failure(channels_.at(channel));
+          else
+            on_delivered(channel, first_number, last_number, entity, **reply);
         });
+  }
+
+  /// Handles the receiver's reply to the messages from `first_number` to `last_number`. `entity` is
+  /// the awaiting_entity() of the first of them.
+  void on_delivered(const std::string& channel, std::uint64_t first_number,
+                    std::uint64_t last_number, const std::string& entity,
+                    message::OutboxReply::Reader reply) {
+    auto& progress = channels_.at(channel);
+    const auto through = reply.getThrough();
+    const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
+
+    // The next batch may be twice as large as what has fitted into the receiver's slice.
+    const bool has_handled_all = through.getNumber() == last_number;
+    const auto fitted = has_handled_all ? progress.fetch_count : handled;
+    progress.fetch_count = std::clamp(2 * fitted, messages_per_fetch_min, messages_per_fetch_max);
+    if (reply.getIsPostponed()) return pacer_.end(progress, relay_retry_delay);
+
+    // Messages that wait behind a blocked one are no sign of an overload.
+    const auto waiting =
+        std::max(progress.newest_number, through.getNumber()) - through.getNumber();
+    owner_.index.with(partition_, [&](partition_work& work) {
+      progress.meter.on_progress(channel, {handled, reply.hasBlocked() ? 0 : waiting, entity},
+                                 actor_.now(), actor_.node().timing.request_timeout,
+                                 work.admission);
+    });
+
+    // Remember what the next acknowledgement may erase.
+    if (through.getNumber() > 0) {
+      progress.delivered = {through.getCreatedMillis(), through.getNumber()};
+      progress.stuck_for = {};
+    }
+
+    const bool is_urgent = waiting > 0 || !entity.empty() || reply.getHasCausedWork();
+    if (reply.hasBlocked())
+      pacer_.end(progress, relay_blocked_delay);
+    else if (is_urgent)
+      pacer_.end(progress, 0ms);
+    else
+      pacer_.end_and_linger(progress);
   }
 
   std::map<std::string, channel_progress> channels_;
@@ -331,21 +379,31 @@ class timer_driver : driver_context {
     const auto local_ms = actor_.node().cluster_time_ms();
     std::optional<std::vector<std::string>> names;
     owner_.index.with(partition_, [&](partition_work& work) {
+      // The partition's clock has at least reached the time at which its latest timer was set.
       clock_lead_ms_ =
           std::max(clock_lead_ms_, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
+
+      // Wake up for the next timer, unless the next tick() comes first.
       const auto next_ms = work.timers.next_wake_ms();
       if (!next_ms) return;
       const auto now_ms = local_ms + clock_lead_ms_;
-      if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
+      const bool is_due = *next_ms <= now_ms;
+      if (!is_due && *next_ms <= now_ms + 1000)
         pacer_.wake_at(actor_.now() + std::chrono::milliseconds{*next_ms - now_ms});
-      if ((*next_ms > now_ms && !needs_clock_) || !pacer_.try_start(step_)) return;
+
+      // Even a request without a due timer brings the partition's time.
+      if (!is_due && !needs_clock_) return;
+      if (!pacer_.try_start(step_)) return;
       names = work.timers.due(now_ms, timers_per_request_max);
+
+      // The procedures of the tables free space, so they go first after a failure.
       if (!only_reclaims_) return;
       const auto procedures = work.timers.queue_heads(scheduled_name(section::procedure, "table/"),
                                                       timers_per_request_max);
       names->insert(names->begin(), procedures.begin(), procedures.end());
     });
     if (!names) return;
+
     needs_clock_ = false;
     client_.submit(
         partition_,
@@ -357,11 +415,13 @@ class timer_driver : driver_context {
         [this, local_ms](const outbox_reply* reply) {
           needs_clock_ |= reply == nullptr;
           const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
+          // After a failure, only reclaim space, and do so for as long as that makes progress.
           only_reclaims_ = only_reclaims_ ? has_fired : reply == nullptr;
           if (reply == nullptr) return pacer_.end_after_failure(step_);
-          if (has_fired) step_.stuck_for = {};
+
           // Without progress, the local index lags behind the replica that has executed the
-          // request.
+          // request, so give the index a moment.
+          if (has_fired) step_.stuck_for = {};
           pacer_.end(step_, has_fired ? 0ms : relay_retry_delay / 10);
           on_timers_fired(**reply, local_ms);
         });
@@ -376,17 +436,19 @@ class timer_driver : driver_context {
     const auto next_ms =
         owner_.index.with(partition_, [](auto& work) { return work.timers.next_wake_ms(); });
     const auto now_ms = actor_.node().cluster_time_ms() + clock_lead_ms_;
-    if (is_stuck(step_, is_driving && next_ms && *next_ms <= now_ms))
+    const bool is_due = is_driving && next_ms && *next_ms <= now_ms;
+    if (is_stuck(step_, is_due))
       client_.report_stuck("the timers of " + group() + " make no progress");
   }
 
  private:
   /// `sent_ms` is the node's time at which the request was sent.
   void on_timers_fired(message::OutboxReply::Reader reply, std::int64_t sent_ms) {
-    // The partition read its clock between the request and the reply.
-    auto& lead_ms = clock_lead_ms_;
-    lead_ms = std::min(std::max(lead_ms, reply.getNowMillis() - actor_.node().cluster_time_ms()),
-                       reply.getNowMillis() - sent_ms);
+    // The partition read its clock between the request and the reply, which bounds its lead.
+    const auto lead_ms_min = reply.getNowMillis() - actor_.node().cluster_time_ms();
+    const auto lead_ms_max = reply.getNowMillis() - sent_ms;
+    clock_lead_ms_ = std::min(std::max(clock_lead_ms_, lead_ms_min), lead_ms_max);
+
     // A large backlog that waits for another version must not crowd out the timers that can fire.
     const auto delay =
         relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
@@ -414,9 +476,10 @@ struct replica_readiness {
   bool is_serving = true;
   unsigned unanswered = 0;  ///< The number of status requests since the last reply.
 
-  bool is_ready() const { return is_serving && unanswered < 3; }
+  bool is_ready() const { return is_serving && unanswered < unanswered_requests_max; }
 };
 
+/// The relay's state for one partition.
 struct partition_progress {
   channel_driver channels;
   timer_driver timers;
@@ -446,42 +509,80 @@ class relay final : public node_actor {
     inspect_backlog("requests of a relay", [this] { return client_.pending_count(); });
     inspect_backlog("running effects", [this] { return !effects_.is_idle(); });
     register_as(relay_key(owner_.name()));
+
+    // With one leader, the leader table says who drives a partition. With several writers, that
+    // depends on which nodes are alive.
     for (std::uint32_t i = 0; i < owner_.partitions && !owner_.is_multi_writer; ++i) {
       partition_by_replica_[replica_of(i)] = i;
       node().observed->leaders.subscribe(replica_of(i), handle());
     }
     if (owner_.is_multi_writer) post(node().registry->find(monitor_key()), watch_nodes{handle()});
     tick();
+
     return serve(
         dispatch_table{
             {on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this)),
-             on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
-               if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
-             })}},
+             on<message::RunningEffects>(std::bind_front(&relay::on_running_effects, this))}},
         {[this](const wake_relay&) { pacer_.wake_at(now()); },
          [this](const partition_leader& current) { on_leader_changed(current); },
-         [this](const node_status_changed& change) {
-           is_alive_[change.node] = change.state == node_state::alive;
-           pacer_.wake_at(now());
-         }});
+         [this](const node_status_changed& change) { on_node_status_changed(change); }});
   }
 
  private:
+  // -- Handlers
+
+  void on_leader_changed(const partition_leader& current) {
+    const auto partition = partition_by_replica_.at(current.replica);
+    auto& progress = partitions_[partition];
+    const bool is_leader = current.leader == node().id;
+    if (progress.is_leader == is_leader) return;
+    progress.is_leader = is_leader;
+
+    // Only the leader delivers messages, so only its index keeps copies of them.
+    progress.timers.refresh_clock();
+    owner_.index.with(partition, [&](partition_work& work) { work.keeps_messages = is_leader; });
+    update_driver(partition);
+    pacer_.wake_at(now());
+  }
+
+  void on_node_status_changed(const node_status_changed& change) {
+    is_alive_[change.node] = change.state == node_state::alive;
+    pacer_.wake_at(now());
+  }
+
+  void on_replica_status(message::ServiceStatus::Reader reported, const understudy::sender& from) {
+    if (reported.getPartition() >= owner_.partitions) return;
+
+    // A replica that is catching up, or whose disk is full, does not learn of new work. An outdated
+    // replica would reject the steps.
+    const bool has_role =
+        reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
+    const bool is_serving = has_role && !reported.getDiskFull() && !reported.getOutdated();
+    partitions_[reported.getPartition()].replicas[from.node] = {is_serving};
+    pacer_.wake_at(now());
+  }
+
+  void on_running_effects(message::RunningEffects::Reader report, const understudy::sender& from) {
+    if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
+  }
+
   // -- Scheduling
 
   /// Starts all work that is ready.
   void pass(std::uint64_t number) {
+    // From here on, new work needs a new wake_relay.
     owner_.is_relay_waking = false;
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
+
     std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       // Rotates, so that the partitions share the room for requests.
       const auto partition = static_cast<std::uint32_t>((number + i) % owner_.partitions);
       rebuild_index(partition);
-      if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
-          !update_driver(partition))
-        continue;
+      const bool has_work =
+          owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); });
+      if (!has_work || !update_driver(partition)) continue;
       partitions_[partition].channels.start();
       partitions_[partition].timers.start();
       driven.push_back(partition);
@@ -494,12 +595,14 @@ class relay final : public node_actor {
     // The partitions' clocks do not follow a step of the wall clocks at once, but drift towards
     // them.
     const auto wall_offset_ms = node().cluster_time_ms() - now().time_since_epoch() / 1ms;
-    const bool has_stepped =
-        std::abs(wall_offset_ms - std::exchange(wall_offset_ms_, wall_offset_ms)) >
-        relay_clock_tolerance_ms;
+    const bool has_stepped = std::abs(wall_offset_ms - wall_offset_ms_) > relay_clock_tolerance_ms;
+    wall_offset_ms_ = wall_offset_ms;
+
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       auto& progress = partitions_[i];
       const bool is_driving = update_driver(i);
+      // The choice of the driver matters only if there is work. A replica that has declined is
+      // asked until it serves again.
       owner_.index.with(i, [&](const partition_work& work) {
         const auto has_declined = [](const auto& each) { return !each.second.is_serving; };
         if (work.has_pending_work() || std::ranges::any_of(progress.replicas, has_declined))
@@ -510,6 +613,7 @@ class relay final : public node_actor {
       progress.timers.tick(is_driving);
       if (is_driving) report_full_outboxes(i);
     }
+
     client_.expire_blocked();
     effects_.tick();
     gauges_.update(node(), owner_);
@@ -526,6 +630,7 @@ class relay final : public node_actor {
         receivers.emplace(channel_name::parse(each.first).group(), false);
       for (const auto& each : work.effects) receivers.emplace(each.first, true);
     });
+
     const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
     for (const auto& receiver : receivers) {
       const auto bytes = [this, partition, receiver] {
@@ -548,10 +653,15 @@ class relay final : public node_actor {
   /// With several writers, asks the replicas up to the local replica whether they are serving.
   void query_replicas(std::uint32_t partition) {
     if (!owner_.is_multi_writer) return;
+
+    // A node that has no part in the partition cannot become its driver.
     const auto view = node().view();
     if (const auto* assigned = view->find_assignment(owner_.name(), partition);
-        assigned != nullptr && !assigned->involves(node().id))
-      return partitions_[partition].replicas.clear();
+        assigned != nullptr && !assigned->involves(node().id)) {
+      partitions_[partition].replicas.clear();
+      return;
+    }
+
     for (const auto replica : view->replicas_of(owner_.name(), partition)) {
       // A replica that is busy with one handler keeps its part. The handler may never return, and
       // would then freeze each successor too.
@@ -564,31 +674,12 @@ class relay final : public node_actor {
     }
   }
 
-  void on_leader_changed(const partition_leader& current) {
-    const auto partition = partition_by_replica_.at(current.replica);
-    auto& progress = partitions_[partition];
-    const bool is_leader = current.leader == node().id;
-    if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
-    progress.timers.refresh_clock();
-    owner_.index.with(partition, [&](partition_work& work) { work.keeps_messages = is_leader; });
-    update_driver(partition);
-    pacer_.wake_at(now());
-  }
-
-  /// A replica that is catching up, or whose disk is full, does not learn of new work. An outdated
-  /// replica would reject the steps.
-  void on_replica_status(message::ServiceStatus::Reader reported, const understudy::sender& from) {
-    if (reported.getPartition() >= owner_.partitions) return;
-    const bool has_role =
-        reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
-    partitions_[reported.getPartition()].replicas[from.node] = {
-        has_role && !reported.getDiskFull() && !reported.getOutdated()};
-    pacer_.wake_at(now());
-  }
-
+  /// Returns true if this relay should do the background work of `partition`.
   bool is_driver(std::uint32_t partition) {
     auto& progress = partitions_[partition];
     if (!owner_.is_multi_writer) return progress.is_leader;
+
+    // With several writers, the first replica that is alive and ready drives.
     for (const auto replica : node().view()->replicas_of(owner_.name(), partition)) {
       const bool is_ready = progress.replicas[replica].is_ready();
       if (replica == node().id) return is_ready;
@@ -600,7 +691,10 @@ class relay final : public node_actor {
   /// Brings partition_progress::driver_since up to date, and returns is_driver().
   bool update_driver(std::uint32_t partition) {
     auto& since = partitions_[partition].driver_since;
-    since = is_driver(partition) ? std::optional{since.value_or(now())} : std::nullopt;
+    if (!is_driver(partition))
+      since.reset();
+    else if (!since)
+      since = now();
     owner_.index.with(partition, [&](auto& work) { work.is_driven = since.has_value(); });
     return since.has_value();
   }
@@ -611,10 +705,13 @@ class relay final : public node_actor {
     const auto [generation, needs_scan] = owner_.index.with(partition, [](auto& work) {
       return std::pair{work.generation, work.scan_cursor.has_value()};
     });
-    if (std::exchange(progress.generation, generation) != generation) {
+    if (progress.generation != generation) {
+      progress.generation = generation;
       progress.driver_since.reset();  // The new index knows of no effects that run elsewhere.
       query_replicas(partition);
     }
+
+    // The index belongs to this node, so the scan must read the local replica.
     if (!needs_scan || !pacer_.try_start(progress.scan)) return;
     client_.submit_to(
         owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
@@ -648,6 +745,8 @@ class relay final : public node_actor {
   /// Starts a graceful shutdown, which pass() ends once the running effects are committed.
   void finish_effects() {
     if (effects_.is_idle()) return quit();
+
+    // All relays of the node share one deadline, which the first of them sets.
     auto& deadline = node().entity_host->effects_deadline();
     if (deadline.load() == time_point{}) deadline = now() + effects_drain_timeout;
     after(deadline.load() - now(), [this] {

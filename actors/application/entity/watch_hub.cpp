@@ -32,8 +32,10 @@ constexpr duration entity_pause_per_watcher = 250us;
 constexpr duration entity_pause_per_read = 5us;
 /// The pause of one read for each byte that it has sent, which limits the time spent on encoding.
 constexpr duration read_pause_per_byte = 1us;
+/// The rest that each byte of a query's reply earns.
 constexpr duration group_rest_per_byte = 100ns;
 constexpr std::size_t group_batch_max = 32;
+/// The pauses after a read that another node has served, and after one that has failed.
 constexpr duration watch_poll_interval = 100ms;
 constexpr duration watch_retry_delay = 250ms;
 constexpr unsigned ticks_per_keep_alive = 5;
@@ -116,6 +118,7 @@ struct read_group {
   bool is_busy = false;
 };
 
+/// Returns true if `schema` has a Text field `cursor` outside any union.
 bool has_cursor_field(capnp::StructSchema schema) {
   KJ_IF_MAYBE (field, schema.findFieldByName("cursor"))
     return field->getType().isText() &&
@@ -148,6 +151,14 @@ std::uint64_t hash_of_read(message::Invoke::Reader invoke, std::uint32_t partiti
 std::uint64_t digest_of_value(const watched_value& value) {
   const std::string_view content = value.cursor ? *value.cursor : value.bytes;
   return value.is_stale ? 0 : key_hash(content) ^ std::hash<std::string_view>{}(content);
+}
+
+/// Returns the kind of the read `invoke`. `handler` is its query's handler, or null.
+read_kind kind_of_read(message::Invoke::Reader invoke, const detail::handler_info* handler) {
+  if (invoke.hasResume()) return read_kind::late_reply;
+  if (handler == nullptr) return read_kind::state;
+  const bool has_cursor = has_cursor_field(handler->request) && has_cursor_field(handler->reply);
+  return has_cursor ? read_kind::stream : read_kind::query;
 }
 
 /// Returns true if the query itself has failed, so that repeating the query would not help.
@@ -200,19 +211,21 @@ class watch_hub final : public node_actor {
     const auto* owner = node().entity_host->find_service(msg.service);
     const auto* handler =
         asked.hasResume() ? nullptr : owner->find(asked.getEntity().cStr())->find(asked.getType());
-    auto kind = asked.hasResume() ? read_kind::late_reply : read_kind::state;
-    if (handler != nullptr)
-      kind = has_cursor_field(handler->request) && has_cursor_field(handler->reply)
-                 ? read_kind::stream
-                 : read_kind::query;
-    if (kind == read_kind::stream && owner->is_multi_writer)
-      return msg.watcher->end({outcome_kind::rejected, message::Reason::MALFORMED,
-                               handler->name() + " has a cursor, but " + msg.service +
-                                   " has several writers, so a stream could miss changes; watch a "
-                                   "query without a cursor, or use leader-follower replication"});
-    // Also makes an unset cursor equal to an empty cursor.
+    const auto kind = kind_of_read(asked, handler);
+
+    if (kind == read_kind::stream && owner->is_multi_writer) {
+      msg.watcher->end({outcome_kind::rejected, message::Reason::MALFORMED,
+                        handler->name() + " has a cursor, but " + msg.service +
+                            " has several writers, so a stream could miss changes; watch a "
+                            "query without a cursor, or use leader-follower replication"});
+      return;
+    }
+
+    // Make an unset cursor equal to an empty cursor, so that both share one read.
     if (kind == read_kind::stream)
       set_cursor(invoke, *handler, cursor_in(asked.getBody(), handler->request));
+
+    // Join the read of the other watchers with the same Invoke, if there are any.
     const auto partition =
         owner->partition_of_entity(asked.getEntity().cStr(), text_of(asked.getKey()));
     auto& record = records_
@@ -221,6 +234,8 @@ class watch_hub final : public node_actor {
                        .first->second;
     owner->is_watched = true;
     auto& read = find_or_add(record, invoke, kind, handler);
+
+    // A read that is already running may be too old for this watcher, so ask for another.
     read.watchers.push_back({msg.watcher, read.reads_started + 1});
     watchers_gauge_.add(1);
     mark_dirty(read);
@@ -260,6 +275,7 @@ class watch_hub final : public node_actor {
         schedule(each->second);
       }
     };
+    // No hashes mean that any record of the service may have changed.
     if (msg.key_hashes.empty()) mark_from(0, true);
     for (const auto hash : msg.key_hashes) mark_from(hash, false);
   }
@@ -272,10 +288,14 @@ class watch_hub final : public node_actor {
   /// Queues the dirty reads of `record` once its pause is over. Reads that start together see the
   /// same state, so the watchers of a stream converge on one cursor.
   void schedule(watched_record& record) {
-    if (std::exchange(record.is_scheduled, true)) return;
+    if (record.is_scheduled) return;
+    record.is_scheduled = true;
     after_or_next(record.paused_until - now(), [this, &record] {
       record.is_scheduled = false;
+      // Notifications may have extended the pause meanwhile.
       if (record.paused_until > now()) return schedule(record);
+
+      // A busy read stays dirty, and schedules the record again when it ends.
       drop_unwatched_reads(record);
       const bool is_changed = std::exchange(record.is_changed, false);
       for (auto& [canonical, read] : record.reads) {
@@ -286,10 +306,13 @@ class watch_hub final : public node_actor {
     });
   }
 
+  /// Runs `f` after `delay`, or after the current message if `delay` is not positive.
   template <class F>
   void after_or_next(duration delay, F f) {
-    if (delay > 0s) return after(delay, std::move(f));
-    defer(std::move(f));
+    if (delay > 0s)
+      after(delay, std::move(f));
+    else
+      defer(std::move(f));
   }
 
   static void drop_unwatched_reads(watched_record& record) {
@@ -306,11 +329,18 @@ class watch_hub final : public node_actor {
                            invoke.getCaller().getUser().cStr(), invoke.getType()}];
     group.is_limited = read.kind != read_kind::late_reply;
     group.queue.push_back(&read);
-    if (!std::exchange(group.is_busy, true)) request_turn(group);
+    if (group.is_busy) return;
+    group.is_busy = true;
+    request_turn(group);
   }
 
   void request_turn(read_group& group) {
-    if (!group.is_limited) return defer([this, &group] { start_batch(group); });
+    if (!group.is_limited) {
+      defer([this, &group] { start_batch(group); });
+      return;
+    }
+
+    // If others are waiting, a call of grant_turns() is already scheduled.
     turns_.push_back(&group);
     if (turns_.size() == 1) defer([this] { grant_turns(); });
   }
@@ -318,8 +348,10 @@ class watch_hub final : public node_actor {
   /// Starts the batches of the waiting groups as fast as the rate limit allows.
   void grant_turns() {
     for (; !turns_.empty(); turns_.pop_front()) {
-      if (const auto excess = rate_limit_.delay(now()); excess > 0s)
-        return after(excess + 2ms, [this] { grant_turns(); });
+      if (const auto excess = rate_limit_.delay(now()); excess > 0s) {
+        after(excess + 2ms, [this] { grant_turns(); });
+        return;
+      }
       start_batch(*turns_.front());
       charge(times(hub_cost_per_step, turns_.front()->running));
     }
@@ -338,8 +370,12 @@ class watch_hub final : public node_actor {
   /// Only the shorter of the last two batches counts, so that a failover causes no rest.
   void finish_batch(read_group& group, bool has_run_handlers) {
     const duration taken = now() - group.started_at;
-    const auto usual = std::min(taken, std::exchange(group.previous_time, taken));
-    after_or_next(std::exchange(group.rest, {}) + (has_run_handlers ? usual : 0s), [this, &group] {
+    const auto usual = std::min(taken, group.previous_time);
+    const auto rest = group.rest + (has_run_handlers ? usual : 0s);
+    group.previous_time = taken;
+    group.rest = {};
+
+    after_or_next(rest, [this, &group] {
       group.is_busy = !group.queue.empty();
       if (group.is_busy) request_turn(group);
     });
@@ -352,12 +388,15 @@ class watch_hub final : public node_actor {
     read.is_dirty = false;
     ++read.reads_started;
     read.local_reads = read.record->local_read_count();
+
+    // A read index makes the read linearizable, although the local replica serves it.
     submit_options options{.read_only = true};
     if (!owner.is_multi_writer)
       options.reads.mode = read_policy::kind::bounded;  // With a staleness of 0.
     auto invoke = std::make_shared<capnp::MallocMessageBuilder>(
         static_cast<unsigned>(read.canonical.size() / sizeof(capnp::word)));
     invoke->setRoot(read.invoke());
+
     // The replica's scheduler charges a query to its user, like the user's other requests.
     request_flow flow;
     flow.sender = read.sender;
@@ -365,7 +404,8 @@ class watch_hub final : public node_actor {
       flow.user = request_flow::user_of(read.invoke().getCaller().getUser().cStr());
     const auto callback = [this, &group, &read](call_outcome result) {
       on_read(group, read, std::move(result));
-      if (--group.running == 0) finish_batch(group, read.handler != nullptr);
+      --group.running;
+      if (group.running == 0) finish_batch(group, read.handler != nullptr);
     };
     gateways_.submit(owner.name(), {capnp::typeId<message::Invoke>(), std::move(invoke), callback,
                                     options, std::nullopt, flow});
@@ -374,10 +414,13 @@ class watch_hub final : public node_actor {
   void on_read(read_group& group, repeated_read& read, call_outcome result) {
     auto& record = *read.record;
     ++read.reads_finished;
+
     // The count of local reads includes those of other watches. If the local replica has begun to
     // serve during this read, the result may thus be a peer's older state that only looks local.
     const bool needs_confirmation =
         record.owner->is_multi_writer && (read.is_remote || read.is_stale);
+
+    // Tell the watchers.
     const bool is_done = result.kind == outcome_kind::done;
     const auto value = std::make_shared<watched_value>(
         watched_value{.bytes = std::move(result.reply), .index = result.index});
@@ -390,6 +433,8 @@ class watch_hub final : public node_actor {
     read.is_remote = record.local_read_count() == read.local_reads;
     const bool is_polling = !is_done || read.is_remote || needs_confirmation;
     read.is_dirty |= is_polling;
+
+    // Pay for the work, so that watchers cannot take the CPU from writes.
     if (group.is_limited)
       charge(times(hub_cost_per_step, notified) + times(hub_cost_per_byte, bytes));
     else if (is_polling)
@@ -398,7 +443,12 @@ class watch_hub final : public node_actor {
     record.paused_until =
         std::max(record.paused_until, now()) + times(entity_pause_per_watcher, notified);
 
-    duration pause = !is_done ? watch_retry_delay : read.is_remote ? watch_poll_interval : 0ms;
+    // The read stays busy during its pause, so that no change starts it earlier.
+    duration pause = 0ms;
+    if (!is_done)
+      pause = watch_retry_delay;
+    else if (read.is_remote)
+      pause = watch_poll_interval;
     if (notified > 0 && read.kind != read_kind::stream)
       pause = std::max(pause, times(read_pause_per_byte, bytes));
     after_or_next(pause, [this, &read] {
@@ -412,6 +462,7 @@ class watch_hub final : public node_actor {
   std::size_t publish(repeated_read& read, const std::shared_ptr<watched_value>& value) {
     read.is_stale = false;
     const stored_record<capnp::AnyPointer> root{value->bytes};
+    // An entity without a state is offered as empty bytes.
     if (read.kind == read_kind::state && root->isNull()) value->bytes.clear();
     if (read.kind != read_kind::stream) return offer_to_all(read, value);
 
@@ -420,12 +471,17 @@ class watch_hub final : public node_actor {
     value->cursor = cursor_in(*root, read.handler->reply);
     if (value->cursor->empty()) value->cursor = asked;
     const auto digest = digest_of_value(*value);
+
+    // A watcher for which the page is too large reads the same position with a smaller page.
     const auto page_bytes = read.invoke().getPageBytesMax();
     if (page_bytes != single_row_page_bytes)
       move_watchers(read, asked, page_bytes == 0 ? small_page_bytes : single_row_page_bytes,
                     [&](const watcher_slot& slot) {
                       return read.is_due(slot, digest) && slot.target->needs_smaller_page(*value);
                     });
+
+    // Those who have taken the page go on to its cursor. At the end of the stream, they return to
+    // pages of the normal size.
     const auto notified = offer_to_all(read, value);
     const bool is_at_end = *value->cursor == asked;
     if (!is_at_end || page_bytes != 0)
@@ -444,6 +500,7 @@ class watch_hub final : public node_actor {
         each.digest = digest;
         ++notified;
       } else {
+        // Keep no result for a slow watcher, but read again when it is ready.
         each.target->on_resume = [this, &read] { mark_dirty(read); };
       }
     }
@@ -464,7 +521,9 @@ class watch_hub final : public node_actor {
     auto& next = find_or_add(*read.record, invoke.asReader(), read.kind, read.handler);
     remove_watchers(read, [&](const watcher_slot& slot) {
       if (!is_selected(slot)) return false;
-      next.watchers.push_back({slot.target, slot.digest ? 0 : next.reads_started + 1, slot.digest});
+      // A watcher that has not taken any value yet still needs a read that starts after it.
+      const auto first_read = slot.digest ? 0 : next.reads_started + 1;
+      next.watchers.push_back({slot.target, first_read, slot.digest});
       return true;
     });
     mark_dirty(next);
@@ -473,6 +532,7 @@ class watch_hub final : public node_actor {
   std::size_t on_failure(repeated_read& failed, const call_outcome& result) {
     if (ends_watch(failed, result)) {
       remove_watchers(failed, [&](const watcher_slot& slot) {
+        // A watcher that has joined during this read gets a read of its own.
         if (slot.first_read > failed.reads_finished) return false;
         // The pause may apply to only one of the callers that share the read.
         if (result.reason == message::Reason::PARKED && slot.target->sender != failed.sender)
@@ -482,9 +542,13 @@ class watch_hub final : public node_actor {
       });
       return 0;
     }
+
     const auto stale = std::make_shared<const watched_value>(watched_value{.is_stale = true});
-    if (std::exchange(failed.is_stale, true) || !has_lost_contact(result))
-      return offer_to_all(failed, stale);
+    const bool was_stale = std::exchange(failed.is_stale, true);
+    if (was_stale || !has_lost_contact(result)) return offer_to_all(failed, stale);
+
+    // The partition has just become unreachable. Its other reads would not notice by themselves,
+    // because no change triggers them.
     for (auto& [id, record] : records_) {
       if (record.owner != failed.record->owner || record.partition != failed.record->partition)
         continue;
@@ -499,8 +563,10 @@ class watch_hub final : public node_actor {
 
   /// Drops closed watchers, and checks the contact with each watched partition.
   void tick() {
-    const bool sends_keep_alive = ++tick_count_ % ticks_per_keep_alive == 0;
+    ++tick_count_;
+    const bool sends_keep_alive = tick_count_ % ticks_per_keep_alive == 0;
     for (const auto& owner : node().entity_host->services()) owner.is_watched = false;
+
     // For each partition, whether its first read is served by another node.
     std::map<std::pair<std::string, std::uint32_t>, bool> probed;
     std::size_t count = 0;
@@ -510,6 +576,9 @@ class watch_hub final : public node_actor {
         count += read.watchers.size();
         if (sends_keep_alive)
           for (const auto& slot : read.watchers) slot.target->keep_alive();
+
+        // One read probes each partition. If another node serves it, the commit hook may report no
+        // changes, so all reads of the partition are repeated.
         if (!read.has_ready_watcher()) continue;
         const auto [first, is_first] =
             probed.try_emplace({record.owner->name(), record.partition}, read.is_remote);
@@ -518,6 +587,8 @@ class watch_hub final : public node_actor {
       drop_unwatched_reads(record);
       if (!record.reads.empty()) record.owner->is_watched = true;
     }
+
+    // Callbacks refer to a scheduled record and to a busy entry of `lanes_`, so these stay.
     std::erase_if(records_, [](const auto& each) {
       return each.second.reads.empty() && !each.second.is_scheduled;
     });

@@ -4,6 +4,8 @@ namespace understudy::entities {
 
 void work_gauges::update(const node_context& node, const hosted_service& owner) {
   const auto total = owner.index.status();
+
+  // The totals of the service.
   const auto set = [&](const char* metric, const char* help, auto value) {
     node.metrics->make_gauge(metric, help, {{"service", owner.name()}})
         .set(static_cast<double>(value));
@@ -19,6 +21,9 @@ void work_gauges::update(const node_context& node, const hosted_service& owner) 
   set("understudy_kept_reply_bytes", "Size of the kept late replies", total.kept_reply_bytes);
   set("understudy_dead_letters", "Messages that failed and wait for an operator",
       total.dead_letters);
+
+  // The pending work by type. A type whose work is done has left the index, but its gauges must
+  // return to 0.
   for (const auto& [type, sum] : total.types) exported_types_.insert(type);
   for (const auto& type : exported_types_) {
     const metrics::labels labels{{"service", owner.name()},
@@ -34,6 +39,8 @@ void work_gauges::update(const node_context& node, const hosted_service& owner) 
         ->make_gauge("understudy_pending_oldest_seconds", "Age of the oldest pending work", labels)
         .set(static_cast<double>(age_ms) / 1000);
   }
+
+  // Likewise, the unfinished flows by their step.
   const auto& flows = total.flows.by_current_step;
   for (const auto& [step, count] : flows) exported_steps_.insert(step);
   for (const auto& step : exported_steps_)

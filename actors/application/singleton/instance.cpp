@@ -36,6 +36,7 @@ class instance_host final : public detail::actor_host {
 
   void schedule_announcement() {
     after(heartbeat_, [this] {
+      // A stopping instance must attract no further calls.
       if (is_object_stopped()) return;
       announce(true);
       schedule_announcement();

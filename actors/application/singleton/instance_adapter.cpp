@@ -22,6 +22,7 @@ void instance_adapter::watch(caf::actor watcher, event_callback f) {
 }
 
 void instance_adapter::acquire(time_point until, caf::actor receiver, status_callback callback) {
+  // Each activation gets a lease of its own, because an earlier one may be revoked for good.
   lease_ = std::make_shared<singleton_lease>(until);
   post_to_manager(
       [lease = lease_, waiter = manager::completion{std::move(receiver), std::move(callback)}](

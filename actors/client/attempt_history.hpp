@@ -35,11 +35,14 @@ class attempt_history {
   /// Prepares an attempt while `leader` has the epoch `current`, which is none without a Raft
   /// leader. Returns the epoch to which the attempt must be pinned, or none.
   epoch prepare_send(node_id leader, epoch current) {
+    // An attempt counts as the first one if all earlier attempts were redirected.
     if (!any_in_doubt()) {
       first_ = {leader, current};
       newest_epoch_ = current;
       return {};
     }
+
+    // Without a Raft leader at the first attempt, retries are not pinned either.
     if (first_.epoch.is_none()) return {};
     newest_epoch_ = std::max(newest_epoch_, current);
     return current.is_none() ? newest_epoch_ : current;
@@ -80,8 +83,10 @@ class attempt_history {
   /// Returns true if no attempt can be executed after a rejection by the leader of `leader_epoch`.
   /// `has_committed` is true if that leader has committed an entry before it replied.
   bool are_settled_by(epoch leader_epoch, bool has_committed) const {
-    return !leader_epoch.is_none() && leader_epoch == newest_epoch_ &&
-           (leader_epoch == first_.epoch || (first_.is_redirected && has_committed));
+    const bool are_retries_settled = !leader_epoch.is_none() && leader_epoch == newest_epoch_;
+    const bool is_first_settled =
+        leader_epoch == first_.epoch || (first_.is_redirected && has_committed);
+    return are_retries_settled && is_first_settled;
   }
   bool is_poison() const { return leader_crashes_ >= leader_crashes_max; }
 

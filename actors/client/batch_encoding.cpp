@@ -47,6 +47,7 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
                    const std::function<void(std::size_t, message::Request::Builder)>& fill,
                    std::size_t words_hint) {
   const auto build = [&](message::SubmitBatch::Builder out) {
+    // The settings that all requests share.
     out.setSession(batch.session.value);
     out.setFirstPending(header.first_open.value);
     out.setTimeoutMillis(static_cast<std::uint32_t>(header.timeout.count()));
@@ -57,6 +58,8 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
     if (!options.reads.min_vector.empty()) out.setMinVector(data_of(options.reads.min_vector));
     out.setFirstSentAt(header.timestamp);
     encode_route(out, batch.route);
+
+    // The requests, with consecutive sequence numbers.
     const auto count = static_cast<unsigned>(batch.pending_count());
     auto requests = out.initRequests(count);
     for (unsigned i = 0; i < count; ++i) {
@@ -66,7 +69,9 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       request.setSequence(batch.first().value + i);
       request.setTemporaryKeySeconds(options.temporary_key_seconds);
       request.setIfMatch(options.if_match);
-      if (options.retry_age_ms != 0)  // The retry may take the whole timeout to reach the leader.
+
+      // The retry may take the whole timeout to reach the leader.
+      if (options.retry_age_ms != 0)
         request.setRetryAgeMillis(static_cast<std::uint32_t>(
             std::min<std::int64_t>(options.retry_age_ms + header.timeout.count(), UINT32_MAX)));
     }
@@ -81,7 +86,9 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
   std::vector<message::Request::Reader> pending;
   for (auto request : previous.getRequests())
     if (batch.is_pending({request.getSequence()})) pending.push_back(request);
+
   const auto build = [&](message::SubmitBatch::Builder out) {
+    // Only the session, the first open request and the route may have changed.
     out.setSession(batch.session.value);
     out.setFirstPending(first_open.value);
     out.setTimeoutMillis(previous.getTimeoutMillis());
@@ -95,6 +102,9 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
     out.setFirstSentAt(batch.session.value == previous.getSession() ? previous.getFirstSentAt()
                                                                     : timestamp);
     encode_route(out, batch.route);
+
+    // A request is overtaken if one of its followers already has an outcome (ordered_calls.hpp).
+    // Going backwards, `next_ended` is the nearest later request with an outcome.
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
     auto next_ended = batch.end();
     for (auto i = requests.size(); i-- > 0;) {
@@ -104,6 +114,8 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
       requests[i].setIsOvertaken(next_ended.value <= own.value + pending[i].getFollowers());
     }
   };
+
+  // Only the leader of the pinned epoch may execute the retry (attempt_history.hpp).
   auto head = batch.encoded.head();
   head.epoch = batch.pinned_epoch;
   return make_frame<message::SubmitBatch>(head, build, batch.encoded.words().size());

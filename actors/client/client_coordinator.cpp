@@ -19,6 +19,8 @@ void client_coordinator::update(message::LeaderChanged::Routing::Reader notice) 
               .client_coordinates = notice.getClientCoordinates(),
               .unavailable = notice.getUnavailable()};
   for (const auto each : notice.getReplicas()) routing_->replicas.push_back(read_replica_id(each));
+
+  // Only the replicas of the new routing count towards a write quorum.
   std::erase_if(acks_, [this](const auto& each) {
     return std::ranges::count(routing_->replicas,
                               replica_id{each.first, each.second.incarnation}) == 0;
@@ -26,9 +28,12 @@ void client_coordinator::update(message::LeaderChanged::Routing::Reader notice) 
 }
 
 bool client_coordinator::is_running(const replica_id& replica) const {
-  return routing_ && std::ranges::any_of(routing_->replicas, [&](const replica_id& each) {
-           return each == replica || (each.node == replica.node && each.incarnation == 0);
-         });
+  if (!routing_) return false;
+
+  // The incarnation 0 is unknown, and so may be that of `replica`.
+  return std::ranges::any_of(routing_->replicas, [&](const replica_id& each) {
+    return each == replica || (each.node == replica.node && each.incarnation == 0);
+  });
 }
 
 write_route client_coordinator::choose_route(std::size_t bytes) const {
@@ -41,6 +46,8 @@ errc client_coordinator::send(const write_route& route, const frame& batch) cons
   const auto& node = channel_.node();
   auto result = node.send(node.id, batch);
   if (!route.to_all_replicas) return result;
+
+  // Only the executor's copy decides the result. The other copies just ask for a WriteAck.
   if (route.executor.node != node.id) result = node.send(route.executor.node, batch);
   for (const auto& each : routing_->replicas)
     if (each.node != node.id && each.node != route.executor.node) (void)node.send(each.node, batch);
@@ -59,7 +66,10 @@ void client_coordinator::record_ack(message::WriteAck::Reader ack, const sender&
   auto bytes = text_of(ack.getDurableVector());
   const auto durable = crdt::version_vector::decode(bytes);
   const replica_id replica{from.node, ack.getIncarnation()};
-  if (!durable || !routing_ || std::ranges::count(routing_->replicas, replica) == 0) return;
+  const bool is_known_replica = routing_ && std::ranges::count(routing_->replicas, replica) > 0;
+  if (!durable || !is_known_replica) return;
+
+  // Acknowledgements under different assignments do not add up, so keep only the newest ones.
   auto& known = acks_[from.node];
   if (from.epoch < known.assignment_version) return;
   if (from.epoch > known.assignment_version) known = {replica.incarnation, from.epoch};
@@ -77,6 +87,7 @@ std::vector<frame> client_coordinator::take_acknowledged(
     const std::function<bool(request_sequence)>& is_pending) {
   std::vector<frame> ready;
   std::erase_if(held_, [&](const held_reply& each) {
+    // A reply without its quorum stays until its request has ended in another way, as by a timeout.
     if (count_acks(each) < each.acks_required) return !is_pending(each.first);
     ready.push_back(each.replies);
     return true;

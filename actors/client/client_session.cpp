@@ -6,6 +6,9 @@ namespace understudy {
 
 void client_session::open() {
   if (is_open()) return;
+
+  // A repeated request keeps its nonce, so that a reply to any of the copies counts. The lowest bit
+  // is set because 0 means no request.
   if (nonce_ == 0) nonce_ = channel_.node().ports.random->next() | 1;
   if (sessionless_id_.is_none()) sessionless_id_ = {nonce_};
   channel_.send_control<message::OpenSession>(
@@ -26,8 +29,9 @@ void client_session::on_expired(session_id expired) {
 
 std::uint64_t client_session::timestamp_now() const {
   // The upper 48 bits of a timestamp are milliseconds since 1970.
-  return std::max(newest_timestamp_, static_cast<std::uint64_t>(channel_.node().cluster_time_ms())
-                                         << 16);
+  constexpr unsigned counter_bits = 16;
+  const auto now = static_cast<std::uint64_t>(channel_.node().cluster_time_ms()) << counter_bits;
+  return std::max(newest_timestamp_, now);
 }
 
 }  // namespace understudy

@@ -29,6 +29,7 @@ class gateway final : public node_actor {
       : node_actor(config, std::move(node)),
         options_(std::move(settings)),
         partitions_(std::move(partitions)) {
+    // The gateway's requests are independent, so none needs to wait for another.
     options_.keeps_pipelines = false;
     set_stop_handler([this] {
       after(gateway_drain_timeout, [this] { quit(); });
@@ -46,10 +47,10 @@ class gateway final : public node_actor {
                                          on_outcome(sequence, o);
                                          quit_if_drained();
                                        });
+
+    // The client handles the frames from the replicas.
     dispatch_table table{client_->handlers()};
-    table.add(on<message::CancelRequests>([this](auto request, const understudy::sender& from) {
-      cancel_waiting_requests(node(), from.node, request.getCaller());
-    }));
+    table.add(on<message::CancelRequests>(std::bind_front(&gateway::on_cancel_requests, this)));
     return serve(std::move(table),
                  {[this](const execute_batch& batch) { execute(batch); },
                   [this](const cancel_call& call) { client_->cancel(call.caller); }});
@@ -65,6 +66,31 @@ class gateway final : public node_actor {
   }
 
  private:
+  // -- Handlers
+
+  void execute(const execute_batch& batch) {
+    if (is_stopping())
+      refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
+    else
+      submit_all(batch);
+  }
+
+  void on_cancel_requests(message::CancelRequests::Reader request, const understudy::sender& from) {
+    cancel_waiting_requests(node(), from.node, request.getCaller());
+  }
+
+  /// Passes the outcome from the client to the request's callback.
+  void on_outcome(request_sequence sequence, const outcome& result) {
+    // `result` points into the reply's frame, which the caller's thread must not depend on.
+    auto owned = call_outcome::copy_of(result);
+    if (const auto handler = handlers_.extract(sequence))
+      handler.mapped()(std::move(owned));
+    else
+      early_outcomes_.emplace_back(sequence, std::move(owned));
+  }
+
+  // -- Submitting
+
   static capnp::AnyPointer::Reader body_of(const execute_request& request) {
     return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
@@ -75,12 +101,17 @@ class gateway final : public node_actor {
     if (is_stopping() && handlers_.empty() && ordered_->empty()) defer([this] { quit(); });
   }
 
-  void execute(const execute_batch& batch) {
-    if (is_stopping())
-      return refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
-    submit_all(batch);
+  /// Returns true if `request` cannot join `group`, the requests that will form the next batch.
+  static bool starts_new_batch(const std::vector<const execute_request*>& group,
+                               const execute_request& request) {
+    // Ordered calls must stay with their followers.
+    if (group.empty() || group.back()->flow.followers > 0) return false;
+    const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
+    return is_large || request.flow.followers > 0 ||
+           !may_share_batch(group.front()->options, request.options);
   }
 
+  /// Submits consecutive requests in as few batches as their options allow.
   void submit_all(const execute_batch& batch) {
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
@@ -89,11 +120,7 @@ class gateway final : public node_actor {
         ordered_->add(request);
         continue;
       }
-      const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
-      if (!group.empty() && group.back()->flow.followers == 0 &&
-          (is_large || request.flow.followers > 0 ||
-           !may_share_batch(group.front()->options, request.options)))
-        submit(std::exchange(group, {}));
+      if (starts_new_batch(group, request)) submit(std::exchange(group, {}));
       group.push_back(&request);
     }
     if (!group.empty()) submit(group);
@@ -102,6 +129,7 @@ class gateway final : public node_actor {
 
   /// Submits `requests` as one batch. See may_share_batch().
   void submit(const std::vector<const execute_request*>& requests) {
+    // Estimate the size of the frame, and choose how each request is traced and counted.
     std::size_t words = 64;
     std::vector<request_series> series;
     series.reserve(requests.size());
@@ -114,6 +142,8 @@ class gateway final : public node_actor {
                            ? client_->series_of_type(*each->counted_as)
                            : request_series{});
     }
+
+    // The client copies the requests into one SubmitBatch for each partition.
     const auto first = client_->submit(
         requests.size(),
         [&](std::size_t i, message::Request::Builder request) {
@@ -126,17 +156,14 @@ class gateway final : public node_actor {
         },
         [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
         words, requests.front()->options, series);
+
+    // Only now are the sequence numbers known. A request that the client has rejected at once
+    // already has its outcome.
     for (std::size_t i = 0; i < requests.size(); ++i)
       handlers_.emplace(request_sequence{first.value + i},
                         observed.contains(i) ? observed.at(i).callback : requests[i]->callback);
     for (auto& [sequence, early] : std::exchange(early_outcomes_, {}))
       handlers_.extract(sequence).mapped()(std::move(early));
-  }
-
-  void on_outcome(request_sequence sequence, const outcome& o) {
-    auto owned = call_outcome::copy_of(o);
-    if (const auto handler = handlers_.extract(sequence)) return handler.mapped()(std::move(owned));
-    early_outcomes_.emplace_back(sequence, std::move(owned));
   }
 
   service_client::options options_;

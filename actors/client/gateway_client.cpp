@@ -8,6 +8,7 @@ namespace understudy {
 
 namespace {
 
+/// Passes exactly one outcome to an actor: the real one, or else `unknown` on destruction.
 class outcome_forwarder {
  public:
   outcome_forwarder(caf::actor_addr host, outcome_handler handler)
@@ -40,10 +41,12 @@ outcome_handler deliver_in(node_actor& host, outcome_handler handler) {
 
 void gateway_client::submit(const std::string& name, execute_request request) {
   auto& waiting = queues_[name];
+  // The first request of a step schedules the flush, so that the later ones travel with it.
   if (waiting.requests.empty()) {
     waiting.since = host_.now();
     host_.defer([this, name] { flush(name); });
   }
+
   // Each actor has a flow of its own, so that one actor's backlog does not hold up another actor.
   request.flow.flow =
       static_cast<std::uint32_t>(actor_key_of(host_.name()).value ^ host_.key().value);
@@ -52,15 +55,18 @@ void gateway_client::submit(const std::string& name, execute_request request) {
 
 std::size_t gateway_client::send_or_drop_queued() {
   std::size_t dropped = 0;
-  while (!queues_.empty())
-    if (const auto name = queues_.begin()->first; !try_send(name))
-      dropped += queues_.extract(name).mapped().requests.size();
+  while (!queues_.empty()) {
+    const auto name = queues_.begin()->first;  // A copy, because both branches erase the queue.
+    if (!try_send(name)) dropped += queues_.extract(name).mapped().requests.size();
+  }
   return dropped;
 }
 
 bool gateway_client::try_send(const std::string& name) {
   const auto receiver = host_.node().registry->find(gateway_key(name));
   if (!receiver) return false;
+
+  // A callback would run in the gateway, so wrap it to return to the host.
   auto requests = std::move(queues_.extract(name).mapped().requests);
   for (auto& each : requests) each.callback = deliver_in(host_, std::move(each.callback));
   post(receiver, execute_batch{std::move(requests), name});
@@ -70,6 +76,9 @@ bool gateway_client::try_send(const std::string& name) {
 void gateway_client::flush(const std::string& name) {
   // send_or_drop_queued() may have emptied the queue since this task was scheduled.
   if (!queues_.contains(name) || try_send(name)) return;
+
+  // The gateway is not running, as during a start or a restart. Give up on the requests whose
+  // timeout has passed.
   auto& waiting = queues_.at(name);
   const auto end = waiting.requests.end();
   std::set<std::uint64_t> failed;  // The calls that are ordered behind a late call end with it.
@@ -82,10 +91,14 @@ void gateway_client::flush(const std::string& name) {
   });
   const std::vector<execute_request> expired{late, end};
   waiting.requests.erase(late, end);
+
+  // The others try again soon.
   if (waiting.requests.empty())
     queues_.erase(name);
   else
     host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
+
+  // The callbacks run last, because they may submit further requests.
   for (const auto& each : expired) {
     count_request(host_.node(), name, each.counted_as, request_result::unavailable);
     each.callback({outcome_kind::rejected, message::Reason::UNREACHABLE,

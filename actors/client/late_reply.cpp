@@ -7,6 +7,7 @@ namespace understudy {
 
 namespace {
 
+/// Converts the serialized message::LateReply `bytes` to the outcome that the caller sees.
 call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
   const entities::stored_record<message::LateReply> late{bytes};
   if (late->isReply())
@@ -25,6 +26,7 @@ call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
               " at this entity, or the reply has expired"};
 }
 
+/// Watches the record of a reply, and calls `on_end` once the request is no longer open.
 class reply_subscription final : public subscription {
  public:
   reply_subscription(std::string id, outcome_handler on_end, std::function<bool()> is_abandoned)
@@ -32,13 +34,19 @@ class reply_subscription final : public subscription {
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
     if (is_closed()) return false;
+
+    // Keep waiting while the partition is unreachable, and while the request is open.
     if (value->is_stale) return true;
     auto result = outcome_of_late_reply(value->bytes, value->index);
     if (result.kind == outcome_kind::accepted) return true;
+
+    // The request was open, so a missing record means that the reply has expired.
     if (result.kind == outcome_kind::unknown)
       result = {outcome_kind::unknown, message::Reason::FORGOTTEN,
                 "the request " + id_ + " was executed, but its reply is no longer kept"};
-    std::exchange(on_end_, nullptr)(std::move(result));
+
+    const auto on_end = std::exchange(on_end_, nullptr);  // Closes this subscription.
+    on_end(std::move(result));
     return false;
   }
   bool is_closed() const override { return !on_end_ || is_abandoned_(); }
@@ -58,6 +66,8 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
       cancels_(cancels),
       read_(std::make_shared<capnp::MallocMessageBuilder>(32)) {
   call.has_late_reply = true;
+
+  // Keep the address of the call, which wait() needs after the gateway has taken the body.
   auto invoke = call.body->getRoot<message::Invoke>();
   const auto asked = invoke.asReader();
   auto read = read_->initRoot<message::Invoke>();
@@ -65,17 +75,20 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
   read.setKey(asked.getKey());
   read.setType(asked.getType());
   read.setCaller(asked.getCaller());
+
   if (cancels_) {
     invoke.setResume(resumed_);
     invoke.setCancels(true);
     // A cancellation is idempotent, and the key may be that of the original call.
     call.options.idempotency_key = 0;
   } else if (!resumed_.empty()) {
+    // Resuming only reads the record of the reply.
     invoke.setResume(resumed_);
     call.options = {.read_only = true, .traceparent = call.options.traceparent};
     call.options.reads.mode = read_policy::kind::bounded;  // Committed, with a staleness of 0.
     return;
   }
+
   invoke.setAcceptsLateReply(true);
   invoke.setIdempotencyKey(call.options.idempotency_key);
   // The id, the reply and a cancellation must survive a failover.

@@ -33,13 +33,21 @@ class ordered_calls {
     to.waiting.push_back({request, host_.now() + timeout, bytes});
     to.bytes += bytes;
     memory_.add(bytes);
+
     if (to.has_failed) return reject_from(to, to.waiting.size() - 1);
-    if (to.in_flight == 0 && to.waiting.size() == 1) return schedule(to);
+
+    // The first call starts the next batch, which those that are in the mailbox can still join.
+    if (to.in_flight == 0 && to.waiting.size() == 1) {
+      schedule(to);
+      return;
+    }
+
     // As in outgoing_calls, a sequence that is stuck must leave room for the others.
-    if (const auto room = memory_.limit() / 2;
-        memory_.bytes() > room && to.bytes > room / sequences_.size())
-      return reject_from(to, to.waiting.size() - 1, "too many calls wait for the entity");
-    wake_by(to.waiting.back().deadline);
+    const auto room = memory_.limit() / 2;
+    if (memory_.bytes() > room && to.bytes > room / sequences_.size())
+      reject_from(to, to.waiting.size() - 1, "too many calls wait for the entity");
+    else
+      wake_by(to.waiting.back().deadline);
   }
 
  private:
@@ -77,19 +85,25 @@ class ordered_calls {
   /// A batch has the deadline of its first call, which may cost another call half of its time.
   /// With a smaller share, a batch could cover less of a stream than arrives in one round trip.
   bool can_follow(const call& first, const call& next) const {
+    // take_batch() reconciles these three options, so they may differ.
     auto own = next.options;
     own.timeout = first.options.timeout;
     own.reads.mode = first.options.reads.mode;
     own.read_only = first.options.read_only;
     const auto must_not_write = [](const call& it) { return it.options.read_only && !it.is_query; };
-    return may_share_batch(own, first.options) && must_not_write(first) == must_not_write(next) &&
-           next.deadline >= first.deadline &&
-           next.deadline - first.deadline <=
-               std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 2;
+    if (!may_share_batch(own, first.options) || must_not_write(first) != must_not_write(next))
+      return false;
+
+    const auto lost_time = next.deadline - first.deadline;
+    const auto lost_time_max = std::min<duration>(next.deadline - host_.now(), usual_timeout_) / 2;
+    return next.deadline >= first.deadline && lost_time <= lost_time_max;
   }
 
+  /// Moves the calls at the front of `from` that can share a batch to `out`.
   void take_batch(sequence& from, std::vector<execute_request>& out) {
     using std::chrono::milliseconds;
+
+    // Count the calls of the batch, and find the options that suit all of them.
     const auto& first = from.waiting.front();
     auto shared = first.options;
     shared.timeout = std::max(ceil<milliseconds>(first.deadline - host_.now()), milliseconds{1});
@@ -100,6 +114,8 @@ class ordered_calls {
       shared.reads.mode = std::max(shared.reads.mode, each.options.reads.mode);
       ++from.in_flight;
     }
+
+    // Each call states how many calls follow it, so that a retry cannot run after them.
     for (auto followers = from.in_flight; followers-- > 0; from.waiting.pop_front()) {
       auto& next = out.emplace_back(release(from, from.waiting.front()));
       next.flow.followers = static_cast<std::uint16_t>(followers);
@@ -110,11 +126,13 @@ class ordered_calls {
       next.order = 0;
       next.callback = [this, &from, is_query = next.is_query,
                        callback = std::move(next.callback)](call_outcome result) {
+        // A query changes nothing, so it is as good as not executed.
         if (is_query && result.kind == outcome_kind::unknown) result.kind = outcome_kind::rejected;
         const bool has_failed = stops_later_calls(result);
         callback(std::move(result));
         if (has_failed) reject_from(from, 0);
-        if (--from.in_flight == 0) schedule(from);
+        --from.in_flight;
+        if (from.in_flight == 0) schedule(from);
       };
     }
   }
@@ -127,32 +145,44 @@ class ordered_calls {
 
   /// Rejects the waiting calls from `position` on. With a `cause`, the first is an overload.
   void reject_from(sequence& of, std::size_t position, const char* cause = nullptr) {
-    for (auto i = position; i < of.waiting.size(); ++i, cause = nullptr)
+    for (auto i = position; i < of.waiting.size(); ++i) {
+      const bool is_overload = cause != nullptr && i == position;
       refuse_batch(host_.node(), {{release(of, of.waiting[i])}, service_},
-                   cause ? message::Reason::OVERLOADED : message::Reason::OUT_OF_ORDER,
-                   cause ? cause : earlier_call_failed_text);
+                   is_overload ? message::Reason::OVERLOADED : message::Reason::OUT_OF_ORDER,
+                   is_overload ? cause : earlier_call_failed_text);
+    }
     of.waiting.resize(position);
-    if (!std::exchange(of.has_failed, true)) schedule(of);
+
+    // Later calls are rejected too, until the host has worked off its mailbox.
+    if (of.has_failed) return;
+    of.has_failed = true;
+    schedule(of);
   }
 
   /// All calls share one timer, which visits them at most ten times per heartbeat.
   void wake_by(time_point due) {
     if (due >= wake_at_) return;
     wake_at_ = due;
-    host_.after(
-        std::max<duration>(due - host_.now(), host_.node().timing.heartbeat / 10), [this, due] {
-          if (wake_at_ != due) return;
-          wake_at_ = time_point::max();
-          auto next = wake_at_;
-          for (const auto now = host_.now(); auto& [order, each] : sequences_)
-            for (std::size_t i = 0; i < each.waiting.size(); ++i)
-              if (each.waiting[i].deadline > now)
-                next = std::min(next, each.waiting[i].deadline);
-              else
-                reject_from(each, i,
-                            "request timed out behind the actor's earlier calls to the entity");
-          wake_by(next);
-        });
+    const auto delay = std::max<duration>(due - host_.now(), host_.node().timing.heartbeat / 10);
+    host_.after(delay, [this, due] {
+      if (wake_at_ == due) reject_expired();  // Otherwise an earlier timer has replaced this one.
+    });
+  }
+
+  /// Rejects the waiting calls whose deadline has passed, and sets the timer for the others.
+  void reject_expired() {
+    wake_at_ = time_point::max();
+    const auto now = host_.now();
+    auto next = time_point::max();
+    for (auto& [order, each] : sequences_) {
+      for (std::size_t i = 0; i < each.waiting.size(); ++i) {
+        if (each.waiting[i].deadline > now)
+          next = std::min(next, each.waiting[i].deadline);
+        else
+          reject_from(each, i, "request timed out behind the actor's earlier calls to the entity");
+      }
+    }
+    wake_by(next);
   }
 
   node_actor& host_;

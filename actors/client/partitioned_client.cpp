@@ -16,12 +16,16 @@ namespace understudy {
 
 namespace {
 
+/// The size of the partition index at the start of a session token.
+constexpr std::size_t token_tag_bytes = 2;
+
 /// Estimates the size in words of `part` requests out of a batch of `whole` requests and `words`
 /// words.
 std::size_t proportional_words(std::size_t words, std::size_t part, std::size_t whole) {
   return words * part / whole + 32;
 }
 
+/// Returns the partition in outcome::index of a service with several partitions.
 std::uint32_t partition_of_token(log_index tagged) {
   return static_cast<std::uint32_t>(tagged.value % partitions_max);
 }
@@ -37,8 +41,9 @@ std::string tag_with_partition(std::string_view seen, std::uint32_t partition) {
 /// Returns the version vector in the session token `tagged`, or an empty string if the token
 /// belongs to another partition.
 std::string untag_for_partition(std::uint32_t partition, const std::string& tagged) {
-  return tagged.starts_with(tag_with_partition("-", partition).substr(0, 2)) ? tagged.substr(2)
-                                                                             : std::string{};
+  const char tag[] = {static_cast<char>(partition >> 8), static_cast<char>(partition)};
+  if (!tagged.starts_with(std::string_view{tag, token_tag_bytes})) return {};
+  return tagged.substr(token_tag_bytes);
 }
 
 }  // namespace
@@ -48,17 +53,20 @@ log_index index_of_token(log_index tagged) {
 }
 
 std::string merge_session_tokens(std::string_view first, std::string_view second) {
-  constexpr std::size_t tag_bytes = 2;
-  if (second.size() <= tag_bytes || first == second) return std::string{first};
-  if (first.substr(0, tag_bytes) != second.substr(0, tag_bytes)) return std::string{second};
-  auto first_vector = first.substr(tag_bytes);
-  auto second_vector = second.substr(tag_bytes);
+  if (second.size() <= token_tag_bytes || first == second) return std::string{first};
+  const auto tag = second.substr(0, token_tag_bytes);
+  if (first.substr(0, token_tag_bytes) != tag) return std::string{second};
+
+  // Usually the newer token covers the older one, and then nothing needs to be decoded.
+  auto first_vector = first.substr(token_tag_bytes);
+  auto second_vector = second.substr(token_tag_bytes);
   if (crdt::version_vector::is_successor(first_vector, second_vector)) return std::string{second};
+
   auto merged = crdt::version_vector::decode(first_vector);
   const auto other = crdt::version_vector::decode(second_vector);
   if (!merged || !other) return std::string{second};
   merged->merge(*other);
-  std::string text{second.substr(0, tag_bytes)};
+  std::string text{tag};
   merged->encode(text);
   return text;
 }
@@ -93,6 +101,9 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
   auto [it, inserted] = partition_states_.try_emplace(partition);
   auto& found = it->second;
   if (!inserted) return found;
+
+  // This is the first use of the partition. Its client refers back weakly, since this object owns
+  // it.
   auto settings = options_;
   settings.partition = {partition, partitions_};
   settings.target = replica_key(settings.service, {partition, partitions_});
@@ -113,6 +124,7 @@ std::vector<typed_handler> partitioned_client::handlers() {
   std::vector<typed_handler> all{
       on_frame<message::SessionOpened>(forward), on_frame<message::ReplyBatch>(forward),
       on_frame<message::WriteAck>(forward), on_frame<message::LeaderChanged>(forward)};
+  // Other clients of the same host receive the same types of frames.
   for (auto& each : all) each.is_shared = true;
   return all;
 }
@@ -123,21 +135,26 @@ void partitioned_client::dispatch(const frame& f, const sender& from) {
   const auto it = partition_by_replica_.find(from.actor);
   if (it == partition_by_replica_.end()) return;
   const request_meter::scope outcomes{*meter_};
+
   // Look up the handlers in each iteration, because a callback may add a partition to the map.
-  for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i)
-    if (const auto handler = partition_states_.at(it->second).handlers[i]; handler.type == f.type())
-      return handler.run(f, from);
+  for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i) {
+    const auto handler = partition_states_.at(it->second).handlers[i];
+    if (handler.type == f.type()) return handler.run(f, from);
+  }
 }
 
 request_sequence partitioned_client::submit(std::size_t count, const fill_function& fill,
                                             const route_function& route, std::size_t words_hint,
                                             const submit_options& request_options,
                                             std::span<const request_series> series) {
+  // The meter must know the requests first, because a rejection is reported at once.
   const request_meter::scope rejections{*meter_};
   const auto first =
       partitions_ == 1 ? get_or_create_partition(0).client->next_sequence() : next_sequence_;
   meter_->begin(first, count, series);
   if (!series.empty()) return route_and_submit(count, fill, route, words_hint, request_options);
+
+  // The type of a request is known only once `fill` has run.
   const auto fill_and_label = [&](std::size_t i, message::Request::Builder request) {
     fill(i, request);
     meter_->set_type({first.value + i}, request.getType());
@@ -171,6 +188,8 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
   const auto first = next_sequence_;
   next_sequence_.value += count;
   const auto sequence_at = [first](std::size_t i) { return request_sequence{first.value + i}; };
+
+  // Backpressure: the limit applies to all partitions together.
   if (pending_count_ + count > options_.pending_max) {
     node_->observed->failures.record_failure(options_.service,
                                              "too many requests wait for an outcome",
@@ -179,7 +198,10 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
       reject(sequence_at(i), message::Reason::OVERLOADED, "too many requests wait for an outcome");
     return first;
   }
-  std::map<std::uint32_t, std::vector<std::size_t>> batches;
+
+  // Sort the requests into one batch per partition. A request for all partitions joins every batch
+  // if it must keep its place in a pipeline, and otherwise only the first (see start_scatter()).
+  std::map<std::uint32_t, std::vector<std::size_t>> batches;  // The positions, by partition.
   std::size_t copies = 0;
   for (std::size_t i = 0; i < count; ++i) {
     auto placement = route(i);
@@ -188,15 +210,18 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
       continue;
     }
     const bool is_broadcast = placement.merge_replies != nullptr;
-    if (is_broadcast && !start_scatter(sequence_at(i), std::move(placement.merge_replies),
-                                       std::bind_front(fill, i), request_options))
-      continue;
+    if (is_broadcast) {
+      const bool is_started = start_scatter(sequence_at(i), std::move(placement.merge_replies),
+                                            std::bind_front(fill, i), request_options);
+      if (!is_started) continue;
+    }
     ++pending_count_;
     const auto begin = is_broadcast ? 0 : placement.partition;
     const auto end = is_broadcast && options_.keeps_pipelines ? partitions_ : begin + 1;
     for (auto partition = begin; partition < end; ++partition) batches[partition].push_back(i);
     copies += end - begin;
   }
+
   for (const auto& [partition, positions] : batches)
     submit_to_partition(partition, positions, first, fill,
                         proportional_words(words_hint, positions.size(), copies), request_options);
@@ -220,6 +245,8 @@ void partitioned_client::submit_to_partition(std::uint32_t partition,
                                              std::size_t words_hint,
                                              submit_options request_options) {
   auto& to = get_or_create_partition(partition);
+
+  // The caller's tokens name one partition, and mean nothing in the log of another.
   request_options.reads.min_vector =
       untag_for_partition(partition, request_options.reads.min_vector);
   auto& after = request_options.reads.min_index;
@@ -228,6 +255,8 @@ void partitioned_client::submit_to_partition(std::uint32_t partition,
         partition_of_token(after) == partition ? index_of_token(after) : log_index{};
     after = std::max(requested_index, to.highest_index);
   }
+
+  // Record the numbers before submitting, because a rejection is reported at once.
   const auto inner_sequence = to.client->next_sequence();
   for (std::size_t i = 0; i < positions.size(); ++i)
     to.sequence_map.emplace(request_sequence{inner_sequence.value + i},
@@ -248,21 +277,29 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition,
                                               request_sequence inner_sequence,
                                               const outcome& result) {
   if (partitions_ == 1) return report_outcome(inner_sequence, result, partition);
+
+  // Translate the partition's sequence number to the one that the caller knows.
   auto& from = partition_states_.at(partition);
   const auto it = from.sequence_map.find(inner_sequence);
   if (it == from.sequence_map.end()) return;
   const auto sequence = it->second;
   from.sequence_map.erase(it);
   from.highest_index = std::max(from.highest_index, result.index);
+
   const auto entry = scatters_.find(sequence);
   if (entry == scatters_.end()) {
     --pending_count_;
     return report_outcome(sequence, result, partition);
   }
+
+  // The request is for all partitions. If only the first partition has had it, its success releases
+  // the request to the others, and its failure ends the request.
   collect_reply(entry->second, partition, result);
-  if (entry->second.held && result.kind == outcome_kind::done)
+  const bool was_canary = entry->second.held != nullptr;
+  if (was_canary && result.kind == outcome_kind::done)
     return submit_to_other_partitions(sequence, entry->second);
-  if (!entry->second.held && entry->second.outstanding > 0) return;
+  if (!was_canary && entry->second.outstanding > 0) return;
+
   auto scatter = std::move(entry->second);
   scatters_.erase(entry);
   --pending_count_;
@@ -292,6 +329,8 @@ bool partitioned_client::start_scatter(request_sequence sequence,
   auto copy = std::make_unique<capnp::MallocMessageBuilder>();
   auto request = copy->initRoot<message::Request>();
   fill(request);
+
+  // The merge is the service's code too, and may have crashed a node before.
   const auto merging =
       running_work::of_request(intern_handler_label("merge of replies of " + options_.service), {},
                                sender_id{request.getSender()}, request.getBody());
@@ -299,6 +338,7 @@ bool partitioned_client::start_scatter(request_sequence sequence,
     reject(sequence, parked->reason, std::move(parked->text));
     return false;
   }
+
   auto& scatter = scatters_[sequence];
   scatter.merge = std::move(merge);
   scatter.merging = merging;
@@ -336,10 +376,15 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
   if (result.kind == outcome_kind::done) {
     ++scatter.succeeded;
     scatter.replies[partition] = result.whole_reply();
-    scatter.age = scatter.age && result.age ? std::optional{std::max(*scatter.age, *result.age)}
-                                            : std::nullopt;
+    // The merged reply is as stale as its stalest part.
+    if (scatter.age && result.age)
+      scatter.age = std::max(*scatter.age, *result.age);
+    else
+      scatter.age.reset();
     return;
   }
+
+  // Keep the worst failure: an unknown outcome outweighs any rejection.
   if (scatter.worst_outcome == outcome_kind::unknown) return;
   scatter.worst_outcome = result.kind;
   scatter.reason = result.reason;
@@ -349,7 +394,8 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
 
 void partitioned_client::finish_scatter(request_sequence sequence, scatter_request scatter) {
   std::string merged;
-  if (!scatter.worst_outcome) try {
+  if (!scatter.worst_outcome) {
+    try {
       const handler_scope blamed{node_->ports, scatter.merging};
       merged = scatter.merge({scatter.replies.begin(), scatter.replies.end()});
     } catch (const kj::Exception& e) {
@@ -358,12 +404,16 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
       scatter.text =
           std::string{"cannot merge the replies of the partitions: "} + e.getDescription().cStr();
     }
+  }
+
   outcome combined{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = scatter.age};
   if (scatter.worst_outcome) {
     combined = {.kind = *scatter.worst_outcome,
                 .reason = scatter.reason,
                 .text = scatter.text,
                 .reply = scatter.code};
+
+    // A rejection would promise that nothing was executed.
     if (scatter.succeeded > 0) {
       combined.kind = outcome_kind::unknown;
       combined.text = std::to_string(scatter.succeeded) + " of " + std::to_string(partitions_) +

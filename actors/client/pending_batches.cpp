@@ -28,6 +28,7 @@ pending_batch& pending_batches::add(pending_batch&& batch) {
 }
 
 pending_batch* pending_batches::find(request_sequence request) {
+  // Only the last batch that starts at or before `request` can contain it.
   const auto after = std::upper_bound(batches_.begin(), batches_.end(), request,
                                       [](request_sequence sequence, const pending_batch& batch) {
                                         return sequence < batch.first();
@@ -48,6 +49,7 @@ void pending_batches::complete(pending_batch& batch, request_sequence request) {
 }
 
 void pending_batches::drop_completed() {
+  // A complete batch behind a pending one stays, since erasing it would invalidate references.
   while (!batches_.empty() && batches_.front().is_complete()) batches_.pop_front();
 }
 

@@ -18,8 +18,7 @@
 /// - `client_session` opens the session.
 /// - `pending_batches` holds the batches, each with its deadline and its `attempt_history`.
 /// - `client_coordinator` routes the writes of a multi-writer service. Such a write is never
-/// retried
-///   at another replica, so its outcome is unknown if its replica fails.
+///   retried at another replica, so its outcome is unknown if its replica fails.
 ///
 /// Sends WatchLeader and SubmitBatch. Receives SessionOpened, LeaderChanged, ReplyBatch
 /// and WriteAck.

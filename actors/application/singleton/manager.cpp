@@ -23,6 +23,7 @@ namespace {
 
 using active_passive::workload_state;
 
+/// A singleton's instance restarts by the default policy.
 constexpr restart_policy instance_restarts{};
 
 /// Returns true if `node` has a higher priority than another node.
@@ -36,6 +37,7 @@ bool is_preferred(const node_context& node) {
       view->nodes, [&](const peer& other) { return priority(other.id) < priority(node.id); });
 }
 
+/// Returns the key under which the node keeps the warning of warn_on_preferred_node().
 std::string warning_source(const std::string& singleton) {
   return "preferred node of " + singleton;
 }
@@ -47,6 +49,12 @@ void warn_on_preferred_node(const node_context& node, const supervision::planned
   const auto error = cut_rejection_text(printable(next.reason));
   node.notices->replace(warning_source(next.child),
                         {findings::singleton_failed({node.name}, next.child, error)});
+}
+
+/// Returns why an instance starts on a node that has just become active.
+start_reason reason_of_start(const active_passive::activation& activation) {
+  if (activation.previous.node.is_none()) return start_reason::first;
+  return activation.previous.graceful ? start_reason::takeover : start_reason::failover;
 }
 
 void run_completion(const manager::completion& to, const status& result) {
@@ -65,9 +73,13 @@ manager::manager(caf::actor_config& config, node_ptr node, app_actor definition,
 
 void manager::on_exit() {
   node_actor::on_exit();
+
+  // Without the manager, nobody would stop the instance when the lease expires.
   if (lease_) lease_->revoke();
   if (instance_) caf::anon_send_exit(instance_, caf::exit_reason::kill);
   instance_ = nullptr;
+
+  // Drop the handles of other actors, which would keep them alive.
   watch({}, {});
   release_waiters_.clear();
   pending_acquire_.reset();
@@ -84,26 +96,31 @@ void manager::watch(caf::actor watcher, vip_manager::event_callback f) {
 }
 
 void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback) {
+  // The task may have waited in the mailbox, or for the previous instance.
   if (!lease->is_valid(now()))
     return run_completion(callback, failure{errc::io_failed, "the lease has already expired"});
+
+  // At most one instance may exist. on_instance_stopped() repeats this call.
   if (instance_) {
     pending_acquire_.emplace(std::move(lease), std::move(callback));
-    return stop_instance(true);
+    stop_instance(true);
+    return;
   }
+
   lease_ = std::move(lease);
-  watch_lease(++generation_);
+  ++generation_;
+  watch_lease(generation_);
+
   streak_ = {};
   continues_crash_loop_ = activation_->has_previous_given_way;
-  const auto& previous = activation_->previous;
-  const auto reason = previous.node.is_none() ? start_reason::first
-                      : previous.graceful     ? start_reason::takeover
-                                              : start_reason::failover;
-  start_instance(reason, previous.node);
+  start_instance(reason_of_start(*activation_), activation_->previous.node);
   run_completion(callback, understudy::done{});
 }
 
 void manager::start_instance(start_reason reason, node_id from) {
   started_at_ = now();
+
+  // The object's constructor is the user's code, so an exception counts as a crash of the instance.
   try {
     instance_ = spawn_instance(system(), shared_node(), singleton_,
                                {reason, from, activation_->epoch, lease_}, config_.heartbeat);
@@ -124,9 +141,12 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
   registry_->show_only(singleton_.name);
   node().ports.observer->on_actor_started(singleton_.name, instance_);
+
   // The cause of earlier failures may be gone, and a move would cost a working instance its data.
   report_to_group(workload_state::working);
   node().notices->replace(warning_source(singleton_.name), {});
+
+  // Tell the operator.
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event,
                           singleton_.name + ": instance started on " + node().name + ", epoch " +
@@ -143,7 +163,12 @@ void manager::on_instance_started(start_reason reason, node_id from) {
 
 void manager::stop_instance(bool force) {
   stopping_ = true;
-  if (force) return caf::anon_send_exit(instance_, caf::exit_reason::kill);
+  if (force) {
+    caf::anon_send_exit(instance_, caf::exit_reason::kill);
+    return;
+  }
+
+  // Let the instance finish its open requests, but kill it if that takes too long.
   caf::anon_send_exit(instance_, caf::exit_reason::user_shutdown);
   after(config_.drain_timeout, [this, stopped = instance_.address()] {
     if (instance_ && instance_.address() == stopped) stop_instance(true);
@@ -151,15 +176,20 @@ void manager::stop_instance(bool force) {
 }
 
 void manager::release(bool force, completion callback) {
+  // An acquire() that still waits must not start an instance after this release.
   if (pending_acquire_)
     run_completion(std::exchange(pending_acquire_, std::nullopt)->second,
                    failure{errc::io_failed, "released"});
+
+  // Without an instance, only the lease is left. The new generation cancels a planned restart.
   if (!instance_) {
     if (lease_) lease_->revoke();
     lease_.reset();
     ++generation_;
-    return run_completion(callback, understudy::done{});
+    run_completion(callback, understudy::done{});
+    return;
   }
+
   release_waiters_.push_back(std::move(callback));
   stop_instance(force);
 }
@@ -169,10 +199,14 @@ void manager::on_down(const caf::down_msg& down) {
   if (answering_actor::has_served(instance_)) streak_.reset_backoff();
   instance_ = nullptr;
   registry_->show_only({});
-  const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
+
+  // An instance that has lost its lease was killed on purpose, and must not be restarted.
+  const bool is_expected = stopping_ || !lease_ || !lease_->is_valid(now());
   set_live_gauge(false);
-  if (expected_exit) return on_instance_stopped();
-  on_instance_crashed(exit_reason_text(system(), down.reason));
+  if (is_expected)
+    on_instance_stopped();
+  else
+    on_instance_crashed(exit_reason_text(system(), down.reason));
 }
 
 /// Cleans up after an intended stop or a lease expiry, and resumes the waiting release() and
@@ -194,18 +228,23 @@ void manager::on_instance_crashed(const std::string& reason) {
       "singleton " + singleton_.name, singleton_.name, reason, attempt,
       streak_.delay(instance_restarts, node().ports.random->next())};
   supervision::log_restart(node(), next);
+
   // Suppose that a bad request arrives every 4 s, and node a has given way to node b. The notice of
   // node a expires after 10 s, before the third failure on node b.
   if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
   if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
     supervision::report_crash_loop(node(), next, instance_restarts);
+
+  // The cause may be local, so offer the singleton to the other nodes.
   if (supervision::is_crash_loop(attempt)) {
     warn_on_preferred_node(node(), next);
     report_to_group(workload_state::keeps_failing, "the instance keeps failing");
   }
+
+  // Restart after the backoff, unless this node has stopped being active meanwhile.
   after(next.delay, [this, generation = generation_] {
-    if (generation == generation_ && lease_ && lease_->is_valid(now()) && !instance_)
-      start_instance(start_reason::restart, node().id);
+    const bool is_still_active = generation == generation_ && lease_ && lease_->is_valid(now());
+    if (is_still_active && !instance_) start_instance(start_reason::restart, node().id);
   });
 }
 
@@ -218,16 +257,21 @@ void manager::report_to_group(workload_state state, std::string error) {
 /// the lease in the meantime.
 void manager::watch_lease(std::uint64_t generation) {
   if (generation != generation_ || !lease_) return;
-  if (!lease_->is_valid(now())) return on_lease_expired();
-  after(lease_->expires_at() - now(), [this, generation] { watch_lease(generation); });
+  if (lease_->is_valid(now()))
+    after(lease_->expires_at() - now(), [this, generation] { watch_lease(generation); });
+  else
+    on_lease_expired();
 }
 
 void manager::on_lease_expired() {
+  // Another node may start an instance now, so there is no time for a graceful stop.
   lease_->revoke();
   if (instance_)
     stop_instance(true);
   else
     on_instance_stopped();
+
+  // Tell the active role that it no longer holds anything.
   if (watcher_)
     post(watcher_, task{[f = watch_callback_] {
            f({vip_event_kind::expired, "the lease expired before it was renewed", {}});

@@ -18,6 +18,8 @@ using namespace std::chrono_literals;
 /// A session keeps the replies to all requests after its oldest pending request. A request that has
 /// outlasted the usual timeout therefore gives up once this many later requests have been made.
 constexpr std::uint64_t overtaking_requests_max = 100'000;
+/// The number of ticks after which the client renews its subscription to LeaderChanged.
+constexpr std::uint64_t ticks_per_leader_watch = 8;
 
 outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string text) {
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
@@ -27,8 +29,8 @@ outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string t
 /// the frontend knows which right a request needs, so the sender has to repeat the request. A write
 /// that is in doubt continues, because it may have been executed before the withdrawal.
 bool needs_new_authorization(const node_context& node, const pending_batch& batch) {
-  return batch.withdrawal_count != node.access.users->withdrawal_count() &&
-         (batch.read_only || !batch.attempts.any_in_doubt());
+  const bool has_lost_rights = batch.withdrawal_count != node.access.users->withdrawal_count();
+  return has_lost_rights && (batch.read_only || !batch.attempts.any_in_doubt());
 }
 
 /// Returns true if `batch` may have failed for `reason` only because of its own levels or session
@@ -36,9 +38,11 @@ bool needs_new_authorization(const node_context& node, const pending_batch& batc
 bool has_own_demands(const pending_batch& batch, message::Reason reason) {
   opened_frame opened{batch.encoded};
   const auto header = opened.body<message::SubmitBatch>();
-  return header.getAcknowledge() != message::Acknowledge::SERVICE || header.getExplicitReads() ||
-         header.getReads() != message::ReadMode::LEADER ||
-         (reason == message::Reason::UNREACHABLE && header.getMinVector().size() > 0);
+  const bool has_own_level = header.getAcknowledge() != message::Acknowledge::SERVICE ||
+                             header.getExplicitReads() ||
+                             header.getReads() != message::ReadMode::LEADER;
+  const bool has_token = header.getMinVector().size() > 0;
+  return has_own_level || (reason == message::Reason::UNREACHABLE && has_token);
 }
 
 /// Passes the outcome of a request of `batch` to the node's request_failures. Only writes decide
@@ -52,7 +56,10 @@ void report_outcome(const node_context& node, const std::string& group, const pe
   const bool is_silent =
       reason == Reason::TIMED_OUT || reason == Reason::NO_LEADER || reason == Reason::UNREACHABLE;
   if (reason == Reason::RIGHTS_WITHDRAWN) return;  // This client has ended the request itself.
+
+  // Any answer to a write, even a rejection, shows that the group serves.
   if (!is_silent && !batch.read_only) node.observed->failures.record_response(group);
+
   // The metadata group, a restore and a freeze have findings of their own.
   if (!(is_silent || lacks_room) || group == metadata_group_name) return;
   const auto now = node.ports.clock->now();
@@ -61,6 +68,7 @@ void report_outcome(const node_context& node, const std::string& group, const pe
     node.observed->failures.record_silence(group, now, node.timing.request_timeout);
 }
 
+/// Returns the outcome of `reply`. The outcome points into the frame of `replies`.
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
                       message::Reply::Reader reply) {
   return {
@@ -91,6 +99,8 @@ std::shared_ptr<service_client> service_client::make(node_ptr node, caf::actor h
   if (config.target.is_none()) config.target = replica_key(config.service);
   std::shared_ptr<service_client> client{new service_client{
       std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
+
+  // Learn the leader and open the session now, so that the first request need not wait.
   client->watch_leader();
   client->session_.open();
   client->schedule_tick();
@@ -144,16 +154,22 @@ request_sequence service_client::submit(
       on_outcome_({first.value + i}, failure_outcome(outcome_kind::rejected, reason, text));
     return first;
   };
-  if (options_.replication)
-    if (const auto supported = check_options_supported(*options_.replication, batch_options);
-        !supported)
-      return reject_all(message::Reason::MALFORMED, supported.error().text);
+
+  if (options_.replication) {
+    const auto supported = check_options_supported(*options_.replication, batch_options);
+    if (!supported) return reject_all(message::Reason::MALFORMED, supported.error().text);
+  }
+
+  // Backpressure: each pending request holds memory until it has an outcome.
   if (batches_.request_count() + count > options_.pending_max) {
     channel_.node().observed->failures.record_failure(group_,
                                                       "too many requests wait for an outcome",
                                                       /*lacks_room=*/true, channel_.now());
     return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
+
+  // Only a batch that may write needs a session, which deduplicates its retries. A multi-writer
+  // service allows writes at every read level.
   pending_batch batch{first, count};
   batch.withdrawal_count = channel_.node().access.users->withdrawal_count();
   batch.needs_session =
@@ -163,6 +179,8 @@ request_sequence service_client::submit(
   batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
   batch.route = choose_route(batch, words_hint * sizeof(capnp::word));
   batch.timeout = detail::timeout_or(batch_options.timeout, options_.timeout);
+
+  // Encode the batch once. Retries reuse the frame.
   const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),
                             .timestamp = session_.timestamp_now(),
                             .timeout = batch.timeout,
@@ -170,8 +188,12 @@ request_sequence service_client::submit(
   batch.encoded = encode_batch(channel_.make_envelope(/*overtakes=*/true), batch, header,
                                batch_options, fill, words_hint);
   batch.deadline = channel_.now() + batch.timeout + transfer_time(batch.encoded.size());
+
+  // Make the first attempt. tick() makes the others.
   schedule_early_timeout(batch);
   send(batches_.add(std::move(batch)));
+
+  // An idle client has stopped its ticks, and its subscription may have been lost since.
   if (!tick_scheduled_) {
     watch_leader();
     schedule_tick();
@@ -189,15 +211,22 @@ void service_client::send(pending_batch& batch) {
 }
 
 errc service_client::transmit(pending_batch& batch) {
+  // With several writers, no replica executes a write that names none.
   const auto route = choose_route(batch, batch.encoded.size());
   if (coordinator_.routing() && !batch.read_only && route.executor.is_none())
     return errc::unreachable;
+
+  // A read may run twice, so only the retry of a write is pinned to the leader's epoch.
   batch.pinned_epoch =
       batch.attempts.prepare_send(leader_.node, batch.read_only ? epoch{} : leader_epoch_);
-  if (std::exchange(batch.route, route) != route ||
-      batch.pinned_epoch != batch.encoded.head().epoch ||
-      (batch.needs_session && batch.frame_is_stale()))
-    rebuild_frame(batch);
+
+  // The frame states the route and the epoch. It must also omit the writes that have an outcome,
+  // because another leader could execute one that was reported as rejected.
+  const bool is_frame_outdated = batch.route != route ||
+                                 batch.pinned_epoch != batch.encoded.head().epoch ||
+                                 (batch.needs_session && batch.frame_is_stale());
+  batch.route = route;
+  if (is_frame_outdated) rebuild_frame(batch);
   return coordinator_.send(route, batch.encoded);
 }
 
@@ -224,24 +253,34 @@ void service_client::watch_leader() {
 
 void service_client::on_leader_changed(message::LeaderChanged::Reader notice, epoch leader_epoch) {
   no_leader_reason_ = notice.getReason().cStr();
+
+  // A multi-writer service has no leader. The replica for new writes takes its place.
   replica_id leader{{notice.getLeader()}};
   if (notice.hasRouting()) {
     coordinator_.update(notice.getRouting());
     leader = coordinator_.routing()->executor;
     on_routing_changed();
   }
+
+  // A batch that the leader held when it crashed may be the cause (attempt_history.hpp).
   const bool changed = leader != leader_;
-  if (changed && !leader_.is_none() && !notice.getGraceful())
+  const bool has_leader_crashed = changed && !leader_.is_none() && !notice.getGraceful();
+  if (has_leader_crashed) {
     for (auto& batch : batches_)
       if (batch.route.executor.is_none()) batch.attempts.record_leader_crash();
+  }
+
   leader_ = leader;
   leader_epoch_ = leader.is_none() || notice.hasRouting() ? epoch{} : leader_epoch;
   if (leader.is_none()) return;
   session_.open();
+
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
-  for (auto& batch : batches_)
-    if ((changed && batch.route.executor.is_none()) || !batch.attempts.was_sent()) send(batch);
+  for (auto& batch : batches_) {
+    const bool follows_leader = batch.route.executor.is_none();
+    if ((changed && follows_leader) || !batch.attempts.was_sent()) send(batch);
+  }
 }
 
 /// Updates the writes of a multi-writer service. The loop uses an index, because an outcome
@@ -249,14 +288,17 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice, ep
 void service_client::on_routing_changed() {
   for (std::size_t i = 0; i < batches_.size(); ++i) {
     auto& batch = batches_[i];
-    if (std::exchange(batch.read_only_by_level, false)) {
+    if (batch.read_only_by_level) {
       // The batch was submitted before the client knew the replication pattern.
+      batch.read_only_by_level = false;
       batch.read_only = false;
       batch.needs_session = true;
       batch.session = {};
       restart_in_current_session(batch);
     }
     if (batch.read_only) continue;
+
+    // A write is never retried at another replica, so it ends with the replica that it names.
     if (batch.route.executor.is_none())
       batch.attempts.restart();  // No replica executes a write that names no replica.
     else if (batch.attempts.any_in_doubt() && !coordinator_.is_running(batch.route.executor))
@@ -268,6 +310,8 @@ void service_client::on_routing_changed() {
 
 void service_client::on_session_opened(message::SessionOpened::Reader reply) {
   if (!session_.on_opened(reply)) return;
+
+  // Send the batches that have waited for a session.
   for (auto& batch : batches_)
     if (batch.needs_session && batch.session.is_none()) restart_in_current_session(batch);
 }
@@ -302,22 +346,32 @@ void service_client::restart_in_current_session(pending_batch& batch) {
 void service_client::on_reply_frame(const frame& replies, const sender& from) {
   opened_frame opened{replies};
   const auto header = opened.body<message::ReplyBatch>();
-  for (const auto sequence : header.getWaiting())
-    if (auto* batch = batches_.find({sequence});
-        batch && batch->session.value == header.getSession())
+
+  // A request that waits for its turn at the replica is not lost, so a retry would only add load.
+  for (const auto sequence : header.getWaiting()) {
+    auto* batch = batches_.find({sequence});
+    if (batch && batch->session.value == header.getSession())
       batch->attempts.postpone_retry(channel_.now());
+  }
   // Requests that wait for their turn show overload, which must not make the node unready.
   if (header.hasWaiting()) channel_.node().observed->failures.record_response(group_);
-  if (header.getAcksRequired() == 0) return on_replies(header, from);
+
+  if (header.getAcksRequired() == 0) {
+    on_replies(header, from);
+    return;
+  }
+
+  // This client counts the write quorum, and the acknowledgements may have overtaken the reply.
   coordinator_.hold(replies, header);
   release_acknowledged();
 }
 
 /// Delivers the replies whose write quorum this client has counted.
 void service_client::release_acknowledged() {
-  for (const auto& each : coordinator_.take_acknowledged([this](request_sequence request) {
-         return batches_.find_pending(request) != nullptr;
-       })) {
+  const auto is_pending = [this](request_sequence request) {
+    return batches_.find_pending(request) != nullptr;
+  };
+  for (const auto& each : coordinator_.take_acknowledged(is_pending)) {
     opened_frame opened{each};
     on_replies(opened.body<message::ReplyBatch>(), {each.head().from.node, {}, {}});
   }
@@ -332,9 +386,12 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
     // A refusal is a response even if it is late, is inconclusive, or concerns a read.
     if (is_admission_refusal(reply.getReason()))
       channel_.node().observed->failures.record_response(group_);
+
+    // Ignore a duplicate, and a reply to another client of the host or to an earlier session.
     const request_sequence request{reply.getSequence()};
     auto* batch = batches_.find_pending(request);
     if (batch == nullptr || batch->session.value != replies.getSession()) continue;
+
     switch (reply.getOutcome()) {
       case message::Outcome::REDIRECTED:
         redirected = batch;
@@ -346,12 +403,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
         if (reply.getReason() == message::Reason::SESSION_EXPIRED && batch->needs_session) {
           expired = batch;
           final_expiries += reply.getIsFinal() ? 1 : 0;
-        } else if (reply.getIsFinal() || rejection_is_conclusive(*batch) ||
-                   batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0)) {
-          complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
-        } else if (reply.getReason() == message::Reason::PARKED) {
-          // The crashed node will never settle its attempt, and a timeout would hide the cause.
-          complete(*batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
+        } else {
+          on_rejection(*batch, replies, reply, from.epoch);
         }
         break;
       case message::Outcome::UNKNOWN:
@@ -362,13 +415,31 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
         break;
     }
   }
+
   // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
-  const bool trusted = from.node == channel_.node().id;
-  if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
+  const bool is_from_local_replica = from.node == channel_.node().id;
+  if (redirected != nullptr && is_from_local_replica) redirected->attempts.record_redirect();
+
   // A final expiry moves a batch only once the batch's executed requests have their replies.
   if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
     on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
   batches_.drop_completed();
+}
+
+/// Reports a rejection only if no other attempt can still be executed. Otherwise the request stays
+/// pending, and a later reply or the timeout ends it.
+void service_client::on_rejection(pending_batch& batch, message::ReplyBatch::Reader replies,
+                                  message::Reply::Reader reply, epoch leader_epoch) {
+  const request_sequence request{reply.getSequence()};
+  const bool has_committed = replies.getIndex() > 0;
+  const bool is_certain = reply.getIsFinal() || rejection_is_conclusive(batch) ||
+                          batch.attempts.are_settled_by(leader_epoch, has_committed);
+  if (is_certain) {
+    complete(batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
+  } else if (reply.getReason() == message::Reason::PARKED) {
+    // The crashed node will never settle its attempt, and a timeout would hide the cause.
+    complete(batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
+  }
 }
 
 void service_client::complete(pending_batch& batch, request_sequence request,
@@ -393,9 +464,10 @@ duration service_client::tick_interval() const {
 
 void service_client::schedule_tick() {
   tick_scheduled_ = true;
-  channel_.node().ports.clock->after(tick_interval(), host_, task{[weak = weak_from_this()] {
-                                       if (auto self = weak.lock()) self->tick();
-                                     }});
+  auto on_tick = [weak = weak_from_this()] {
+    if (auto self = weak.lock()) self->tick();
+  };
+  channel_.node().ports.clock->after(tick_interval(), host_, task{std::move(on_tick)});
 }
 
 /// The ticks are too coarse for a call's own timeout, which may be shorter than one tick. Such a
@@ -404,48 +476,68 @@ void service_client::schedule_early_timeout(const pending_batch& batch) {
   if (batch.timeout == options_.timeout || batch.is_complete()) return;
   const auto rest = batch.deadline - channel_.now();
   if (rest <= 0ms || rest >= tick_interval()) return;
-  channel_.node().ports.clock->after(rest, host_,
-                                     task{[weak = weak_from_this(), first = batch.first()] {
-                                       if (const auto self = weak.lock())
-                                         if (auto* due = self->batches_.find(first))
-                                           self->time_out(*due);
-                                     }});
+
+  auto on_deadline = [weak = weak_from_this(), first = batch.first()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    if (auto* due = self->batches_.find(first)) self->time_out(*due);
+  };
+  channel_.node().ports.clock->after(rest, host_, task{std::move(on_deadline)});
 }
 
 void service_client::tick() {
   const auto now = channel_.now();
-  const auto& routing = coordinator_.routing();
-  if (++tick_count_ % 8 == 0 || leader_.is_none()) watch_leader();
+
+  // Control messages are not acknowledged, so repeat them.
+  ++tick_count_;
+  if (tick_count_ % ticks_per_leader_watch == 0 || leader_.is_none()) watch_leader();
   session_.open();
-  const duration retry_interval = 2 * channel_.node().timing.election_timeout_min;
+
   // The loop uses an index, because an outcome callback may add batches.
-  for (std::size_t i = 0; i < batches_.size(); ++i) {
-    auto& batch = batches_[i];
-    schedule_early_timeout(batch);
-    const bool is_overtaken = batch.timeout > options_.timeout &&
-                              now >= batch.deadline - batch.timeout + options_.timeout &&
-                              next_sequence().value - batch.end().value > overtaking_requests_max;
-    if (now >= batch.deadline || is_overtaken)
-      time_out(batch);
-    else if (routing && routing->unavailable && (batch.read_only || !batch.attempts.any_in_doubt()))
-      complete_remaining(batch, failure_outcome(outcome_kind::rejected,
-                                                message::Reason::UNREACHABLE, no_leader_reason_));
-    else if (now < batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
-      continue;
-    else if (needs_new_authorization(channel_.node(), batch))
-      complete_remaining(batch,
-                         failure_outcome(outcome_kind::rejected, message::Reason::RIGHTS_WITHDRAWN,
-                                         rights_withdrawn_text));
-    else
-      send(batch);
-  }
+  for (std::size_t i = 0; i < batches_.size(); ++i) retry_or_give_up(batches_[i], now);
   batches_.drop_completed();
+
+  // An idle client needs no ticks. submit() starts them again.
   tick_scheduled_ = false;
   if (!session_.is_open() || !batches_.empty()) schedule_tick();
 }
 
+void service_client::retry_or_give_up(pending_batch& batch, time_point now) {
+  schedule_early_timeout(batch);
+
+  // A batch with a long timeout of its own must not make the session keep too many replies.
+  const bool has_outlasted_usual_timeout =
+      batch.timeout > options_.timeout && now >= batch.deadline - batch.timeout + options_.timeout;
+  const bool is_overtaken = has_outlasted_usual_timeout &&
+                            next_sequence().value - batch.end().value > overtaking_requests_max;
+  if (now >= batch.deadline || is_overtaken) return time_out(batch);
+
+  // If a multi-writer service is known to be unavailable, fail early. A write that is in doubt
+  // cannot be reported as rejected, and so keeps waiting.
+  const auto& routing = coordinator_.routing();
+  const bool may_be_rejected = batch.read_only || !batch.attempts.any_in_doubt();
+  if (routing && routing->unavailable && may_be_rejected) {
+    complete_remaining(batch, failure_outcome(outcome_kind::rejected, message::Reason::UNREACHABLE,
+                                              no_leader_reason_));
+    return;
+  }
+
+  // Give the previous attempt time for an election, and for the transfer of a large batch.
+  const duration retry_interval = 2 * channel_.node().timing.election_timeout_min;
+  if (now < batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size())) return;
+
+  if (needs_new_authorization(channel_.node(), batch))
+    complete_remaining(batch,
+                       failure_outcome(outcome_kind::rejected, message::Reason::RIGHTS_WITHDRAWN,
+                                       rights_withdrawn_text));
+  else
+    send(batch);
+}
+
 void service_client::time_out(pending_batch& batch) {
   if (batch.is_complete()) return;
+
+  // The outcome is unknown only for a write that a replica may have executed.
   const bool not_executed = !batch.attempts.any_in_doubt();
   const auto details = describe_timeout(batch);
   if (not_executed)
@@ -466,6 +558,7 @@ void service_client::time_out(pending_batch& batch) {
 /// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
 std::string service_client::describe_timeout(const pending_batch& batch) const {
   auto text = std::to_string((batch.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
+  // A batch that ends before its deadline was overtaken; see retry_or_give_up().
   if (const auto rest = batch.deadline - channel_.now(); rest >= 1ms)
     text += " less " + std::to_string(rest / 1ms) + " ms, because " +
             std::to_string(overtaking_requests_max) + " later requests have overtaken it";

@@ -125,6 +125,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
   void on_reply_frame(const frame& replies, const sender& from);
   void release_acknowledged();
   void on_replies(message::ReplyBatch::Reader replies, const sender& from);
+  void on_rejection(pending_batch& batch, message::ReplyBatch::Reader replies,
+                    message::Reply::Reader reply, epoch leader_epoch);
   void complete(pending_batch& batch, request_sequence request, const outcome& result);
   void complete_remaining(pending_batch& batch, const outcome& result);
 
@@ -133,6 +135,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   void schedule_tick();
   void schedule_early_timeout(const pending_batch& batch);
   void tick();
+  void retry_or_give_up(pending_batch& batch, time_point now);
   void time_out(pending_batch& batch);
   std::string describe_timeout(const pending_batch& batch) const;
 

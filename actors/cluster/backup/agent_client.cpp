@@ -9,6 +9,7 @@ namespace understudy::backup {
 
 namespace {
 
+/// How often, and at which interval, connect() asks the nodes until they agree on the assignments.
 constexpr int describe_rounds_max = 10;
 constexpr std::chrono::milliseconds describe_interval{100};
 
@@ -16,6 +17,8 @@ using agent_reply = entities::stored_record<message::BackupReply>;
 
 /// The size of the variable part of a request, which must fit into an HTTP body.
 constexpr std::size_t request_bytes_max = http_body_max - (64u << 10);
+/// An estimate of the size of a step_target in a request, without its two strings.
+constexpr std::size_t step_target_bytes = 48;
 
 /// One element of BackupRequest.partitions.
 struct step_target {
@@ -42,10 +45,13 @@ result<std::string> result_of(const result<std::string>& reply, unsigned positio
     return failure{errc::invalid_input, subject + "the reply is incomplete"};
   const auto outcome = parsed->getResults()[position];
   if (!outcome.hasError()) return std::string{text_of(outcome.getValue())};
-  return failure{outcome.getIsFrozen()      ? errc::frozen
-                 : outcome.getIsTemporary() ? errc::unreachable
-                                            : errc::invalid_input,
-                 subject + outcome.getError().cStr()};
+
+  auto code = errc::invalid_input;
+  if (outcome.getIsFrozen())
+    code = errc::frozen;
+  else if (outcome.getIsTemporary())
+    code = errc::unreachable;
+  return failure{code, subject + outcome.getError().cStr()};
 }
 
 }  // namespace
@@ -57,11 +63,13 @@ status first_error(const step_results& results) {
 }
 
 agent_client::~agent_client() {
+  // Errors do not matter, because a reservation also expires.
   for (const auto& node : reserved_) (void)call(node, step::CLOSE, [](auto) {});
 }
 
 status agent_client::connect() {
   for (const auto& node : transport_.nodes) {
+    // A refused login ends the attempt, but the caller decides about a node that is down.
     const auto description = call(node, step::DESCRIBE, [](auto) {});
     if (!description && description.error().code == errc::invalid_config)
       return description.error();
@@ -73,11 +81,13 @@ status agent_client::connect() {
     if (const auto opened = call(node, step::OPEN, [](auto) {}); !opened) return opened.error();
     reserved_.push_back(node);
   }
+
   // The nodes learn of a move at different times.
   for (int round = 0; round < describe_rounds_max && has_mixed_assignments(); ++round) {
     wait(describe_interval);
     if (auto refreshed = refresh_placement(); !refreshed) return refreshed;
   }
+
   if (!reserved_.empty()) return done{};
   return failure{errc::unreachable,
                  unreachable_.empty()
@@ -108,14 +118,20 @@ status agent_client::add_description(const std::string& node, message::BackupRep
     const service_layout layout{std::min(each.getPartitions(), partitions_max),
                                 each.getIsMultiWriter(), each.getHasEntities(), each.getReplicas(),
                                 each.getWriteQuorum()};
+
+    // The nodes must agree on what decides where a record is stored.
     auto& known = services_.try_emplace(name, layout).first->second;
     if (known.partitions != layout.partitions || known.is_multi_writer != layout.is_multi_writer)
       return failure{errc::invalid_config,
                      "node " + node + " has other settings for " + name +
                          " than another node; give all nodes the same configuration file"};
+
+    // Where they may differ, assume the values that demand the most of a backup.
     known.write_quorum = std::min(known.write_quorum, layout.write_quorum);
     known.has_entities |= layout.has_entities;
     known.replicas = std::max(known.replicas, layout.replicas);
+
+    // Note what this node stores. A retiring replica gets no version, and so is not current.
     const auto local = each.getLocalPartitions();
     const auto versions = each.getLocalVersions();
     for (unsigned i = 0; i < local.size(); ++i) {
@@ -171,12 +187,13 @@ step_results agent_client::run(const std::string& node, step action, const parti
                                const position_map& positions, std::uint64_t backup_id) {
   step_results results;
   for (auto next = targets.begin(); next != targets.end();) {
+    // Many partitions with long version vectors need several requests.
     std::vector<step_target> batch;
     for (std::size_t bytes = 0; next != targets.end() && bytes < request_bytes_max / 2; ++next) {
       const auto position = positions.find(*next);
       batch.push_back(
           {&*next, (position == positions.end() ? replica_position{} : position->second).encode()});
-      bytes += 48 + next->service.size() + batch.back().position.size();
+      bytes += step_target_bytes + next->service.size() + batch.back().position.size();
     }
     const auto reply = call(node, action, [&](auto request) {
       request.setBackupId(backup_id);
@@ -185,6 +202,8 @@ step_results agent_client::run(const std::string& node, step action, const parti
     for (unsigned i = 0; i < batch.size(); ++i)
       results.emplace(*batch[i].partition, result_of(reply, i, node, *batch[i].partition));
   }
+
+  // Try a node that has failed temporarily last from now on.
   if (const auto outcome = first_error(results);
       !outcome && outcome.error().code == errc::unreachable)
     std::stable_partition(reserved_.begin(), reserved_.end(),
@@ -214,13 +233,16 @@ result<std::string> agent_client::call(
     out.setStep(action);
     fill(out);
   });
-  auto reply = transport_.call(
-      node, std::move(request),
-      action == step::DESCRIBE || action == step::DESCRIBE_SCHEMAS || action == step::CLOSE);
-  if (!reply)
-    return failure{
-        reply.error().code == errc::invalid_config ? errc::invalid_config : errc::unreachable,
-        "node " + node + ": " + reply.error().text};
+  const bool is_probe =
+      action == step::DESCRIBE || action == step::DESCRIBE_SCHEMAS || action == step::CLOSE;
+  auto reply = transport_.call(node, std::move(request), is_probe);
+
+  // Only a refused login is permanent. Any other error may pass, or concern only this node.
+  if (!reply) {
+    const bool is_refused = reply.error().code == errc::invalid_config;
+    return failure{is_refused ? errc::invalid_config : errc::unreachable,
+                   "node " + node + ": " + reply.error().text};
+  }
   if (const agent_reply parsed{*reply}; parsed->hasError())
     return failure{errc::unreachable, "node " + node + ": " + parsed->getError().cStr()};
   return reply;
@@ -230,6 +252,7 @@ result<std::string> agent_client::call(
 
 status agent_client::write(const std::string& node, const partition_name& target,
                            std::string_view records) const {
+  // An HTTP body is limited, so the agent collects the parts and writes after the last one.
   for (std::size_t offset = 0; offset < records.size(); offset += request_bytes_max) {
     const auto reply = call(node, step::WRITE, [&](auto request) {
       set_targets(request, {{&target}});

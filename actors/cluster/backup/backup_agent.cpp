@@ -36,6 +36,7 @@ constexpr duration reservation_takeover = 5s;
 constexpr duration catch_up_poll_interval = 10ms;
 /// The size at which the reply to `read` is full.
 constexpr std::size_t read_reply_bytes = 2u << 20;
+/// The longest pause that the agent asks for between two reads.
 constexpr duration read_rest_max = 100ms;
 
 struct partition_ref {
@@ -57,7 +58,8 @@ class result_collector {
 
   void set(std::size_t position, result<std::string> outcome) {
     results_[position] = std::move(outcome);
-    if (--missing_ > 0) return;
+    --missing_;
+    if (missing_ > 0) return;
     respond_(serialize<BackupReply>([this](auto reply) {
       auto listed = reply.initResults(static_cast<unsigned>(results_.size()));
       for (unsigned i = 0; i < listed.size(); ++i) fill(listed[i], *results_[i]);
@@ -66,7 +68,10 @@ class result_collector {
 
  private:
   static void fill(BackupReply::Result::Builder out, const result<std::string>& outcome) {
-    if (outcome) return out.setValue(data_of(*outcome));
+    if (outcome) {
+      out.setValue(data_of(*outcome));
+      return;
+    }
     out.setError(outcome.error().text);
     out.setIsTemporary(outcome.error().code == errc::unreachable);
     out.setIsFrozen(outcome.error().code == errc::frozen);
@@ -101,10 +106,15 @@ struct pending_read {
   std::size_t bytes = 0;
 };
 
+std::string empty_reply() {
+  return serialize<BackupReply>([](auto) {});
+}
+
 std::string error_reply(const std::string& text) {
   return serialize<BackupReply>([&](auto reply) { reply.setError(text); });
 }
 
+/// Converts a request's outcome to a step's error, whose code tells the command whether to retry.
 failure failure_of(const call_outcome& outcome) {
   using message::Reason;
   if (outcome.reason == Reason::FROZEN) return {errc::frozen, outcome.text};
@@ -145,17 +155,25 @@ class backup_agent final : public node_actor {
   void on_call(const backup_call& call) {
     capnp::FlatArrayMessageReader reader{as_words(call.request)};
     const auto request = reader.getRoot<BackupRequest>();
-    const auto step = request.getStep();
     const bool is_reserved = touch_reservation(request.getAttemptId());
-    if (step == BackupRequest::Step::DESCRIBE) return call.respond(describe());
-    if (step == BackupRequest::Step::DESCRIBE_SCHEMAS) return call.respond(describe_schemas());
-    if (step == BackupRequest::Step::OPEN) return call.respond(open(request.getAttemptId()));
+
+    // These steps come before the reservation.
+    using step = BackupRequest::Step;
+    switch (request.getStep()) {
+      case step::DESCRIBE: return call.respond(describe());
+      case step::DESCRIBE_SCHEMAS: return call.respond(describe_schemas());
+      case step::OPEN: return call.respond(open(request.getAttemptId()));
+      default: break;
+    }
+
+    // All others rely on the pinned snapshots or staged records of this attempt, or on being alone.
     if (!is_reserved) return call.respond(lost_reservation_reply());
-    if (step == BackupRequest::Step::READ) return start_read(request, call.respond);
-    if (step == BackupRequest::Step::ADOPT_SCHEMAS) return adopt_schemas(request, call.respond);
-    if (step != BackupRequest::Step::CLOSE) return run_in_partitions(request, call.respond);
-    reserved_.reset();
-    call.respond(serialize<BackupReply>([](auto) {}));
+    switch (request.getStep()) {
+      case step::READ: return start_read(request, call.respond);
+      case step::ADOPT_SCHEMAS: return adopt_schemas(request, call.respond);
+      case step::CLOSE: reserved_.reset(); return call.respond(empty_reply());
+      default: return run_in_partitions(request, call.respond);
+    }
   }
 
   std::string describe() const {
@@ -168,6 +186,8 @@ class backup_agent final : public node_actor {
   }
 
   void describe(const entities::hosted_service& owner, BackupReply::Service::Builder out) const {
+    // Find the partitions that this node stores. A retiring replica may still have writes that no
+    // other replica has.
     const auto view = node().view();
     std::vector<std::uint32_t> local;
     std::vector<std::uint64_t> versions;
@@ -181,6 +201,7 @@ class backup_agent final : public node_actor {
         retiring.push_back(i);
       }
     }
+
     const auto replicas = static_cast<std::uint32_t>(view->replicas_of(owner.name(), 0).size());
     const auto level = settings_of(*config_, owner.name()).acknowledge;
     out.setName(owner.name());
@@ -214,9 +235,10 @@ class backup_agent final : public node_actor {
   void adopt_schemas(BackupRequest::Reader request, const responder& respond) {
     if (const auto staged = stage_records(request); !staged)
       return respond(error_reply(staged.error().text));
-    if (reserved_->staged_records.size() < request.getTotalBytes())
-      return respond(serialize<BackupReply>([](auto) {}));
-    const auto on_stored = [respond](const auto&) { respond(serialize<BackupReply>([](auto) {})); };
+    const bool has_all_parts = reserved_->staged_records.size() >= request.getTotalBytes();
+    if (!has_all_parts) return respond(empty_reply());
+
+    const auto on_stored = [respond](const auto&) { respond(empty_reply()); };
     const auto update = std::exchange(reserved_->staged_records, {});
     send_cluster_command(
         node(), [&](auto command) { command.initAddSchemas().setCatalog(data_of(update)); },
@@ -231,6 +253,7 @@ class backup_agent final : public node_actor {
 
   std::string open(std::uint64_t attempt_id) {
     if (!touch_reservation(attempt_id)) {
+      // A command that was killed never closes its reservation, so silence ends it.
       if (reserved_ && now() < reserved_->last_used + reservation_takeover)
         return error_reply(
             "another backup or restore is running, or was killed less than 5 s ago; try again "
@@ -238,7 +261,7 @@ class backup_agent final : public node_actor {
       reserved_ = reservation{attempt_id, now()};
       expire_reservation(attempt_id);
     }
-    return serialize<BackupReply>([](auto) {});
+    return empty_reply();
   }
 
   /// Returns true if `attempt_id` has the reservation, and renews the reservation.
@@ -248,11 +271,14 @@ class backup_agent final : public node_actor {
     return true;
   }
 
+  /// Ends the reservation after a long silence. Until then, checks again whenever it could be due.
   void expire_reservation(std::uint64_t attempt_id) {
     if (!reserved_ || reserved_->attempt_id != attempt_id) return;
     const auto remaining = reserved_->last_used + reservation_timeout - now();
-    if (remaining <= 0s) return reserved_.reset();
-    after(remaining, [this, attempt_id] { expire_reservation(attempt_id); });
+    if (remaining <= 0s)
+      reserved_.reset();
+    else
+      after(remaining, [this, attempt_id] { expire_reservation(attempt_id); });
   }
 
   static std::string lost_reservation_reply() {
@@ -265,8 +291,13 @@ class backup_agent final : public node_actor {
 
   void run_in_partitions(BackupRequest::Reader request, const responder& respond) {
     const auto listed = request.getPartitions();
-    if (request.getStep() == BackupRequest::Step::WRITE ? listed.size() != 1 : listed.size() == 0)
+    // The agent stages the records of only one partition at a time.
+    const bool is_write = request.getStep() == BackupRequest::Step::WRITE;
+    const bool has_valid_count = is_write ? listed.size() == 1 : listed.size() > 0;
+    if (!has_valid_count)
       return respond(error_reply("the request has a wrong number of partitions"));
+
+    // The partitions work concurrently, and the collector responds after the last of them.
     const auto collector = std::make_shared<result_collector>(listed.size(), respond);
     for (unsigned i = 0; i < listed.size(); ++i) {
       const step_callback on_result = [collector, i](result<std::string> outcome) {
@@ -291,6 +322,7 @@ class backup_agent final : public node_actor {
       case step::PAUSE:
       case step::RESUME: return pause_or_resume(request, partition, on_result);
       case step::WRITE:
+        // Only the last part of a write reaches the partition.
         if (const auto staged = stage_records(request); !staged) return on_result(staged.error());
         if (reserved_->staged_records.size() < request.getTotalBytes())
           return on_result(std::string{});
@@ -309,6 +341,7 @@ class backup_agent final : public node_actor {
 
   /// Runs `step` in the local replica, and then `on_result` in this actor.
   void in_replica(const partition_ref& partition, export_step step, step_callback on_result) {
+    // The completion runs in the replica's actor, so it passes the result back as a task.
     const auto completion = std::make_shared<snapshot_completion>(
         [agent = address(), on_result = std::move(on_result)](result<std::string> outcome) {
           post(caf::actor_cast<caf::actor>(agent),
@@ -348,6 +381,7 @@ class backup_agent final : public node_actor {
         partition, /*read_only=*/true, [](auto request) { request.setInspect(); },
         [partition, on_result](const call_outcome& outcome) {
           if (outcome.kind != outcome_kind::done) return on_result(failure_of(outcome));
+          // With several partitions, the client has tagged the index with its partition.
           const bool is_token = !partition.id().is_sole();
           on_result(
               replica_position{is_token ? index_of_token(outcome.index) : outcome.index}.encode());
@@ -358,11 +392,15 @@ class backup_agent final : public node_actor {
            const step_callback& on_result) {
     if (reserved_->read_count > 0)
       return on_result(failure{errc::invalid_input, "the snapshots are already being read"});
+
+    // The replica must not move away while its snapshot is in use.
     const auto snapshot =
         std::make_shared<snapshot_export>(reserved_->budget, node().ports.random->next());
     reserved_->pins.erase(partition.name());
     post(node().registry->find(partition_manager_key()),
          hold_replica{partition.owner->name(), partition.index, snapshot});
+
+    // Keep the snapshot only if the attempt still has the reservation by then.
     catch_up(partition, position, snapshot,
              [this, partition, snapshot, on_result,
               attempt_id = reserved_->attempt_id](result<std::string> outcome) {
@@ -377,6 +415,9 @@ class backup_agent final : public node_actor {
                 const std::shared_ptr<snapshot_export>& snapshot, const step_callback& on_result) {
     const auto required = replica_position::decode(position);
     if (!required) return on_result(failure{errc::invalid_input, "the position is malformed"});
+
+    // The check and the start of the snapshot are one step of the replica, so nothing comes between
+    // them.
     const auto step = [required, snapshot](change_feed& feed,
                                            const replica_position& at) -> result<std::string> {
       if (feed.is_suspended() || !at.covers(*required))
@@ -394,17 +435,24 @@ class backup_agent final : public node_actor {
       poll_replica(partition, step, deadline, on_result);
     };
     in_replica(partition, step, [this, again, deadline, on_result](result<std::string> outcome) {
-      if (outcome || outcome.error().code != errc::overloaded) return on_result(std::move(outcome));
-      if (now() >= deadline) return on_result(failure{errc::unreachable, outcome.error().text});
-      after(catch_up_poll_interval, again);
+      const bool is_lagging = !outcome && outcome.error().code == errc::overloaded;
+      if (!is_lagging)
+        on_result(std::move(outcome));
+      else if (now() >= deadline)
+        on_result(failure{errc::unreachable, outcome.error().text});
+      else
+        after(catch_up_poll_interval, again);
     });
   }
 
   void pause_or_resume(BackupRequest::Reader request, const partition_ref& partition,
                        const step_callback& on_result) {
     const auto fill = [&](message::OutboxRequest::Builder out) {
-      if (request.getStep() == BackupRequest::Step::RESUME)
-        return out.setResumeDelivery(request.getAttemptId());
+      if (request.getStep() == BackupRequest::Step::RESUME) {
+        out.setResumeDelivery(request.getAttemptId());
+        return;
+      }
+      // The pause expires by itself, so that a killed command does not stop the messages for good.
       auto pause = out.initPauseDelivery();
       pause.setBackupId(request.getAttemptId());
       pause.setMillis(static_cast<std::uint32_t>(entities::delivery_pause_timeouts *
@@ -413,7 +461,10 @@ class backup_agent final : public node_actor {
     submit<message::OutboxRequest>(
         partition, /*read_only=*/false, fill, [on_result](const call_outcome& outcome) {
           if (outcome.kind != outcome_kind::done) return on_result(failure_of(outcome));
-          if (entities::outbox_reply { outcome.reply } -> getPauseEndedEarly())
+
+          // If messages have flowed meanwhile, the snapshots may not form a consistent cut.
+          const entities::outbox_reply reply{outcome.reply};
+          if (reply->getPauseEndedEarly())
             return on_result(failure{errc::unreachable, "the pause of the messages has expired"});
           on_result(std::string{});
         });
@@ -434,9 +485,9 @@ class backup_agent final : public node_actor {
     auto& pins = reserved_->pins;
     std::erase_if(pins, [](const auto& each) { return each.second.snapshot->is_complete(); });
     if (pins.empty() || read->bytes >= read_reply_bytes) return finish_read(*read, pins.empty());
-    const auto next = std::ranges::max_element(pins, {}, [](const auto& each) {
-                        return each.second.snapshot->charged_bytes();
-                      })->second;
+
+    const auto memory_of = [](const auto& each) { return each.second.snapshot->charged_bytes(); };
+    const auto next = std::ranges::max_element(pins, {}, memory_of)->second;
     in_replica(
         next.partition,
         [next](change_feed& feed, const replica_position&) {
@@ -484,6 +535,8 @@ class backup_agent final : public node_actor {
     if (request.getTotalBytes() > config_->link.max_frame / 2)
       return failure{errc::invalid_input, "a record of " + std::to_string(request.getTotalBytes()) +
                                               " bytes is too large; raise link.max_frame"};
+
+    // Each part must continue where the previous one has ended.
     if (request.getOffset() != staged.size() ||
         staged.size() + request.getBytes().size() > request.getTotalBytes())
       return failure{errc::unreachable, "a part of the records was lost"};

@@ -40,6 +40,8 @@ bool is_readable_record(std::string_view value) try {
   // A list of empty elements counts one word per element, but takes no space.
   constexpr std::uint64_t empty_elements_max = 1u << 29;
   const std::string aligned{value};
+
+  // totalSize() follows every pointer, and throws at an invalid one.
   capnp::FlatArrayMessageReader reader{
       as_words(aligned),
       {.traversalLimitInWords = value.size() + empty_elements_max, .nestingLimit = 1024}};
@@ -49,6 +51,7 @@ bool is_readable_record(std::string_view value) try {
   return false;
 }
 
+/// The state of one read_file().
 class file_reader {
  public:
   file_reader(const byte_source& source, const file_visitor& visit)
@@ -58,6 +61,8 @@ class file_reader {
     if (auto valid = read_header(); !valid) return valid.error();
     while (!has_summary_)
       if (auto valid = read_block(); !valid) return valid.error();
+
+    // The summary must be the last block.
     const auto rest = source_.read(progress_.bytes, 1);
     if (!rest) return rest.error();
     if (!(*rest).empty()) return damaged("data follows the end of the backup");
@@ -73,6 +78,7 @@ class file_reader {
       return failure{errc::corrupted, source_.name +
                                           " is not a backup file; if the file is "
                                           "compressed or encrypted, unpack it first"};
+
     const auto version = get_u64((*header).data() + file_magic.size());
     if (version == file_format_version) return done{};
     if (version == 0) return damaged("the format version is invalid");
@@ -88,8 +94,11 @@ class file_reader {
     if (length > file_block_bytes_max) return damaged("the length of a block is invalid");
     const auto payload = take(length);
     if (!payload) return payload.error();
+
+    // Each checksum is seeded with the previous one, so a missing or moved block fails too.
     checksum_ = XXH3_64bits_withSeed((*payload).data(), (*payload).size(), checksum_);
     if (checksum_ != get_u64((*header).data() + 8)) return damaged("a checksum does not match");
+
     try {
       capnp::FlatArrayMessageReader reader{as_words(*payload), {.traversalLimitInWords = length}};
       return handle_block(reader.getRoot<BackupBlock>());
@@ -99,11 +108,15 @@ class file_reader {
   }
 
   status handle_block(BackupBlock::Reader block) {
+    // The manifest must be the first block, and must not come again.
     if (block.isManifest() == manifest_.has_value()) return damaged("the blocks are out of order");
     if (block.isManifest()) return handle_manifest(block.getManifest());
     if (block.isRecords()) return handle_records(block.getRecords());
+
+    // The count reveals records that are missing.
     has_summary_ = block.isSummary() && block.getSummary().getRecordCount() == progress_.records;
-    return has_summary_ ? status{done{}} : damaged("the summary does not match the records");
+    if (!has_summary_) return damaged("the summary does not match the records");
+    return done{};
   }
 
   status handle_manifest(BackupBlock::Manifest::Reader block) {
@@ -114,21 +127,28 @@ class file_reader {
 
   status handle_records(message::BackupRecords::Reader records) {
     const auto service = manifest_->partitions.find(records.getService());
+    const bool is_known_partition =
+        service != manifest_->partitions.end() && records.getPartition() < service->second;
+
+    // Check each value now, because a restore stores the bytes without reading them.
     std::string unreadable;
     const auto check = [&](std::string_view key, std::string_view value) {
       ++progress_.records;
       if (unreadable.empty() && !is_readable_record(value)) unreadable = quote_key(key);
     };
-    if (service == manifest_->partitions.end() || records.getPartition() >= service->second ||
-        !decode_records(text_of(records.getEncoded()), check))
+    if (!is_known_partition || !decode_records(text_of(records.getEncoded()), check))
       return damaged("a block has invalid records");
     if (!unreadable.empty()) return damaged("the record " + unreadable + " is malformed");
     return visit_.on_records(records, progress_);
   }
 
+  /// Reads the next `count` bytes of the file.
   result<std::string> take(std::uint64_t count) {
-    auto bytes = source_.read(std::exchange(progress_.bytes, progress_.bytes + count), count);
-    return bytes && bytes->size() < count ? damaged("the file is truncated") : bytes;
+    const auto offset = progress_.bytes;
+    progress_.bytes += count;
+    auto bytes = source_.read(offset, count);
+    if (bytes && bytes->size() < count) return damaged("the file is truncated");
+    return bytes;
   }
 
   failure damaged(std::string_view cause) const {
@@ -148,9 +168,11 @@ class file_reader {
 }  // namespace
 
 status file_writer::write_manifest(const manifest& content) {
+  // The manifest is the first block, so the file's header precedes it.
   std::string header{file_magic};
   put_u64(header, file_format_version);
   if (auto written = write(header); !written) return written;
+
   capnp::MallocMessageBuilder arena;
   auto block = arena.initRoot<BackupBlock>().initManifest();
   block.setBackupId(content.backup_id);
@@ -162,7 +184,8 @@ status file_writer::write_manifest(const manifest& content) {
   unsigned position = 0;
   for (const auto& [name, count] : content.partitions) {
     services[position].setName(name);
-    services[position++].setPartitions(count);
+    services[position].setPartitions(count);
+    ++position;
   }
   auto warnings = block.initWarnings(static_cast<unsigned>(content.warnings.size()));
   for (unsigned i = 0; i < warnings.size(); ++i) warnings.set(i, content.warnings[i]);
@@ -172,6 +195,9 @@ status file_writer::write_manifest(const manifest& content) {
 status file_writer::write_records(const std::string& service, std::uint32_t partition,
                                   std::string_view encoded) {
   if (encoded.empty()) return done{};
+
+  // Count the records for the summary. A restore marker means that the partition has only a part of
+  // its data.
   bool has_marker = false;
   const bool is_valid = decode_records(encoded, [&](auto key, auto) {
     has_marker |= key == restore_marker_key;
@@ -182,6 +208,7 @@ status file_writer::write_records(const std::string& service, std::uint32_t part
     return failure{errc::invalid_input,
                    fmt::format("{} has the reserved key {}: finish the interrupted restore",
                                service, quote_key(restore_marker_key))};
+
   capnp::MallocMessageBuilder arena{
       static_cast<unsigned>(encoded.size() / sizeof(capnp::word) + 32)};
   auto block = arena.initRoot<BackupBlock>().initRecords();
@@ -201,12 +228,14 @@ status file_writer::write_block(capnp::MessageBuilder& block) {
   auto bytes = to_bytes(block);
   if (bytes.size() > file_block_bytes_max)
     return failure{errc::invalid_input, "a record exceeds 512 MiB"};
+
+  // The previous checksum is the seed, which chains the blocks.
   checksum_ = XXH3_64bits_withSeed(bytes.data(), bytes.size(), checksum_);
   std::string header;
   put_u64(header, bytes.size());
   put_u64(header, checksum_);
-  const auto written = write(header);
-  return written ? write(bytes) : written;
+  if (auto written = write(header); !written) return written;
+  return write(bytes);
 }
 
 status file_writer::write(std::string_view bytes) {

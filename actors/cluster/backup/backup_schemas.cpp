@@ -33,6 +33,7 @@ result<node_schemas> fetch_schemas(const agent_client& agents, const std::string
                       std::move(*versions), schemas.getAcceptedChange()};
 }
 
+/// Returns the catalog of the newest cluster view that any of `nodes` has.
 const std::string& newest_catalog(const std::vector<node_schemas>& nodes) {
   return std::ranges::max_element(nodes, {}, &node_schemas::view_version)->catalog;
 }
@@ -42,6 +43,7 @@ const std::string& newest_catalog(const std::vector<node_schemas>& nodes) {
 status sort_by_release(std::vector<node_schemas>& nodes) {
   const auto listed = decode_catalog(newest_catalog(nodes));
   if (!listed) return listed.error();
+  // The catalog lists the programs from the oldest to the newest.
   const auto release = [&](const node_schemas& each) {
     return std::ranges::find(*listed, each.program().fingerprint, &program_schemas::fingerprint);
   };
@@ -57,18 +59,23 @@ status sort_by_release(std::vector<node_schemas>& nodes) {
 }  // namespace
 
 result<std::string> collect_catalog(const agent_client& agents) {
+  // One answer is enough, since a backup must work while some nodes are down.
   std::vector<node_schemas> nodes;
   failure last_error;
-  for (const auto& each : agents.nodes())
+  for (const auto& each : agents.nodes()) {
     if (auto found = fetch_schemas(agents, each))
       nodes.push_back(std::move(*found));
     else
       last_error = found.error();
+  }
   if (nodes.empty()) return last_error;
+
   auto catalog = newest_catalog(nodes);
   // A node that still runs a version from before an accepted change adds nothing.
   for (const auto& each : nodes)
     if (auto next = add_versions(catalog, each.versions, each.accepted)) catalog = std::move(*next);
+
+  // Keep only the services that the backup contains.
   std::set<std::string> services;
   for (const auto& [name, layout] : agents.services()) services.insert(name);
   return select_services(catalog, services);
@@ -77,12 +84,16 @@ result<std::string> collect_catalog(const agent_client& agents) {
 status adopt_catalog(const agent_client& agents, const manifest& content,
                      std::string_view accepted) {
   if (content.schemas.empty()) return done{};
+
+  // Every node will read the records, so every node must answer.
   std::vector<node_schemas> nodes;
   for (const auto& each : agents.nodes()) {
     auto found = fetch_schemas(agents, each);
     if (!found) return found.error();
     nodes.push_back(std::move(*found));
   }
+
+  // Check the programs against the backup's catalog, in the order in which they were released.
   if (auto sorted = sort_by_release(nodes); !sorted) return sorted;
   auto catalog = content.schemas;
   for (const auto& each : nodes) {
@@ -90,11 +101,15 @@ status adopt_catalog(const agent_client& agents, const manifest& content,
     if (!next) return failure{next.error().code, "node " + each.node + ": " + next.error().text};
     catalog = std::move(*next);
   }
+
+  // Commit the result through the first node that succeeds.
   catalog_update update{*decode_catalog(catalog)};
   for (const auto& [name, count] : content.partitions) update.restored_services.insert(name);
   status outcome = done{};
-  for (const auto& each : agents.nodes())
-    if ((outcome = agents.adopt_schemas(each, encode_catalog_update(update)))) break;
+  for (const auto& each : agents.nodes()) {
+    outcome = agents.adopt_schemas(each, encode_catalog_update(update));
+    if (outcome) break;
+  }
   return outcome;
 }
 

@@ -24,13 +24,19 @@ void channel_plan::set_inbox(const channel_ends& channel,
 
 void channel_plan::assign_numbers() {
   for (auto& [ends, old] : channels_) {
+    // The backup has the messages in any order, and find() searches them by their old number.
     std::ranges::sort(old.messages, {}, &planned_message::old_number);
     for (auto& each : old.messages) {
-      if (each.old_number <= old.head ||
-          old.inbox.is_duplicate(each.process, each.created_ms, each.old_number))
-        continue;
+      // A message that the sender has erased, or that the receiver has handled, is dropped.
+      const bool is_delivered =
+          each.old_number <= old.head ||
+          old.inbox.is_duplicate(each.process, each.created_ms, each.old_number);
+      if (is_delivered) continue;
+
+      // The others are appended to the channel between their new partitions.
       auto& last = tails_[{ends.from_service, each.from, ends.to_service, each.to, ends.writer}];
-      each.number = static_cast<std::uint32_t>(++last.number);
+      ++last.number;
+      each.number = static_cast<std::uint32_t>(last.number);
       each.offset = last.bytes;
       last.bytes += each.bytes;
       last.created_ms = each.created_ms;

@@ -20,6 +20,7 @@ using entities::stored_message;
 using entities::stored_position;
 using procedure_kind = message::Job::Kind;
 
+/// Returns true if `key` names one of the framework's records (hidden_keys.hpp).
 bool is_hidden(const service& owner, std::string_view key) {
   const auto kind = owner.kinds().parse_key(key).kind_name;
   return kind == entities::hidden_kind || kind == entities::ordered_kind;
@@ -32,6 +33,7 @@ failure unknown_record_error(const std::string& service, std::string_view key) {
                       quote_key(key), service)};
 }
 
+/// Parses the digits at the start of `text`. Returns 0 if there are none.
 std::uint64_t number_at_start(std::string_view text, int base) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number, base);
@@ -48,6 +50,7 @@ status visit_records(message::BackupRecords::Reader records, const Visit& visit)
   return outcome;
 }
 
+/// Returns the partition of an entity in the new cluster.
 std::uint32_t new_partition_of(const repartitioned_service& owner, std::string_view entity,
                                std::string_view key) {
   return owner.definition->owning_partition(entities::stored_entity_key(entity, key),
@@ -63,6 +66,7 @@ struct repartitioner::hidden_record {
   entities::hidden_key key;
   std::string value;  ///< A copy, because the values in a block are not aligned.
 
+  /// Returns the number of new partitions into which each old one is split.
   std::uint32_t factor() const { return owner.new_count / owner.old_count; }
   /// Returns the lowest of the new partitions into which this record's partition is split.
   std::uint32_t first_part() const { return key.partition * factor(); }
@@ -72,13 +76,16 @@ struct repartitioner::hidden_record {
   }
   /// Returns the new partition of the entity whose owner_name() is `name`.
   std::uint32_t home_of(std::string_view name) const {
+    // The name is the entity's type and its key, each followed by a zero byte.
     const auto entity = name.substr(0, name.find('\0'));
     const auto rest = name.substr(std::min(entity.size() + 1, name.size()));
     return new_partition_of(owner, entity, rest.substr(0, rest.rfind('\0')));
   }
   /// Returns the new partition of a record whose name starts with an owner_name().
   std::uint32_t home_by_name() const {
-    return home_of(key.name.substr(0, key.name.find('\0', key.name.find('\0') + 1) + 1));
+    const auto end_of_type = key.name.find('\0');
+    const auto end_of_key = key.name.find('\0', end_of_type + 1);
+    return home_of(key.name.substr(0, end_of_key + 1));
   }
   /// Returns the channel of a message, head or tail, which the sender stores as `name`.
   channel_ends outgoing_channel(std::string_view name) const {
@@ -102,13 +109,15 @@ struct repartitioner::hidden_record {
   /// the order of a scan does not depend on the partition.
   status split_broadcast(const record_sink& sink) const {
     status outcome = done{};
-    for (std::uint32_t i = 0; outcome && i < factor(); ++i)
-      outcome = write(sink, first_part() + i, key.name,
-                      entities::edited_copy(*stored_message{value}, [&](auto copy) {
-                        auto procedure = copy.getJob();
-                        procedure.setRatePerSecond(procedure.getRatePerSecond() / factor());
-                        if (i > 0) procedure.setSent(0);
-                      }));
+    for (std::uint32_t i = 0; outcome && i < factor(); ++i) {
+      const auto share = entities::edited_copy(*stored_message{value}, [&](auto copy) {
+        auto broadcast = copy.getJob();
+        broadcast.setRatePerSecond(broadcast.getRatePerSecond() / factor());
+        // Only the first part keeps the count, so that the sum stays right.
+        if (i > 0) broadcast.setSent(0);
+      });
+      outcome = write(sink, first_part() + i, key.name, share);
+    }
     return outcome;
   }
 };
@@ -155,6 +164,7 @@ status repartitioner::survey_record(const hidden_record& record) {
       channels_.set_head(record.outgoing_channel(record.key.name), *stored_position{record.value});
       break;
     case section::inbox: {
+      // The receiver stores an inbox, so its name is that of the sending end.
       const auto from = entities::channel_name::parse(record.key.name);
       channels_.set_inbox(
           {from.service, from.partition, record.service, record.key.partition, from.writer},
@@ -171,12 +181,14 @@ status repartitioner::survey_record(const hidden_record& record) {
       break;
     }
     case section::summary: {
+      // The rows of a table follow the entity whose summary lists the table.
       const entities::stored_record<message::EntitySummary> summary{record.value};
       for (const auto table : summary->getTables())
         homes.tables.emplace_back(table.getId(), record.home_of(record.key.name));
       break;
     }
     case section::effect:
+      // A deadline follows its effect, which follows the sender.
       if (const stored_message effect{record.value}; effect->getDueMillis() != 0)
         homes.deadlines.emplace_back(key_hash(record.key.name),
                                      record.home_of(effect->getSender()));
@@ -187,6 +199,8 @@ status repartitioner::survey_record(const hidden_record& record) {
       if (procedure->getJob().getKind() == procedure_kind::FAN_OUT)
         homes.tables.emplace_back(procedure->getJob().getTable(),
                                   record.home_of(procedure->getSender()));
+
+      // A kind from a newer version has no rule, and must fail before the restore changes anything.
       if (static_cast<unsigned>(procedure->getJob().getKind()) >=
           capnp::Schema::from<procedure_kind>().getEnumerants().size())
         return unknown_record_error(record.service, record.key.stored());
@@ -205,30 +219,35 @@ void repartitioner::survey_message(const hidden_record& record) {
   const auto channel = record.outgoing_channel(record.key.name);
   const auto sender = sent->getSender();
   const auto receiver = sent->getReceiver();
+
+  // Decide whether the sender is an entity of this partition. An entity type may have the same name
+  // as the operator's pseudo-sender.
   const auto& types = record.owner.definition->receivers();
   const bool is_from_operator =
       sender.getName() == entities::operator_sender_name &&
       std::ranges::count(types, sender.getName().cStr(), &detail::receiver_info::name) == 0;
   const bool has_local_sender = sender.getKey().size() > 0 && !is_from_operator &&
                                 record.home_of(sender) / record.factor() == record.key.partition;
-  const auto to = services_.find(channel.to_service);
-  channels_.add_message(
-      channel,
-      {.old_number = sent->getNumber(),
-       .created_ms = sent->getCreatedMillis(),
-       .process = entities::process_of(*sent),
-       .bytes = static_cast<std::uint32_t>(record.value.size()),
-       .from = static_cast<std::uint16_t>(record.home_of(has_local_sender ? sender : receiver)),
-       .to = static_cast<std::uint16_t>(
-           to == services_.end() ? channel.to
-                                 : new_partition_of(to->second, receiver.getName().cStr(),
-                                                    text_of(receiver.getKey())))});
+  const auto new_from = record.home_of(has_local_sender ? sender : receiver);
+
+  // A service that the backup lacks keeps the partition that the channel names.
+  auto new_to = channel.to;
+  if (const auto to = services_.find(channel.to_service); to != services_.end())
+    new_to = new_partition_of(to->second, receiver.getName().cStr(), text_of(receiver.getKey()));
+
+  channels_.add_message(channel, {.old_number = sent->getNumber(),
+                                  .created_ms = sent->getCreatedMillis(),
+                                  .process = entities::process_of(*sent),
+                                  .bytes = static_cast<std::uint32_t>(record.value.size()),
+                                  .from = static_cast<std::uint16_t>(new_from),
+                                  .to = static_cast<std::uint16_t>(new_to)});
 }
 
 void repartitioner::finish_survey() {
   channels_.assign_numbers();
   for (auto& [name, found] : surveys_) {
     ++found.serials[""].number;  // Makes the new tickets differ; see await_answer().
+    // find_home() uses a binary search.
     for (auto& [index, homes] : found.partitions) {
       std::ranges::sort(homes.tables);
       std::ranges::sort(homes.deadlines);
@@ -244,8 +263,10 @@ status repartitioner::rewrite(message::BackupRecords::Reader records,
   const std::string name = records.getService();
   const auto& owner = services_.at(name);
   return visit_records(records, [&](std::string_view key, std::string_view value) -> status {
+    // A program's own record keeps its key, and needs nothing from the survey.
     if (!is_hidden(*owner.definition, key))
       return sink(name, owner.definition->owning_partition(key, owner.new_count), key, value);
+
     if (!has_survey_) return needs_survey_error(name);
     const auto hidden = entities::hidden_key::parse(key);
     if (!hidden || !surveys_.contains(name)) return changed_file_error();
@@ -279,6 +300,7 @@ status repartitioner::rewrite_record(const hidden_record& record, const record_s
     case section::aside:
       return record.move(sink, record.home_of(stored_message(record.value)->getReceiver()));
     case section::row: {
+      // A row's name starts with the id of its table.
       const auto table = number_at_start(name.substr(0, entities::sortable_hex(0).size()), 16);
       return record.move(sink, find_home(record, &partition_survey::tables, table));
     }
@@ -298,7 +320,8 @@ status repartitioner::rewrite_message(const hidden_record& record, const record_
   auto channel = record.outgoing_channel(record.key.name);
   const auto* planned = channels_.find(channel, sent->getNumber());
   if (planned == nullptr) return changed_file_error();
-  if (planned->number == 0) return done{};
+  if (planned->number == 0) return done{};  // The message was already delivered.
+
   channel.to = planned->to;
   return record.write(sink, planned->from, entities::message_name(channel.name(), planned->number),
                       entities::edited_copy(*sent, [&](auto copy) {

@@ -20,7 +20,10 @@ namespace {
 using namespace std::chrono_literals;
 using partition_state = message::ImportRecords::State;
 
+/// How often the restore tries a step that fails temporarily.
 constexpr int write_attempts_max = 10;
+/// The number of writes between two renewals of all reservations. A write renews only one.
+constexpr std::uint64_t writes_per_keep_alive = 16;
 /// Bounds the records that wait in the command for their partitions' next writes.
 constexpr std::size_t batched_bytes_max = 32u << 20;
 /// How much of the file a survey reads between two renewals of the nodes' reservations.
@@ -46,7 +49,10 @@ status check_ownership(const std::vector<service>& services, const manifest& con
                        message::BackupRecords::Reader records) {
   const std::string name = records.getService();
   const auto found = std::ranges::find(services, name, &service::name);
+
+  // Without the service's definition, there is nothing to check against.
   if (found == services.end()) return done{};
+
   const auto& owner = *found;
   const partition_id partition{records.getPartition(), content.partitions.at(name)};
   const auto encoded = text_of(records.getEncoded());
@@ -74,24 +80,33 @@ class restore_run {
                                         std::bind_front(&restore_run::on_records, this)});
     auto outcome = size ? end() : size.error();
     if (outcome) return restore_report{content_, *size, multiplied_};
-    return failure{outcome.error().code,
-                   has_begun_
-                       ? "the restore was interrupted: " + outcome.error().text +
-                             "; the cluster may reject requests until you run the restore again"
-                       : outcome.error().text + "; no record was changed"};
+
+    // The operator needs to know in which state the cluster is left.
+    const auto& error = outcome.error();
+    if (!has_begun_) return failure{error.code, error.text + "; no record was changed"};
+    return failure{error.code,
+                   "the restore was interrupted: " + error.text +
+                       "; the cluster may reject requests until you run the restore again"};
   }
 
  private:
+  /// Runs the steps 2 and 3, once the file's manifest is known.
   status begin(const manifest& content) {
     content_ = content;
     const auto is_loaded = check_cluster();
     if (!is_loaded) return is_loaded.error();
-    if (auto prepared = *is_loaded ? done{} : prepare(); !prepared) return prepared;
+
+    // Some partitions may already have accepted new writes, so only the last step is repeated.
+    if (*is_loaded) {
+      has_begun_ = true;
+      is_loaded_ = true;
+      return done{};
+    }
+
+    if (auto prepared = prepare(); !prepared) return prepared;
     has_begun_ = true;
-    is_loaded_ = *is_loaded;
-    if (is_loaded_) return done{};
-    const auto begun = run_step(step::BEGIN);
-    return begun ? synchronize() : begun;
+    if (auto begun = run_step(step::BEGIN); !begun) return begun;
+    return synchronize();
   }
 
   /// The cluster remembers the backup's schemas before it has any of the records.
@@ -101,12 +116,15 @@ class restore_run {
         [this] { return adopt_catalog(agents_, content_, options_.accepted_schema_change); });
   }
 
+  /// Runs step 4 for one block of the file.
   status on_records(message::BackupRecords::Reader records, const totals& progress) {
     options_.on_progress(restore_phase::writing, progress);
     const auto owned = check_ownership(options_.services, content_, records);
-    return owned && !is_loaded_ ? add_records(records) : owned;
+    if (!owned || is_loaded_) return owned;
+    return add_records(records);
   }
 
+  /// Runs the steps 5 and 6, once the whole file has been verified.
   status end() {
     auto outcome = is_loaded_ ? status{done{}} : seal();
     if (outcome) outcome = run_step(step::FINISH);
@@ -121,6 +139,8 @@ class restore_run {
     if (!agents_.unreachable().empty())
       return failure{errc::unreachable,
                      "a restore needs all nodes: " + agents_.unreachable().front()};
+
+    // Each partition of the backup must map to a whole number of partitions of the cluster.
     for (const auto& [name, count] : content_.partitions) {
       const auto found = agents_.services().find(name);
       if (found == agents_.services().end())
@@ -132,12 +152,14 @@ class restore_run {
         return partition_count_error(name, count, new_count);
       if (new_count != count) multiplied_[name] = new_count;
     }
+
     partitions_ = agents_.partitions(
         [this](const std::string& name, auto&) { return content_.partitions.contains(name); });
     if (auto synchronized = synchronize(); !synchronized) return synchronized.error();
     return inspect_partitions();
   }
 
+  /// Like check_cluster(), by the partitions' states. Fails if the cluster has other records.
   result<bool> inspect_partitions() {
     std::optional<partition_name> occupied;
     bool has_loaded = false;
@@ -148,10 +170,17 @@ class restore_run {
       const auto state = reply->getState();
       if (state == partition_state::OCCUPIED) occupied = occupied.value_or(partition);
       if (state == partition_state::EMPTY || state == partition_state::OCCUPIED) continue;
+
+      // The partition has the marker of an interrupted restore, which may be of another backup.
       const bool is_complete =
           state == partition_state::LOADED && reply->getBackupId() == content_.backup_id;
-      (is_complete ? has_loaded : needs_loading) = true;
+      if (is_complete)
+        has_loaded = true;
+      else
+        needs_loading = true;
     }
+
+    // After the seal, occupied partitions are those that the earlier attempt has finished.
     if (has_loaded && !needs_loading) return true;
     if (!occupied) return false;
     return failure{errc::invalid_input, "the cluster is not empty: " + occupied->text() +
@@ -167,12 +196,14 @@ class restore_run {
     });
   }
 
+  /// Writes the remaining records, and marks the partitions once all replicas have them.
   status seal() {
     auto outcome = repartitioner_ ? repartitioner_->write_positions(sink_) : done{};
     if (outcome) outcome = flush_all();
     if (outcome) outcome = synchronize();
     if (outcome) outcome = run_step(step::SEAL);
-    return outcome ? synchronize() : outcome;
+    if (outcome) outcome = synchronize();
+    return outcome;
   }
 
   status run_step(step action) {
@@ -180,6 +211,7 @@ class restore_run {
         [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
   }
 
+  /// Creates the repartitioner, if any service has more partitions than in the backup.
   status prepare_repartitioner() {
     if (multiplied_.empty()) return done{};
     std::map<std::string, repartitioned_service> services;
@@ -189,6 +221,7 @@ class restore_run {
         return failure{errc::invalid_config, "this program lacks the service " + name +
                                                  "; run the restore with the program of the nodes"};
       const auto& layout = agents_.services().at(name);
+      // A stream can be read only once, but entities need a survey first.
       if (layout.has_entities && !file_.size) return needs_survey_error(name);
       services[name] = {&*definition, count, layout.partitions};
     }
@@ -196,21 +229,25 @@ class restore_run {
     return file_.size && repartitioner_->needs_survey() ? survey() : done{};
   }
 
+  /// Reads the whole file a further time, to tell the repartitioner where the records belong.
   status survey() {
+    const auto on_manifest = [this](const manifest& found) -> status {
+      if (found.backup_id != content_.backup_id) return changed_file_error();
+      return done{};
+    };
+
     std::uint64_t renewed_at = 0;
-    const auto read =
-        read_file(file_, {[this](const manifest& found) {
-                            return found.backup_id == content_.backup_id ? status{done{}}
-                                                                         : changed_file_error();
-                          },
-                          [&](message::BackupRecords::Reader records, const totals& progress) {
-                            options_.on_progress(restore_phase::surveying, progress);
-                            if (progress.bytes >= renewed_at + survey_keep_alive_bytes) {
-                              renewed_at = progress.bytes;
-                              agents_.keep_alive();
-                            }
-                            return repartitioner_->survey(records);
-                          }});
+    const auto on_block = [&](message::BackupRecords::Reader records, const totals& progress) {
+      options_.on_progress(restore_phase::surveying, progress);
+      // A survey sends no requests, so the reservations could expire during a large file.
+      if (progress.bytes >= renewed_at + survey_keep_alive_bytes) {
+        renewed_at = progress.bytes;
+        agents_.keep_alive();
+      }
+      return repartitioner_->survey(records);
+    };
+
+    const auto read = read_file(file_, {on_manifest, on_block});
     if (!read) return read.error();
     repartitioner_->finish_survey();
     return done{};
@@ -233,9 +270,12 @@ class restore_run {
     auto& batch = batches_[target];
     if (batch.size() + key.size() + value.size() > agents_.write_bytes_max())
       if (auto written = flush(target, batch); !written) return written;
+
     const auto size_before = batch.size();
     encode_record(key, value, batch);
     batched_bytes_ += batch.size() - size_before;
+
+    // With many partitions, the unfinished batches together could fill the memory.
     return batched_bytes_ > batched_bytes_max ? flush_all() : done{};
   }
 
@@ -249,15 +289,20 @@ class restore_run {
   /// Sends the batch to a node with a replica, and after an error to the next node.
   status flush(const partition_name& target, std::string& batch) {
     const auto nodes = agents_.nodes();
-    auto next = static_cast<std::size_t>(
-        std::ranges::find_if(
-            nodes, [&](auto& node) { return !agents_.stored_on(node, {target}).empty(); }) -
-        nodes.begin());
-    const auto written =
-        retry([&] { return agents_.write(nodes[next++ % nodes.size()], target, batch); });
+    const auto has_replica = [&](const auto& node) {
+      return !agents_.stored_on(node, {target}).empty();
+    };
+    auto next = static_cast<std::size_t>(std::ranges::find_if(nodes, has_replica) - nodes.begin());
+    const auto written = retry([&] {
+      const auto& node = nodes[next % nodes.size()];
+      ++next;
+      return agents_.write(node, target, batch);
+    });
+
     batched_bytes_ -= batch.size();
     std::string{}.swap(batch);  // Also frees the capacity.
-    if (++flush_count_ % 16 == 0) agents_.keep_alive();
+    ++flush_count_;
+    if (flush_count_ % writes_per_keep_alive == 0) agents_.keep_alive();
     return written;
   }
 
@@ -265,8 +310,8 @@ class restore_run {
   status retry(const std::function<status()>& action) const {
     for (int attempt = 1;; ++attempt) {
       auto outcome = action();
-      if (outcome || outcome.error().code != errc::unreachable || attempt == write_attempts_max)
-        return outcome;
+      const bool is_temporary = !outcome && outcome.error().code == errc::unreachable;
+      if (!is_temporary || attempt == write_attempts_max) return outcome;
       agents_.wait(attempt * 50ms);
     }
   }
@@ -305,8 +350,11 @@ result<restore_report> verify_backup(const byte_source& file, const restore_opti
 
 result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
                                       const restore_options& options) {
-  if (const auto verified = file.size ? verify_backup(file, options) : restore_report{}; !verified)
-    return failure{verified.error().code, verified.error().text + "; nothing was changed"};
+  // A file is verified before the first change. A stream can be read only once.
+  if (file.size) {
+    if (const auto verified = verify_backup(file, options); !verified)
+      return failure{verified.error().code, verified.error().text + "; nothing was changed"};
+  }
   return restore_run{nodes, file, options}.run();
 }
 

@@ -33,7 +33,11 @@ class call_runner {
 
  private:
   kj::Promise<call_outcome> attempt_until_final(node_pool& pool, const cluster_access& access);
+  /// Returns the outcome of the call, or makes the next attempt after the attempt `ended`.
+  kj::Promise<call_outcome> after_attempt(node_pool& pool, const cluster_access& access,
+                                          attempt_result ended);
   kj::Promise<attempt_result> attempt_once(node_pool& pool, kj::Duration timeout);
+  kj::Promise<attempt_result> send(node_pool& pool, routed_call& routed, kj::Duration timeout);
   std::int64_t seconds_to_wait(const routed_call& routed, kj::Duration attempt_timeout) const;
   attempt_result on_connection_error(const node_pool& pool, const kj::Exception& error);
   /// Steers the next attempt away from the node of an attempt that has ended for `reason`.

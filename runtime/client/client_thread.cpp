@@ -43,12 +43,17 @@ struct task_failure final : kj::TaskSet::ErrorHandler {
 
 result<encoded_call> encode_call(const detail::call_request& request) try {
   // A request without a key may be for a singleton, which only the service directory can tell.
-  if (request.to.receiver_class != nullptr && !(request.body && request.to.key.empty()))
+  const bool may_be_singleton = request.body && request.to.key.empty();
+  if (request.to.receiver_class != nullptr && !may_be_singleton)
     detail::check_entity_key(request.to.key);
   detail::check_timeout(request.options.timeout);
+
   encoded_call call{.to = request.to, .options = request.options};
-  if (!request.body) return call;
-  if (request.resume) detail::check_request_id(call.resumed = *request.resume);
+  if (!request.body) return call;  // A read of an entity's state.
+  if (request.resume) {
+    call.resumed = *request.resume;
+    detail::check_request_id(call.resumed);
+  }
   call.request_name = request.type.getShortDisplayName().cStr();
   call.body = to_bytes(*request.body);
   call.random_key = random_idempotency_key();
@@ -75,17 +80,23 @@ void client_thread::stop() {
     is_stopping_ = true;
     wake();
   }
-  running_client == this ? thread_.detach() : thread_.join();
+
+  // A thread cannot join itself, which it would if a callback destroys the client.
+  if (running_client == this)
+    thread_.detach();
+  else
+    thread_.join();
 }
 
 std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_request request) {
+  // The waiter runs when the caller calls wait().
   std::promise<void> completed;
-  const auto state = std::make_shared<detail::call_state>([future = completed.get_future().share()](
-                                                              detail::call_state&) {
+  auto waiter = [future = completed.get_future().share()](detail::call_state&) {
     if (running_client != nullptr)
       throw std::logic_error{"wait() would block the client's thread: use then() in a callback"};
     future.wait();
-  });
+  };
+  const auto state = std::make_shared<detail::call_state>(std::move(waiter));
   const auto reject = [&](message::Reason reason, std::string text) {
     // A failure to wait says nothing about the resumed request.
     state->complete(request.resume && reason != message::Reason::MALFORMED
@@ -93,14 +104,18 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
                         : call_outcome{outcome_kind::rejected, reason, std::move(text)});
     return state;
   };
+
+  // Encode on the caller's thread, and before taking the lock.
   auto call = encode_call(request);
   if (!call) return reject(message::Reason::MALFORMED, call.error().text);
   const auto bytes = call->body.size() + call->to.key.size();
+
   const std::lock_guard lock{mutex_};  // `state` has no callback yet, so reject() runs none.
   if (is_stopping_) return reject(message::Reason::STOPPING, "the client has stopped");
   if (waiting_.size() >= waiting_calls_max || waiting_bytes_ + bytes > waiting_bytes_max)
     return reject(message::Reason::OVERLOADED,
                   "the client's queue is full; wait for earlier calls before making more calls");
+
   const auto deadline = kj::systemPreciseMonotonicClock().now() +
                         timeout_of(*call, access_).count() * kj::MILLISECONDS;
   // While other calls wait, either a wakeup is pending or the end of a running call starts the
@@ -109,8 +124,12 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
   waiting_.push_back(std::unique_ptr<pending_call>{new pending_call{
       {std::move(*call), request.reply}, bytes, deadline, state, std::move(completed)}});
   waiting_bytes_ += bytes;
+
+  // A call with a timeout of its own may expire before those ahead of it. If its deadline is the
+  // earliest, the thread must set its timer again.
   if (request.options.timeout.count() == 0) return state;
-  waiting_.back()->number = ++last_number_;
+  ++last_number_;
+  waiting_.back()->number = last_number_;
   const auto added =
       deadlines_.emplace(std::pair{deadline, last_number_}, std::prev(waiting_.end())).first;
   if (added == deadlines_.begin()) wake();
@@ -142,6 +161,8 @@ void client_thread::run() {
     access_.report_error(std::string{"the client has stopped after an error: "} +
                          e.getDescription().cStr());
   }
+
+  // Every call gets its outcome, also after an error. The callbacks run without the lock.
   {
     const std::lock_guard lock{mutex_};
     is_stopping_ = true;
@@ -164,12 +185,15 @@ void client_thread::run_event_loop() {
   serve(*wakeups, pool, tasks).exclusiveJoin(kj::mv(errors.failed.promise)).wait(io.waitScope);
 }
 
+/// One round of the thread: takes over what other threads have queued, and waits for more.
 kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool& pool,
                                        kj::TaskSet& tasks) {
   std::unique_lock lock{mutex_};
   if (is_stopping_) return kj::READY_NOW;
   const auto watches = std::exchange(new_watches_, {});
   lock.unlock();
+
+  // Each watch runs until it is cancelled.
   for (const auto& each : watches) {
     auto runner = kj::heap<watch_runner>(pool, access_, each);
     auto cancelled = runner->run();
@@ -178,6 +202,8 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
       std::erase(watches_, each);
     }));
   }
+
+  // Sleep until another thread calls wake(), or until a waiting call expires.
   start_waiting_calls(pool, tasks);
   auto expired = expire_waiting_calls(pool.timer());
   auto woken = wakeups.read(&wakeup_count_, sizeof wakeup_count_).exclusiveJoin(kj::mv(expired));
@@ -189,6 +215,7 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
 }
 
 void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
+  // A call that only waits for a late reply makes room for another call, up to a limit.
   while (running_.size() < running_calls_max + std::min(accepted_count_, accepted_calls_max)) {
     std::unique_lock lock{mutex_};
     if (waiting_.empty() || is_stopping_) return;
@@ -197,20 +224,21 @@ void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
     deadlines_.erase({(*call)->deadline, (*call)->number});
     running_.splice(running_.end(), waiting_, call);
     lock.unlock();
+
     const auto on_accepted = [this, call] {
       (*call)->is_accepted = true;
       ++accepted_count_;
       wake();
     };
-    tasks.add((*call)
-                  ->runner.run(pool, access_, (*call)->deadline, on_accepted)
-                  .then([this, call, &pool, &tasks](call_outcome result) {
-                    const auto finished = std::move(*call);
-                    running_.erase(call);
-                    accepted_count_ -= finished->is_accepted ? 1u : 0u;
-                    complete(*finished, std::move(result));
-                    start_waiting_calls(pool, tasks);
-                  }));
+    const auto on_finished = [this, call, &pool, &tasks](call_outcome result) {
+      const auto finished = std::move(*call);
+      running_.erase(call);
+      if (finished->is_accepted) --accepted_count_;
+      complete(*finished, std::move(result));
+      start_waiting_calls(pool, tasks);
+    };
+    auto& runner = (*call)->runner;
+    tasks.add(runner.run(pool, access_, (*call)->deadline, on_accepted).then(on_finished));
   }
 }
 
@@ -221,6 +249,8 @@ kj::Promise<void> client_thread::expire_waiting_calls(kj::Timer& timer) {
     if (deadlines_.empty()) return kj::NEVER_DONE;
     const auto call = deadlines_.begin()->second;
     if ((*call)->deadline > now) return timer.atTime((*call)->deadline);
+
+    // Take the call out of the queue first, because its callback runs without the lock.
     const auto expired = std::move(*call);
     deadlines_.erase(deadlines_.begin());
     waiting_.erase(call);

@@ -29,24 +29,37 @@ node_pool::node_pool(const cluster_access& access, kj::AsyncIoProvider& io)
 
 void node_pool::add_node(const node_address& address) {
   nodes_.push_back(std::make_shared<const node_address>(address));
-  if (std::ranges::any_of(access_.nodes,
-                          [&](const auto& seed) { return seed.admin.host == address.admin.host; }))
-    candidates_.try_emplace(nodes_.back());
+
+  // Calls are spread only over the hosts of the seeds, because another node may be far away.
+  const bool is_on_seed_host = std::ranges::any_of(
+      access_.nodes, [&](const auto& seed) { return seed.admin.host == address.admin.host; });
+  if (is_on_seed_host) candidates_.try_emplace(nodes_.back());
 }
 
 void node_pool::move_to_least_busy_node(attempt& at) {
+  // The home node is the fallback if no candidate is ready.
   at.load = nullptr;
   at.node = home_;
+
+  // Start behind the previous choice, so that equally busy nodes take turns.
   const candidate* best = nullptr;
-  for (std::size_t i = 0, first = turn_; i < nodes_.size(); ++i) {
+  const auto first = turn_;
+  for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const auto position = (first + i) % nodes_.size();
     const auto found = candidates_.find(nodes_[position]);
     if (found == candidates_.end()) continue;
     auto& [node, state] = *found;
-    if (state.health == state.failed || (state.health == state.untested && node != home_)) {
+
+    // A probe, and not a call, finds out whether a doubtful node works.
+    const bool is_doubtful =
+        state.health == candidate::failed || (state.health == candidate::untested && node != home_);
+    if (is_doubtful) {
       if (timer().now() >= state.probe_due_at) probe(node, state);
-    } else if (node != at.overloaded &&
-               (best == nullptr || state.load.use_count() < best->load.use_count())) {
+      continue;
+    }
+
+    const bool is_less_busy = best == nullptr || state.load.use_count() < best->load.use_count();
+    if (is_less_busy && node != at.overloaded) {
       best = &state;
       at.node = node;
       turn_ = position + 1;
@@ -56,6 +69,7 @@ void node_pool::move_to_least_busy_node(attempt& at) {
 }
 
 void node_pool::probe(const node_ref& node, candidate& state) {
+  // No second probe starts while this one runs.
   const auto timeout = access_.attempt_timeout.count() * kj::MILLISECONDS;
   state.probe_due_at = timer().now() + timeout + probe_interval;
   auto at = kj::heap(attempt{node});
@@ -73,7 +87,8 @@ void node_pool::probe(const node_ref& node, candidate& state) {
 
 node_ref node_pool::node_after(const node_ref& node) const {
   const auto found = std::ranges::find(nodes_, node);
-  return found == nodes_.end() || found + 1 == nodes_.end() ? nodes_.front() : found[1];
+  const bool has_successor = found != nodes_.end() && std::next(found) != nodes_.end();
+  return has_successor ? *std::next(found) : nodes_.front();
 }
 
 void node_pool::report_failure(const node_ref& node) {
@@ -81,6 +96,7 @@ void node_pool::report_failure(const node_ref& node) {
   if (const auto found = candidates_.find(node); found != candidates_.end()) {
     found->second.health = candidate::failed;
     found->second.probe_due_at = timer().now() + probe_interval;
+    // A running probe must not report the node as ready with an older answer.
     found->second.probe = nullptr;
   }
   move_home_from(node);
@@ -89,6 +105,8 @@ void node_pool::report_failure(const node_ref& node) {
 void node_pool::move_home_from(const node_ref& node) {
   if (node != home_) return;
   home_ = node_after(node);
+
+  // Prefer the first of the following nodes that is known to be ready.
   auto next = home_;
   for (std::size_t i = 0; i < nodes_.size() && next != node; ++i, next = node_after(next)) {
     const auto found = candidates_.find(next);
@@ -99,6 +117,7 @@ void node_pool::move_home_from(const node_ref& node) {
 }
 
 void node_pool::learn_nodes(const std::vector<node_address>& listed) {
+  // A seed that was given only by its address has no identity.
   const auto is_same = [](const node_address& known, const node_address& other) {
     return known.admin == other.admin &&
            (known.identity.empty() || known.identity == other.identity);
@@ -106,12 +125,18 @@ void node_pool::learn_nodes(const std::vector<node_address>& listed) {
   const auto is_listed = [&](const node_ref& known) {
     return std::ranges::any_of(listed, [&](const auto& each) { return is_same(*known, each); });
   };
+
+  // A client behind a load balancer finds none of its seeds listed, and keeps to them.
   uses_cluster_addresses_ |= std::ranges::any_of(nodes_, is_listed);
   if (!uses_cluster_addresses_ || listed.empty()) return;
+
+  // Drop the learned nodes that have left the cluster. The seeds always stay.
   const auto learned = nodes_.begin() + std::ssize(access_.nodes);
   nodes_.erase(std::remove_if(learned, nodes_.end(), std::not_fn(is_listed)), nodes_.end());
   std::erase_if(candidates_,
                 [this](const auto& each) { return std::ranges::count(nodes_, each.first) == 0; });
+
+  // Add the nodes that have joined.
   for (const auto& each : listed)
     if (std::ranges::none_of(nodes_, [&](const node_ref& known) { return is_same(*known, each); }))
       add_node(each);
@@ -129,6 +154,7 @@ kj::Promise<std::variant<routed_call, attempt_result>> node_pool::route(attempt&
   using routing = std::variant<routed_call, attempt_result>;
   if (auto cached = directory_.route(call); cached && timer().now() < directory_expires_at_)
     return routing{std::move(*cached)};
+
   directory_expires_at_ = timer().now() + directory_lifetime;  // The other calls use the cache.
   return send(at, {"GET", "/api/v1/services", ""})
       .then([this, &at](http_response head) { return read_body(at, std::move(head)); })
@@ -146,9 +172,13 @@ kj::Promise<std::variant<routed_call, attempt_result>> node_pool::route(attempt&
 kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
   at.is_sent = false;
   auto owned = kj::heap(std::move(request));
+
+  // Prefer an idle connection that the node is not about to close.
   std::erase_if(idle_,
                 [&](const auto& each) { return timer().now() - each->idle_since > idle_time_max; });
-  while ((at.link = take_idle(at.node)).get() != nullptr) {
+  for (;;) {
+    at.link = take_idle(at.node);
+    if (at.link.get() == nullptr) break;
     try {
       auto sent = write_request(at, *owned);
       return sent.attach(kj::mv(owned));
@@ -157,6 +187,7 @@ kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
       if (at.is_sent) throw;
     }
   }
+
   auto sent = connect(at.node).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
     at.link = kj::mv(link);
     return write_request(at, unsent);
@@ -174,6 +205,7 @@ kj::Own<node_pool::connection> node_pool::take_idle(const node_ref& node) {
 }
 
 kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_ref& node) {
+  // Resolve, connect, secure with TLS if configured, and start HTTP, all within one timeout.
   auto connected =
       kj::evalNow(
           [&] { return io_.getNetwork().parseAddress(node->admin.host.c_str(), node->admin.port); })
@@ -192,6 +224,7 @@ kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_ref& n
 
 kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& request) {
   const auto& node = *at.node;
+  // Another node that has taken over the address refuses a request with this header.
   if (!node.identity.empty()) request.headers["Understudy-Node"] = node.identity;
   if (const auto& login = access_.credentials.authorization(); !login.empty())
     request.headers["Authorization"] = login;
@@ -206,6 +239,8 @@ kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head)
   return at.body->readAllText(std::min<std::uint64_t>(length, response_bytes_max) + 1)
       .then([this, &at, response = std::move(head)](kj::String body) mutable {
         response.body.assign(body.cStr(), body.size());
+
+        // The response is complete, so the connection can carry another request.
         at.body = nullptr;
         at.link->idle_since = timer().now();
         at.load = nullptr;

@@ -12,6 +12,7 @@ namespace understudy::outside {
 namespace {
 
 constexpr std::size_t learned_nodes_max = 256;
+constexpr std::size_t traceparent_bytes_max = 512;
 
 bool lists_request(capnp::List<capnp::Text>::Reader names, const encoded_call& call) {
   for (const auto each : names)
@@ -23,15 +24,21 @@ bool lists_request(capnp::List<capnp::Text>::Reader names, const encoded_call& c
 /// the read of a state and for a const handler.
 result<routed_call> with_options(http_request request, const encoded_call& call,
                                  const std::string& replication, bool cannot_write) {
-  request.headers["Accept"] = request.headers["Content-Type"] = capnp_content_type;
+  request.headers["Content-Type"] = capnp_content_type;
+  request.headers["Accept"] = capnp_content_type;
   if (call.options.on_behalf_of)
     if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
       return named.error();
+
   // The node ignores an invalid trace context, but would refuse an invalid or huge header.
-  if (const auto& parent = call.options.traceparent;
-      !parent.empty() && parent.size() <= 512 && printable(parent) == parent)
-    request.headers["traceparent"] = parent;
+  const auto& parent = call.options.traceparent;
+  const bool is_valid_header =
+      parent.size() <= traceparent_bytes_max && printable(parent) == parent;
+  if (!parent.empty() && is_valid_header) request.headers["traceparent"] = parent;
+
+  // Without replication, there are no levels, and nothing recognizes a repeated request.
   if (replication == "none") return routed_call{std::move(request), resend_rule::never};
+
   const auto& options = call.options;
   const auto& reads = options.reads;
   // The parameter `reads` makes a node reject writes, unless it selects R in a leaderless service.
@@ -49,6 +56,7 @@ result<routed_call> with_options(http_request request, const encoded_call& call,
     request.query.emplace("after", std::move(token));
   if (cannot_write || forbids_writes) return routed_call{std::move(request), resend_rule::read};
 
+  // The request may write. Only a single leader sees all keys, and so can deduplicate a retry.
   if (options.acknowledge) request.query.emplace("acknowledge", name_of(*options.acknowledge));
   if (options.if_match != 0)
     request.headers["If-Match"] = '"' + std::to_string(options.if_match) + '"';
@@ -72,23 +80,27 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
 
 std::vector<node_address> service_directory::nodes() const {
   std::vector<node_address> nodes;
-  for (const auto node : listed_.getNodes())
-    if (const auto admin = parse_endpoint(node.getAdmin().cStr());
-        admin && nodes.size() < learned_nodes_max)
+  for (const auto node : listed_.getNodes()) {
+    const auto admin = parse_endpoint(node.getAdmin().cStr());
+    if (admin && nodes.size() < learned_nodes_max)
       nodes.push_back({*admin, node.getCertificateName(), node.getIdentity()});
+  }
   return nodes;
 }
 
 result<routed_call> service_directory::route(const encoded_call& call) const {
+  // A call names a service by its name, and a plain actor or an entity type by its C++ class.
   const auto& [receiver_class, key] = call.to;
   for (const auto service : listed_.getServices()) {
-    if (receiver_class != nullptr ? service.getClassId() == receiver_class
-                                  : service.getName() == key.c_str())
+    const bool is_receiver = receiver_class != nullptr ? service.getClassId() == receiver_class
+                                                       : service.getName() == key.c_str();
+    if (is_receiver)
       return service.hasClassId() ? route_to_actor(service, call) : route_to_service(service, call);
     for (const auto entity : service.getEntities())
       if (receiver_class != nullptr && entity.getClassId() == receiver_class)
         return route_to_entity(service, entity, call);
   }
+
   if (receiver_class == nullptr)
     return failure{errc::not_found, "the cluster has no service " + key};
   return failure{errc::not_found,
@@ -100,15 +112,19 @@ result<routed_call> service_directory::route(const encoded_call& call) const {
 
 result<routed_call> service_directory::apply_options(http_request request, const encoded_call& call,
                                                      service_entry service, bool cannot_write) {
+  // Refuse an option that the service's pattern cannot keep, before anything is sent.
   for (const auto& each : all_patterns())
     if (each.name == service.getReplication().cStr())
       if (const auto supported = check_options_supported(each.pattern, call.options); !supported)
         return supported.error();
   auto routed = with_options(std::move(request), call, service.getReplication(), cannot_write);
   if (!routed) return routed;
+
+  // A client that writes asynchronously or reads locally sees its own writes only at one node.
   const auto& acknowledge = call.options.acknowledge;
   const bool is_async = acknowledge ? acknowledge == acknowledgement::async : !service.getAnyNode();
   routed->suits_any_node = service.getAnyNode() && !is_async && call.options.reads.allows_writes();
+
   // A request that may write cannot carry `reads`, so it asks for the majority as a write does.
   if (routed->resend == resend_rule::deduplicated && is_async &&
       call.options.reads.mode != read_policy::kind::configured) {
@@ -129,6 +145,7 @@ result<routed_call> service_directory::route_to_service(service_entry service,
 
 result<routed_call> service_directory::route_to_actor(service_entry actor,
                                                       const encoded_call& call) {
+  // For an actor on each node, the key names the node. A singleton has no key.
   const bool names_node = !call.to.key.empty();
   if (call.to.receiver_class == nullptr || (names_node && !actor.getOnEachNode()))
     return failure{errc::invalid_input,
@@ -139,6 +156,7 @@ result<routed_call> service_directory::route_to_actor(service_entry actor,
   } catch (const rejected& e) {
     return failure{errc::invalid_input, e.what()};
   }
+
   auto routed = route_to_service(actor, call);
   if (!routed) return routed;
   routed->is_for_plain_actor = true;
@@ -162,19 +180,22 @@ result<routed_call> service_directory::route_to_entity(service_entry service, en
     return failure{errc::not_found,
                    name + " has no public request " + request +
                        "; a client outside the cluster can send only the types in `requests`"};
+
+  // Resuming an open request only reads its reply, whatever the options of the call were.
   if (!call.resumed.empty()) {
     auto fetch = make_entity_request(service.getName(), name, call.to.key, request);
     fetch.method = "GET";
     fetch.query.emplace("id", call.resumed);
-    return with_options(std::move(fetch),
-                        {.to = {},
-                         .options = {.on_behalf_of = call.options.on_behalf_of,
-                                     .traceparent = call.options.traceparent}},
-                        "leader-follower", true);
+    const encoded_call resumption{.to = {},
+                                  .options = {.on_behalf_of = call.options.on_behalf_of,
+                                              .traceparent = call.options.traceparent}};
+    return with_options(std::move(fetch), resumption, "leader-follower", /*cannot_write=*/true);
   }
+
+  const bool cannot_write = request.empty() || lists_request(entity.getReadOnly(), call);
   return apply_options(
       make_entity_request(service.getName(), name, call.to.key, request, call.body), call, service,
-      request.empty() || lists_request(entity.getReadOnly(), call));
+      cannot_write);
 }
 
 }  // namespace understudy::outside

@@ -13,6 +13,7 @@ namespace understudy::backup {
 
 namespace {
 
+/// How often a backup tries to pin the entities' snapshots within one pause.
 constexpr int cut_attempts_max = 3;
 
 /// Removes the records that have a meaning only in this cluster, such as the backup's own pause
@@ -27,13 +28,15 @@ std::string without_transient_records(std::string_view encoded, bool& is_frozen)
       return;
     }
     const auto hidden = entities::hidden_key::parse(key);
-    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier &&
-                    hidden->section != section::log))
-      encode_record(key, value, kept);
+    const bool is_transient =
+        hidden && (hidden->section == section::pause || hidden->section == section::barrier ||
+                   hidden->section == section::log);
+    if (!is_transient) encode_record(key, value, kept);
   });
   return is_valid ? kept : std::string{encoded};
 }
 
+/// The state of one take_backup().
 class backup_run {
  public:
   backup_run(const transport& nodes, const backup_options& options, byte_sink sink)
@@ -47,6 +50,8 @@ class backup_run {
     if (outcome) outcome = check_freeze();
     if (outcome) outcome = file_.write_summary();
     if (outcome) return backup_report{make_manifest(), file_.written()};
+
+    // A freeze outlasts the failed backup, so the operator must know about it.
     if (!relies_on_freeze_) return outcome.error();
     return failure{outcome.error().code, outcome.error().text + "; " + frozen_cluster_advice};
   }
@@ -57,23 +62,34 @@ class backup_run {
   status pin_snapshots() {
     const auto all = agents_.partitions([](auto&, auto&) { return true; });
     if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
-    if (auto frozen = options_.freezes ? freeze(all) : done{}; !frozen) return frozen;
-    if (auto selected = select_sources(all); !selected || options_.freezes) return selected;
+
+    if (options_.freezes) {
+      if (auto frozen = freeze(all); !frozen) return frozen;
+    }
+    if (auto selected = select_sources(all); !selected) return selected;
+
+    // Only partitions that exchange messages need a consistent cut, and a freeze has made one.
+    if (options_.freezes) return done{};
     const auto with_entities =
         agents_.partitions([](auto&, const service_layout& each) { return each.has_entities; });
     if (with_entities.size() <= 1) return done{};  // One snapshot is consistent with itself.
+
     status cut = done{};
     for (int attempt = 0; attempt < cut_attempts_max; ++attempt) {
-      if ((cut = pin_consistent_cut(with_entities))) return cut;
+      cut = pin_consistent_cut(with_entities);
+      if (cut) return cut;
+
       // A cluster that is already frozen rejects the pause, and needs none.
       relies_on_freeze_ = !options_.best_effort && cut.error().code == errc::frozen;
       if (relies_on_freeze_) return select_sources(with_entities);
+
+      // The attempt may have failed because a replica has moved.
       if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
     }
-    if (auto allowed =
-            tolerate("a consistent snapshot of the entities has failed: " + cut.error().text);
-        !allowed)
-      return allowed;
+
+    const auto allowed =
+        tolerate("a consistent snapshot of the entities has failed: " + cut.error().text);
+    if (!allowed) return allowed;
     return select_sources(with_entities);  // A failed attempt has released some snapshots.
   }
 
@@ -85,15 +101,19 @@ class backup_run {
                      "--freeze needs all nodes: " + agents_.unreachable().front()};
     if (auto ready = synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true); !ready)
       return ready;
+
+    // Even a step that fails may have frozen some partitions.
     relies_on_freeze_ = true;
-    const auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions));
-    return marked ? synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true) : marked;
+    if (auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions)); !marked)
+      return marked;
+    return synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true);
   }
 
   /// Without a pause, the snapshots form a consistent cut only if each has the marker.
   status check_freeze() const {
+    if (!relies_on_freeze_) return done{};
     for (const auto& [partition, node] : source_of_)
-      if (relies_on_freeze_ && !frozen_.contains(partition))
+      if (!frozen_.contains(partition))
         return failure{errc::unreachable, partition.text() + " is not frozen on node " + node};
     return done{};
   }
@@ -106,6 +126,8 @@ class backup_run {
     auto remaining = partitions;
     const auto pinned = pin_at_any_node(remaining, writes.positions);
     if (pinned) return pinned;
+
+    // With --best-effort, settle for any replica of the remaining partitions, however far it lags.
     if (auto allowed = tolerate(pinned.error().text); !allowed) return allowed;
     return pin_at_any_node(remaining, {});
   }
@@ -116,18 +138,24 @@ class backup_run {
     for (const auto& node : agents_.nodes()) {
       const auto candidates = agents_.stored_on(node, remaining);
       for (const auto& [partition, outcome] : agents_.run(node, step::PIN, candidates, positions)) {
-        if (!outcome) errors.insert_or_assign(partition, outcome.error());
-        if (outcome) source_of_[partition] = node;
-        if (outcome) remaining.erase(partition);
+        if (outcome) {
+          source_of_[partition] = node;
+          remaining.erase(partition);
+        } else {
+          errors.insert_or_assign(partition, outcome.error());
+        }
       }
     }
     if (remaining.empty()) return done{};
+
+    // Report the first partition that no node could pin.
     if (const auto found = errors.find(*remaining.begin()); found != errors.end())
       return found->second;
     return failure{errc::unreachable,
                    "no replica of " + remaining.begin()->text() + " is reachable"};
   }
 
+  /// Runs the steps 1 to 4 of take_backup.hpp.
   status pin_consistent_cut(const partition_set& partitions) {
     auto outcome = first_error(agents_.run_anywhere(step::PAUSE, partitions));
     // With several writers, any replica that has not seen the pause could still handle a message.
@@ -138,12 +166,15 @@ class backup_run {
       outcome = writes.gap.empty() ? pin_at_any_node(remaining, writes.positions)
                                    : failure{errc::unreachable, writes.gap};
     }
+
+    // Resume even after a failure. The replies also confirm that the pause has lasted until now.
     const auto resumed = first_error(agents_.run_anywhere(step::RESUME, partitions));
     return outcome ? resumed : outcome;
   }
 
   /// Turns a reason why the backup may be incomplete into a warning or an error.
   status tolerate(const std::string& problem) {
+    // A frozen backup is the cluster's last state, and so must be complete.
     if (options_.freezes) return failure{errc::unreachable, problem};
     if (!options_.best_effort)
       return failure{errc::unreachable,
@@ -157,8 +188,9 @@ class backup_run {
   status copy_records() {
     std::set<std::string> sources;
     for (const auto& [partition, node] : source_of_) sources.insert(node);
+
     for (std::uint64_t round = 0; !sources.empty(); ++round)
-      for (const auto& node : std::set{sources}) {
+      for (const auto& node : std::set{sources}) {  // A copy, because the loop erases nodes.
         const auto bytes =
             agents_.call(node, step::READ, [round](auto request) { request.setOffset(round); });
         if (!bytes) return bytes.error();
@@ -170,6 +202,8 @@ class backup_run {
         // A frozen cluster has no clients to spare, and each pause would add to the downtime.
         if (!relies_on_freeze_) agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
       }
+
+    // Each snapshot yields at least one chunk, so a partition without any is missing from the file.
     for (const auto& [partition, node] : source_of_)
       if (!copied_.contains(partition))
         return failure{errc::unreachable,
@@ -185,6 +219,7 @@ class backup_run {
     const auto source =
         source_of_.find({service, {records.getPartition(), layout->second.partitions}});
     if (source == source_of_.end() || source->second != node) return done{};
+
     copied_.insert(source->first);
     bool is_frozen = false;
     const auto kept = without_transient_records(text_of(records.getEncoded()), is_frozen);
@@ -232,6 +267,8 @@ status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
   agent_client agents{nodes, attempt_id};
   if (auto connected = agents.connect(); !connected) return connected;
   const auto all = agents.partitions([](auto&, auto&) { return true; });
+
+  // Unfreeze whatever is reachable, even if the replicas could not be synchronized first.
   const auto complete = synchronize_replicas(agents, all, /*needs_all_replicas=*/true);
   const auto erased = first_error(agents.run_anywhere(step::UNFREEZE, all));
   if (!complete)

@@ -61,11 +61,12 @@ struct managed_partition {
   bool runs_replica() const { return started && started->type == partition_actor::kind::replica; }
   /// Returns true if the actor is a replica or a proxy of a pattern with several writers.
   bool runs_multi_writer() const {
-    return started && started->type != partition_actor::kind::awaits_view &&
-           has_several_writers(pattern);
+    const bool has_view = started && started->type != partition_actor::kind::awaits_view;
+    return has_view && has_several_writers(pattern);
   }
 };
 
+/// Lists the partitions of all services, each with the state of its directory on `storage`.
 std::vector<managed_partition> list_partitions(const replica_environment& environment,
                                                disk& storage) {
   std::vector<managed_partition> partitions;
@@ -100,6 +101,15 @@ class partition_manager final : public supervisor {
  private:
   using kind = partition_actor::kind;
 
+  local_handlers make_handlers() override {
+    return {[this](const cluster_view& next) { adopt(next); },
+            [this](const conditions_changed&) { wake_replicas(); },
+            [this](const hold_replica& request) { hold(request); },
+            [this](const replica_stalled& report) { replace_stalled(report); },
+            [this](const watch_view& request) { add_watcher(request.watcher); }};
+  }
+
+  /// Returns one child for each partition. spawn_actor() decides which actor that child is.
   static supervisor_spec make_spec(partition_manager* self,
                                    const std::vector<managed_partition>& partitions) {
     supervisor_spec spec;
@@ -112,14 +122,6 @@ class partition_manager final : public supervisor {
                         caf::actor_system&) { return self->spawn_actor(index); },
            .restart = restart::managed});
     return spec;
-  }
-
-  local_handlers make_handlers() override {
-    return {[this](const cluster_view& next) { adopt(next); },
-            [this](const conditions_changed&) { wake_replicas(); },
-            [this](const hold_replica& request) { hold(request); },
-            [this](const replica_stalled& report) { replace_stalled(report); },
-            [this](const watch_view& request) { add_watcher(request.watcher); }};
   }
 
   // -- Views
@@ -143,21 +145,29 @@ class partition_manager final : public supervisor {
   }
 
   void adopt(const cluster_view& next) {
+    // The partition count decides which partition has a key, so a view must not change it.
     const auto misplaced = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
       const auto found = next.placements.find(each.definition->name());
       return found != next.placements.end() && found->second.partitions.size() != each.id.count;
     });
-    if (misplaced != partitions_.end())
-      return node().ports.log->write(severity::error, "view_rejected",
-                                     {{"version", next.version},
-                                      {"service", misplaced->definition->name()},
-                                      {"reason", "the placement has another partition count"}});
+    if (misplaced != partitions_.end()) {
+      node().ports.log->write(severity::error, "view_rejected",
+                              {{"version", next.version},
+                               {"service", misplaced->definition->name()},
+                               {"reason", "the placement has another partition count"}});
+      return;
+    }
+
+    // Publishing fails for a view that is not newer.
     const auto previous = node().view();
     if (!node().views->publish(next)) return;
     node().ports.log->write(severity::info, "view_changed", {{"version", next.version}});
     for (const auto& each : next.nodes)
       if (const auto* known = previous->find(each.id); !known || known->address != each.address)
         announce(each);
+
+    // Tell the actors that the change concerns. One that is being replaced needs no message,
+    // because its successor starts with the new view.
     const local_message changed{view_changed{node().view()}};
     const bool concerns_all = next.nodes != previous->nodes ||
                               next.priorities != previous->priorities ||
@@ -167,7 +177,9 @@ class partition_manager final : public supervisor {
       const auto* now_assigned = assignment_in(next, partitions_[i]);
       const bool is_same =
           before && now_assigned ? *before == *now_assigned : before == now_assigned;
-      if ((concerns_all || !is_same) && reconcile(i)) post(child_actor(i), changed);
+      if (is_same && !concerns_all) continue;
+      const bool keeps_running = reconcile(i);
+      if (keeps_running) post(child_actor(i), changed);
     }
     for (const auto& each : watchers_) post(caf::actor_cast<caf::actor>(each), changed);
   }
@@ -185,11 +197,14 @@ class partition_manager final : public supervisor {
 
   // -- Actors
 
+  /// Returns the actor that `partition` should have under the current view.
   partition_actor wanted_actor(const managed_partition& partition) const {
     const auto view = node().view();
     if (view->is_provisional) return {kind::awaits_view};
     // A service that an upgrade has added gets its placement at the request of the node announcer.
     if (assignment_in(*view, partition) == nullptr) return {kind::awaits_view};
+
+    // A replica may start only in a directory that holds no files of an earlier replica.
     const auto target = target_of(partition);
     if (target.since == 0) return {kind::proxy};
     if (!partition.stored || !is_up_to_date(*partition.stored, target))
@@ -206,6 +221,7 @@ class partition_manager final : public supervisor {
     // A proxy keeps serving until the replica can start.
     const bool waits =
         wanted.type == kind::awaits_directory && partition.started->type == kind::proxy;
+    // A replica keeps running while a backup reads it.
     const bool is_held =
         wanted.type == kind::proxy && partition.runs_replica() && !partition.holder.expired();
     if (wanted != *partition.started && !waits && !is_held) restart_child(index);
@@ -233,6 +249,7 @@ class partition_manager final : public supervisor {
   }
 
   void hold(const hold_replica& request) {
+    // The partitions of one service are adjacent, and in order.
     const auto first = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
       return each.definition->name() == request.service;
     });
@@ -242,9 +259,12 @@ class partition_manager final : public supervisor {
     await_release(index, request.holder);
   }
 
+  /// Reconciles the partition once `holder` is gone. A weak pointer cannot notify, hence the poll.
   void await_release(std::size_t index, const std::weak_ptr<const void>& holder) {
-    if (holder.expired()) return (void)reconcile(index);
-    after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
+    if (holder.expired())
+      (void)reconcile(index);
+    else
+      after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
   }
 
   /// Runs for each start of a child, after the partition's previous actor has exited.
@@ -252,32 +272,48 @@ class partition_manager final : public supervisor {
     auto& partition = partitions_[index];
     const auto& definition = *partition.definition;
     const auto wanted = wanted_actor(partition);
-    // The view may have changed between the failure of an earlier manager and the start of this
-    // one.
-    const bool ends_replica =
-        partition.started
-            ? partition.runs_replica() && wanted != *partition.started
-            : wanted.type != kind::replica && (!partition.stored || partition.stored->has_files);
+    const bool ends_replica = has_replica_ended(partition, wanted);
     partition.started = wanted;
     update_directory(index);
-    if (ends_replica)
+
+    // Make the rest of the node forget a replica that has moved away.
+    if (ends_replica) {
       node().disk_space->erase_replica(replica_key(definition.name(), partition.id));
-    if (ends_replica && definition.name() != metadata_group_name)
-      report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
+      if (definition.name() != metadata_group_name)
+        report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
+    }
+
+    // The multi-writer patterns have proxies of their own.
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;
     if (partition.runs_replica() || partition.runs_multi_writer())
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
-    std::string reason;
-    if (node().view()->is_provisional) {
-      const auto waiting = findings::not_initialized({node().name}, /*obstacle=*/"");
-      reason = waiting.reason + "; " + waiting.next_step;
-    } else if (wanted.type == kind::awaits_view) {
-      reason = node().name + " is waiting for the cluster view: start a majority of the nodes";
-    }
+
+    const auto reason = waiting_reason(wanted);
     auto settings = settings_of(*environment_->config, definition.name());
     settings.name = definition.name();
     return spawn_partition_proxy(system(), shared_node(), settings, partition.id, reason);
+  }
+
+  /// Returns true if starting `wanted` ends a replica that this node has had.
+  static bool has_replica_ended(const managed_partition& partition, const partition_actor& wanted) {
+    if (partition.started) return partition.runs_replica() && wanted != *partition.started;
+
+    // This is the first start, so only the directory can tell. The view may have changed between
+    // the failure of an earlier manager and the start of this one.
+    const bool may_have_files = !partition.stored || partition.stored->has_files;
+    return wanted.type != kind::replica && may_have_files;
+  }
+
+  /// Returns why the proxy `wanted` cannot forward requests yet, or an empty string.
+  std::string waiting_reason(const partition_actor& wanted) const {
+    if (node().view()->is_provisional) {
+      const auto waiting = findings::not_initialized({node().name}, /*obstacle=*/"");
+      return waiting.reason + "; " + waiting.next_step;
+    }
+    if (wanted.type == kind::awaits_view)
+      return node().name + " is waiting for the cluster view: start a majority of the nodes";
+    return {};
   }
 
   // -- Directories
@@ -296,6 +332,9 @@ class partition_manager final : public supervisor {
     if (partition.runs_replica() || partition.is_work_pending) return;
     const auto target = target_of(partition);
     if (partition.stored && is_up_to_date(*partition.stored, target)) return;
+
+    // The directory's state is unknown until the work item has ended, so no replica starts
+    // meanwhile.
     if (partition.stored) partition.is_deleting = needs_deletion(*partition.stored, target);
     partition.stored.reset();
     partition.is_work_pending = true;
@@ -310,6 +349,7 @@ class partition_manager final : public supervisor {
           return counted.error();
       return update_replica_directory(storage, partition.directory, target, journal_losses);
     };
+
     // Pass through the log lane first, where a killed replica may still be opening its files.
     run_on_lane(
         lane::log, [] { return understudy::done{}; },
@@ -332,17 +372,22 @@ class partition_manager final : public supervisor {
 
   void on_directory_updated(std::size_t index, const result<directory_state>& state) {
     auto& partition = partitions_[index];
-    if (!state)
+    if (state) {
+      if (partition.is_deleting)
+        node().ports.log->write(severity::info, "replica_deleted",
+                                {{"directory", partition.directory}});
+      partition.stored = *state;
+      partition.failed_attempts = 0;
+    } else {
       node().ports.log->write(severity::warning, "replica_directory_not_updated",
                               {{"directory", partition.directory}, {"reason", state.error().text}});
-    else if (partition.is_deleting)
-      node().ports.log->write(severity::info, "replica_deleted",
-                              {{"directory", partition.directory}});
-    if (state) partition.stored = *state;
-    partition.failed_attempts = state ? 0 : partition.failed_attempts + 1;
-    if (!state && has_dead_disk(partition, state.error()))
-      return stop_all(permanent_failure("the disk of " + node().name +
-                                        " keeps failing: " + state.error().text));
+      ++partition.failed_attempts;
+      if (has_dead_disk(partition, state.error()))
+        return stop_all(permanent_failure("the disk of " + node().name +
+                                          " keeps failing: " + state.error().text));
+    }
+
+    // Start the replica, or retry. The view may also have changed during the work item.
     after(state ? duration{0} : directory_retry_delay, [this, index] {
       partitions_[index].is_work_pending = false;
       (void)reconcile(index);

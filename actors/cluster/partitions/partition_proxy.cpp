@@ -25,6 +25,7 @@ class partition_proxy final : public node_actor {
         waiting_reason_(std::move(waiting_reason)) {
     register_as(replica_key(settings_.name, partition_));
     set_stop_handler([this] {
+      // A graceful notice keeps the clients from counting this as a crash of the leader.
       watchers_.notify({.graceful = true});
       quit();
     });
@@ -41,10 +42,7 @@ class partition_proxy final : public node_actor {
         {on_frame<message::SubmitBatch>(route), on_frame<message::OpenSession>(route),
          on_frame<message::TransferRequest>(std::bind_front(&partition_proxy::on_transfer, this)),
          on<message::WatchLeader>([this](auto, from_type from) { on_watch(from); }),
-         on<message::LeaderChanged>([this](auto notice, from_type from) {
-           tracker_.on_notice(notice, from);
-           if (tracker_.is_confirmed()) send_held_transfer();
-         }),
+         on<message::LeaderChanged>(std::bind_front(&partition_proxy::on_leader_changed, this)),
          on<message::StatusRequest>([this](auto, from_type from) { send_status(from); })}};
     // The replicas keep sending to a former replica until their group has removed it.
     return serve(std::move(table),
@@ -53,60 +51,58 @@ class partition_proxy final : public node_actor {
                  [this](const frame& f) { report_dropped(node(), f, "no_actor"); });
   }
 
-  leader_notice current_notice() const {
-    return is_waiting() ? leader_notice{.reason = waiting_reason_, .graceful = true}
-                        : tracker_.notice(/*graceful=*/true);
-  }
-
-  bool is_waiting() const { return !waiting_reason_.empty(); }
+  // -- Handlers
 
   void on_request(const frame& request, from_type from) {
+    // Forwarding for another node could form a loop between nodes with different views.
     if (from.node != node().id) {
       redirect_batch(*this, request, from, current_notice());
-      return send_not_here(from.node);
+      send_not_here(from.node);
+      return;
     }
+
     // A client whose subscription has ended with the previous actor must learn of the next leader.
     if (!tracker_.is_confirmed() && request.type() == capnp::typeId<message::SubmitBatch>())
       watchers_.add(from, current_notice());
-    if (is_waiting()) return redirect_batch(*this, request, from, {});
-    tracker_.forward(request, from);
+
+    if (is_waiting())
+      redirect_batch(*this, request, from, {});
+    else
+      tracker_.forward(request, from);
   }
 
   void on_watch(from_type from) {
     if (from.node != node().id) return send_not_here(from.node);
+
+    // The proxy follows the leader only once a client needs it.
     if (!is_waiting()) tracker_.activate();
     watchers_.add(from, current_notice());
   }
 
-  void send_not_here(node_id to) {
-    send_leader_changed(*this, {to, key()}, {.leader = current_notice().leader, .graceful = true});
+  void on_leader_changed(message::LeaderChanged::Reader notice, from_type from) {
+    tracker_.on_notice(notice, from);
+    if (tracker_.is_confirmed()) send_held_transfer();
   }
 
-  /// The sender of a transfer does not retry, so the request waits until the leader is certain.
   void on_transfer(const frame& request, from_type from) {
-    if (from.node != node().id || is_waiting() || held_transfer_)
-      return reject_transfer(request, node().name + " is not the leader");
+    const bool can_forward = from.node == node().id && !is_waiting() && !held_transfer_;
+    if (!can_forward) return reject_transfer(request, node().name + " is not the leader");
+
+    // The sender of a transfer does not retry, so the request waits until the leader is certain.
     held_transfer_ = request;
     tracker_.activate();
     if (tracker_.is_confirmed()) return send_held_transfer();
-    after(2 * node().timing.election_timeout_min, [this, number = ++transfer_count_] {
-      if (held_transfer_ && number == transfer_count_)
-        reject_transfer(*std::exchange(held_transfer_, std::nullopt),
-                        "no leader of " + group_name(settings_.name, partition_) + " is known");
+
+    // Give up after the time of an election. The number keeps this timer off a later request.
+    ++transfer_count_;
+    after(2 * node().timing.election_timeout_min, [this, number = transfer_count_] {
+      if (!held_transfer_ || number != transfer_count_) return;
+      const auto expired = std::exchange(held_transfer_, std::nullopt);
+      reject_transfer(*expired,
+                      "no leader of " + group_name(settings_.name, partition_) + " is known");
     });
   }
 
-  void send_held_transfer() {
-    if (const auto request = std::exchange(held_transfer_, std::nullopt))
-      (void)node().send(current_notice().leader, *request);
-  }
-
-  void reject_transfer(const frame& request, const std::string& reason) {
-    (void)send_frame<message::TransferReply>(request.head().from, {},
-                                             [&](auto reply) { reply.setReason(reason); });
-  }
-
-  /// An idle proxy reports no leader, because the last known leader may be out of date.
   void send_status(from_type to) {
     const auto notice = current_notice();
     const auto fill = [&](message::ServiceStatus::Builder status) {
@@ -115,20 +111,51 @@ class partition_proxy final : public node_actor {
       status.setRole(message::Role::PROXY);
       status.setCaughtUp(!is_waiting());
       status.setMembersCommitted(true);
-      if (const auto reason = is_waiting() ? waiting_reason_ : tracker_.obstacle();
-          !reason.empty()) {
-        write_condition(status, {service_state::REFUSES, vote_state::NONE,
-                                 is_waiting()              ? condition_cause::OPENING
-                                 : tracker_.is_confirmed() ? condition_cause::CANNOT_COMMIT
-                                                           : condition_cause::NO_LEADER});
-        return status.setReason(reason);
+
+      const auto obstacle = is_waiting() ? waiting_reason_ : tracker_.obstacle();
+      if (!obstacle.empty()) {
+        write_condition(status, {service_state::REFUSES, vote_state::NONE, cause_of_obstacle()});
+        status.setReason(obstacle);
+        return;
       }
       write_condition(status, {service_state::FORWARDS, vote_state::NONE});
+
+      // An idle proxy reports no leader, because the last known leader may be out of date.
       if (!tracker_.is_confirmed()) return;
       status.setLeader(node().name_of(notice.leader));
       status.setEpoch(notice.epoch.value);
     };
     (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
+  }
+
+  // -- Helpers
+
+  bool is_waiting() const { return !waiting_reason_.empty(); }
+
+  leader_notice current_notice() const {
+    return is_waiting() ? leader_notice{.reason = waiting_reason_, .graceful = true}
+                        : tracker_.notice(/*graceful=*/true);
+  }
+
+  condition_cause cause_of_obstacle() const {
+    if (is_waiting()) return condition_cause::OPENING;
+    return tracker_.is_confirmed() ? condition_cause::CANNOT_COMMIT : condition_cause::NO_LEADER;
+  }
+
+  /// Tells the proxy on the node `to` that this node has no replica, and who may lead instead.
+  void send_not_here(node_id to) {
+    send_leader_changed(*this, {to, key()}, {.leader = current_notice().leader, .graceful = true});
+  }
+
+  void send_held_transfer() {
+    if (!held_transfer_) return;
+    const auto request = std::exchange(held_transfer_, std::nullopt);
+    (void)node().send(current_notice().leader, *request);
+  }
+
+  void reject_transfer(const frame& request, const std::string& reason) {
+    (void)send_frame<message::TransferReply>(request.head().from, {},
+                                             [&](auto reply) { reply.setReason(reason); });
   }
 
   service_config settings_;

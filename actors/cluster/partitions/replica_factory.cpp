@@ -117,14 +117,16 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
                               bool is_proxy) {
   const bool is_leaderless = settings.replication == replication_pattern::leaderless;
   const leaderless::settings options{settings.reads, settings.client_coordinated};
-  if (is_proxy)
-    return multi_writer::spawn_proxy(
-        system, node, std::move(made),
-        is_leaderless ? proxy_settings_of(options, settings.acknowledge)
-                      : multi_writer::proxy_settings{
-                            .writes = std::min(settings.acknowledge, acknowledgement::quorum)});
-  return is_leaderless ? leaderless::spawn_coordinator(system, node, std::move(made), options)
-                       : leader_leader::spawn_replica(system, node, std::move(made));
+  if (!is_proxy && is_leaderless)
+    return leaderless::spawn_coordinator(system, node, std::move(made), options);
+  if (!is_proxy) return leader_leader::spawn_replica(system, node, std::move(made));
+
+  // A node without a replica forwards the requests.
+  const auto forwarding =
+      is_leaderless ? proxy_settings_of(options, settings.acknowledge)
+                    : multi_writer::proxy_settings{
+                          .writes = std::min(settings.acknowledge, acknowledgement::quorum)};
+  return multi_writer::spawn_proxy(system, node, std::move(made), forwarding);
 }
 
 }  // namespace

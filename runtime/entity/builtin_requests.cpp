@@ -27,6 +27,7 @@ constexpr std::size_t events_per_reply_max = 8;
 /// How much a clock that goes back may prolong a backup's pause.
 constexpr std::chrono::minutes pause_clock_tolerance{1};
 
+/// Fills `reply.records` from `all`, a list of record_bytes that all have a value.
 template <class Range>
 void set_records(OutboxReply::Builder reply, const Range& all) {
   auto listed = reply.initRecords(static_cast<unsigned>(all.size()));
@@ -53,6 +54,7 @@ class outbox_step {
         outbox_(dispatcher_.hidden_records()) {}
 
   void execute(OutboxRequest::Reader request) {
+    // The log carries the replies of the frequent steps, so these omit the time.
     if (!is_per_message(request)) reply_.setNowMillis(view_.now_ms());
     switch (request.which()) {
       case OutboxRequest::REBUILD_INDEX: rebuild_index(request.getRebuildIndex()); break;
@@ -83,6 +85,7 @@ class outbox_step {
       case OutboxRequest::RESUME_DELIVERY: resume_delivery(request.getResumeDelivery()); break;
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
+
     dispatcher_.finish();
     report_events();
   }
@@ -90,6 +93,7 @@ class outbox_step {
  private:
   /// Adds the next chunk of records to the local work index. The request changes no record.
   void rebuild_index(std::uint64_t incarnation) {
+    // A replica on another node must not fill its index in place of this one.
     if (incarnation != host_.incarnation())
       throw overload_error{"the local replica is not serving yet"};
     view_.read_only();
@@ -119,8 +123,11 @@ class outbox_step {
 
   void resume_delivery(std::uint64_t backup_id) {
     const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
-    if (!pause.exists() || pause->getBackupId() != backup_id)
-      return reply_.setPauseEndedEarly(true);
+    // The pause has expired, or another backup has replaced it.
+    if (!pause.exists() || pause->getBackupId() != backup_id) {
+      reply_.setPauseEndedEarly(true);
+      return;
+    }
     outbox_.erase(section::pause, "");
   }
 
@@ -144,9 +151,15 @@ class outbox_step {
   }
 
   void deliver(OutboxRequest::Deliver::Reader delivery) {
-    reply_.setIsPostponed(is_delivery_paused());
-    if (reply_.getIsPostponed() || !receive(delivery.getSource(), delivery.getMessages()))
+    const bool is_paused = is_delivery_paused();
+    reply_.setIsPostponed(is_paused);
+    if (is_paused) {
       view_.read_only();
+      return;
+    }
+
+    const bool has_received = receive(delivery.getSource(), delivery.getMessages());
+    if (!has_received) view_.read_only();
   }
 
   /// An effect's answer goes to this partition. If it is next in its channel, this request also
@@ -154,11 +167,17 @@ class outbox_step {
   void finish_effect(OutboxRequest::FinishEffect::Reader result) {
     const auto channel = channel_name{owner_.name(), partition_, 0}.text();
     const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
+
+    // The total tells the relay whether this request has ended the effect.
     reply_.setTotal(outbox_.get(section::effect, text_of(result.getKey())) ? 1 : 0);
     dispatcher_.effects().finish(result);
-    if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused() ||
-        stored_position(outbox_.get(section::inbox, channel))->getNumber() != last)
-      return;
+
+    // The answer must not overtake earlier messages of its channel, nor pass a backup's pause.
+    if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused()) return;
+    const auto handled = stored_position(outbox_.get(section::inbox, channel))->getNumber();
+    if (handled != last) return;
+
+    // There is no answer unless the sender wants one.
     const auto stored = outbox_.get(section::message, message_name(channel, last + 1));
     if (!stored) return;
     const std::string bytes{*stored};
@@ -183,34 +202,42 @@ class outbox_step {
   bool receive(const std::string& source, const Messages& messages) {
     inbox handled{*stored_position{outbox_.get(section::inbox, source)}};
     auto through = reply_.initThrough();
+
+    // At a slow handler, the handlers of the following messages may run on other threads.
     unsigned next = 0;
     speculation ahead{host_, slice_end_, [&] {
-                        for (auto i = next; i < messages.size(); ++i)
-                          if (const stored_message later{messages[i]};
-                              !dispatcher_.speculate(ahead, work_of(source, *later), *later))
-                            break;
+                        for (auto i = next; i < messages.size(); ++i) {
+                          const stored_message later{messages[i]};
+                          if (!dispatcher_.speculate(ahead, work_of(source, *later), *later)) break;
+                        }
                       }};
+
     while (next < messages.size()) {
-      const stored_message sent{messages[next++]};
+      const stored_message sent{messages[next]};
+      ++next;
       if (!handled.is_duplicate(process_of(*sent), sent->getCreatedMillis(), sent->getNumber())) {
         if (must_yield(ahead)) break;
-        if (const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
-            !has_run(result)) {
+        const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
+        if (!has_run(result)) {
           reply_.setBlocked(std::get<waits>(result).cause);
           break;
         }
         check_sequence(source, sent->getNumber(), handled.last_number());
         handled.advance(*sent);
       } else if (sent->getNumber() > handled.last_number() && !owner_.is_multi_writer) {
+        // A true duplicate has a number that was already handled.
         events_.push_back(fmt::format(
             "{} ignores message {} from {}, because the message is older than the last handled "
             "message; if the sender was restored from a backup, check its clock",
             group_name(owner_.name(), view_.partition()), sent->getNumber(),
             channel_name::parse(source).group()));
       }
+
+      // The sender may erase the message, also if it was a duplicate.
       through.setNumber(sent->getNumber());
       through.setCreatedMillis(sent->getCreatedMillis());
     }
+
     // Write even after duplicates only, so that the reply waits until a quorum has their effects.
     if (through.getNumber() == 0) return false;
     reply_.setHasCausedWork(outbox_.written_bytes() > 0);
@@ -232,16 +259,22 @@ class outbox_step {
 
   /// Fires the timers and procedures that are due.
   void fire_timers(capnp::List<capnp::Data>::Reader names, bool only_reclaims) {
-    if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
-    std::vector<record_bytes> waiting;
-    std::vector<capnp::Data::Reader> congested;
+    // Without names, the relay only asks for the time.
+    if (names.size() == 0) {
+      view_.read_only();
+      return;
+    }
+
+    std::vector<record_bytes> waiting;           // These need an upgrade, or have crashed a node.
+    std::vector<capnp::Data::Reader> congested;  // These wait for a backlog to shrink.
     unsigned next = 0;
     speculation ahead{host_, slice_end_, [&] {
                         for (auto i = next; i < names.size(); ++i)
                           if (!dispatcher_.speculate(ahead, text_of(names[i]))) break;
                       }};
     while (next < names.size() && !must_yield(ahead)) {
-      const auto each = names[next++];
+      const auto each = names[next];
+      ++next;
       const auto name = text_of(each);
       const auto result = dispatcher_.fire(name, only_reclaims);
       if (has_run(result)) {
@@ -256,6 +289,8 @@ class outbox_step {
         congested.push_back(each);
       }
     }
+
+    // The relay postpones both kinds, so that they do not crowd out the others.
     set_records(reply_, waiting);
     if (!only_reclaims) reply_.setCongestedJobs(kj::arrayPtr(congested.data(), congested.size()));
     if (reply_.getTotal() == 0) view_.read_only();
@@ -268,6 +303,7 @@ class outbox_step {
     std::size_t bytes = 0;
     for (const auto name : names) {
       if (bytes >= host_.batch_bytes()) break;
+      // An attempt is counted before it runs if the sender awaits an answer.
       has_written |= dispatcher_.effects().start_attempt(text_of(name));
       auto stored = outbox_.get(section::effect, text_of(name));
       found.push_back(stored ? std::move(stored) : record_bytes{std::string_view{}});
@@ -288,6 +324,8 @@ class outbox_step {
            id != work.dead_letters.end() && ids.size() <= dead_letters_listed_max; ++id)
         ids.push_back(*id);
     });
+
+    // A page ends at its count or at its size. A letter may have been erased since it was indexed.
     std::vector<record_bytes> letters;
     std::vector<capnp::Text::Reader> letter_ids;
     for (std::size_t i = 0, bytes = 0; i < ids.size(); ++i) {
@@ -326,6 +364,7 @@ class outbox_step {
     dead_letter_resolver{dispatcher_}.discard(*stored_message{bytes});
   }
 
+  /// Adds the first few events of each kind to the reply, from which the relay logs them.
   void report_events() {
     events_.resize(std::min(events_.size(), events_per_reply_max));
     const auto& letters = dispatcher_.events();
@@ -354,8 +393,10 @@ class outbox_step {
 
 void execute_outbox_request(const entity_host& host, const hosted_service& owner, record_view& view,
                             OutboxRequest::Reader request, capnp::MessageBuilder& reply) {
-  if (!is_per_message(request))
-    return outbox_step{host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+  if (!is_per_message(request)) {
+    outbox_step{host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+    return;
+  }
 
   // The log carries each reply to all replicas, so its unset fields are trimmed.
   small_message_builder untrimmed;
@@ -389,6 +430,7 @@ request_class classify_outbox_request(const hosted_service& owner, OutboxRequest
           request.getReplayDeadLetter().cStr()};
 }
 
+/// Describes an internal request type. `keys_of` selects the partition of a request.
 template <class Request, class Run, class KeysOf>
 service::request_type builtin_request(const std::string& label, Run run, KeysOf keys_of) {
   return {.id = capnp::typeId<Request>(),
@@ -402,10 +444,27 @@ service::request_type builtin_request(const std::string& label, Run run, KeysOf 
           .label = intern_handler_label(label)};
 }
 
+/// Executes a call of an entity, or a read of its state.
+void execute_invoke(const entity_host& host, const hosted_service& owner, record_view& view,
+                    message::Invoke::Reader request, capnp::MessageBuilder& reply) {
+  // From this count, the watch hub learns whether the local replica serves its reads.
+  const auto partition = view.partition().index;
+  if (owner.is_watched)
+    owner.index.with(partition,
+                     [&](partition_work& work) { work.read_count += is_read(owner, request); });
+
+  node_environment environment{host, owner, partition};
+  dispatcher handlers{environment, view};
+  handlers.invoke(request, reply);
+  for (const auto& each : handlers.events()) host.node().ports.log->write(severity::event, each);
+}
+
 }  // namespace
 
 service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner) {
   auto bound = owner.definition;
+
+  // A periodic task that has crashed a node waits or is parked, like any background work.
   auto& tasks = detail::service_access::periodic_tasks(bound);
   for (std::size_t index = 0; index < tasks.size(); ++index)
     tasks[index].run = [host, &owner, index](record_view& view) {
@@ -417,22 +476,18 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
       return task.run(view);
     };
   if (!owner.has_entities()) return bound;
+
+  // The calls of entities go to the partition of their key.
   auto& requests = detail::service_access::requests(bound);
   requests.push_back(builtin_request<message::Invoke>(
       "the call of an entity of " + owner.name(),
       [host, &owner](record_view& view, auto request, auto& reply) {
-        const auto partition = view.partition().index;
-        if (owner.is_watched)
-          owner.index.with(
-              partition, [&](partition_work& work) { work.read_count += is_read(owner, request); });
-        node_environment environment{*host, owner, partition};
-        dispatcher handlers{environment, view};
-        handlers.invoke(request, reply);
-        for (const auto& each : handlers.events())
-          host->node().ports.log->write(severity::event, each);
+        execute_invoke(*host, owner, view, request, reply);
       },
       [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
   bound.classify<message::Invoke>([&owner](auto request) { return classify_call(owner, request); });
+
+  // The requests of the relay and of operators name their partition.
   requests.push_back(builtin_request<OutboxRequest>(
       "the delivery of messages of " + owner.name(),
       [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
@@ -448,6 +503,8 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
                                  reply.initRoot<message::OperatorReply>());
       },
       [](auto request) { return key_set{.partition = request.getPartition()}; }));
+
+  // A forwarding handler needs the finished copy, with the requests above.
   for (auto& each : requests)
     if (auto* forwarder = each.run.target<forwarding_handler>())
       forwarder->target = std::make_shared<const service>(bound);
@@ -471,6 +528,8 @@ std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts) {
   request.setIdempotencyKey(parts.idempotency_key);
   if (!parts.resume.empty()) request.setResume(std::string{parts.resume});
   if (!parts.user.empty()) request.getCaller().setUser(std::string{parts.user});
+
+  // The end user on whose behalf the call is made, if there is one.
   if (parts.caller == nullptr || parts.caller->name.empty()) return built;
   request.getCaller().setName(parts.caller->name);
   auto groups = request.getCaller().initGroups(static_cast<unsigned>(parts.caller->groups.size()));

@@ -18,6 +18,25 @@ namespace {
 using message::StoredMessage;
 using canceller = handler_runner::canceller;
 
+/// The prefixes of scheduled_name(). The name of a timer starts with an entity type, and so never
+/// with '.'.
+constexpr std::string_view scheduled_procedure_prefix = ".j";
+constexpr std::string_view scheduled_reply_prefix = ".r";
+
+/// Returns the section and the name from which scheduled_name() has made `scheduled`.
+std::pair<section, std::string_view> parse_scheduled_name(std::string_view scheduled) {
+  if (scheduled.starts_with(scheduled_procedure_prefix))
+    return {section::procedure, scheduled.substr(scheduled_procedure_prefix.size())};
+  if (scheduled.starts_with(scheduled_reply_prefix))
+    return {section::reply, scheduled.substr(scheduled_reply_prefix.size())};
+  return {section::timer, scheduled};
+}
+
+/// Returns true if earlier messages to `entity` are set aside, so that later ones must follow them.
+bool has_messages_aside(const outbox& records, message::EntityAddress::Reader entity) {
+  return records.get(section::procedure, resume_procedure_name(owner_at(entity))).has_value();
+}
+
 /// Returns a hash of a call's type and body, which is never 0.
 std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
@@ -45,6 +64,7 @@ bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
          (step.getStatus() == status::RUNNING || step.getStatus() == status::UNDOING);
 }
 
+/// Includes the time of creation, so that a timer that is set again counts as new work.
 work_id work_of_timer(const std::string& service, std::string_view name, std::int64_t created_ms) {
   return key_hash(fmt::format("{}/{}/{}", service, created_ms, name));
 }
@@ -60,12 +80,10 @@ handler_input input_of_call(message::Invoke::Reader request, const detail::handl
           .handler = handler};
 }
 
-/// The name of a timer starts with an entity type, and so never with '.'.
 std::string scheduled_name(section part, std::string_view name) {
-  return std::string{part == section::procedure ? ".j"
-                     : part == section::reply   ? ".r"
-                                                : ""}
-      .append(name);
+  if (part == section::procedure) return std::string{scheduled_procedure_prefix}.append(name);
+  if (part == section::reply) return std::string{scheduled_reply_prefix}.append(name);
+  return std::string{name};
 }
 
 dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
@@ -73,7 +91,10 @@ dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
       records_(records),
       outbox_(environment, records),
       runner_(environment, outbox_, [this](const transaction_result& result) {
-        result.only_deletes ? outcomes_.note_reclaiming() : outcomes_.note_growth();
+        if (result.only_deletes)
+          outcomes_.note_reclaiming();
+        else
+          outcomes_.note_growth();
         for (const auto& name : result.started_effects) effects_.apply_park_rules(name);
       }) {}
 
@@ -90,18 +111,28 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
                    request.getEntity().cStr()};
   const auto key = text_of(request.getKey());
   detail::check_entity_key(key);
+
+  // Three kinds of request run no handler of their own. The first asks about an open request.
   if (request.hasResume()) return resume(*entity, request, reply.initRoot<message::LateReply>());
+
+  // The second only looks for the request that an earlier attempt has opened.
   if (request.getFindsFirstAttempt()) {
     find_late_reply({.call = request, .fingerprint = fingerprint_of_call(request)},
                     keyed_request_id(request), reply.initRoot<message::LateReply>());
-    return records_.read_only();
+    records_.read_only();
+    return;
   }
+
+  // The third reads the entity's state.
   if (request.getType() == 0) {
     records_.read_only();
     const stored_record<capnp::AnyPointer> state{
         records_.get(kind_prefix(entity->name).append(key))};
-    return reply.getRoot<capnp::AnyPointer>().set(*state);
+    reply.getRoot<capnp::AnyPointer>().set(*state);
+    return;
   }
+
+  // During a rolling upgrade, the node that took the call may run another version than this one.
   const auto* handler = entity->find(request.getType());
   if (handler == nullptr)
     throw rejected_as<message::Reason::UNPROCESSABLE>{
@@ -112,6 +143,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
     throw unknown_field_error{handler->name() +
                               " replies later in this version of the program, "
                               "but not on the node that took the request; finish the upgrade"};
+
   if (handler->is_read_only) records_.read_only();
   try {
     call({entity, handler}, input_of_call(request, handler), reply);
@@ -125,18 +157,23 @@ void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Re
                         message::LateReply::Builder out) {
   const std::string id = request.getResume();
   find_late_reply({request}, id, out);
-  if (!request.getCancels() || !out.isOpen()) return records_.read_only();
+  const bool must_cancel = request.getCancels() && out.isOpen();
+  if (!must_cancel) {
+    records_.read_only();
+    return;
+  }
+
   try {
     runner_.cancel_request({entity, text_of(request.getKey())}, id,
                            "the client has cancelled the request", canceller::sender);
   } catch (...) {
     throw inner_rejection{runner_.explain_exception("the handler of a cancellation")};
   }
+
+  // The request may stay open until its flow has been undone, so read its state again.
   find_late_reply({request}, id, out);
 }
 
-/// The id of an open request follows from its idempotency key, so a retry finds the request even
-/// after days, when the replicas' reply cache has long forgotten the key.
 void dispatcher::call(const target& to, const handler_input& input, capnp::MessageBuilder& reply) {
   const auto request = *input.call;
   const auto run_with = [&](capnp::MessageBuilder& handler_reply) {
@@ -144,17 +181,31 @@ void dispatcher::call(const target& to, const handler_input& input, capnp::Messa
                            handler_reply};
     return runner_.handle({*to.entity, run.key}, input, run);
   };
-  if (!request.getAcceptsLateReply()) return void(run_with(reply));
+  if (!request.getAcceptsLateReply()) {
+    run_with(reply);
+    return;
+  }
+
+  // The id of an open request follows from its idempotency key, so a retry finds the request even
+  // after days, when the replicas' reply cache has long forgotten the key.
   auto late = reply.initRoot<message::LateReply>();
   if (!input.request_id.empty() && find_late_reply(input, input.request_id, late)) return;
+
+  // Backpressure: a further flow would only lengthen the queues that the others wait for.
   if (to.handler->has_responder && !environment_.admits_request(to.entity->name))
     throw overload_error{"the service is overloaded: the earlier messages or effects of " +
                          to.entity->name + " wait too long for their turn; retry later"};
+
   small_message_builder immediate;
   const auto result = run_with(immediate);
   late.setId(result.request_id);
-  if (result.request_id.empty() || result.reply)
-    return late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
+
+  // The handler has replied at once, either by returning or through its responder.
+  if (result.request_id.empty() || result.reply) {
+    late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
+    return;
+  }
+
   find_late_reply(input, result.request_id, late);  // A flow may have ended already.
   if (late.isOpen()) environment_.count_opened_request(to.entity->name);
 }
@@ -162,20 +213,27 @@ void dispatcher::call(const target& to, const handler_input& input, capnp::Messa
 bool dispatcher::find_late_reply(const handler_input& input, std::string_view id,
                                  message::LateReply::Builder out) const {
   const auto request = *input.call;
+
+  // The record is in one section while the request is open, and in another once it has ended.
   const auto name = owner_name(request.getEntity().cStr(), text_of(request.getKey())).append(id);
   auto bytes = outbox_.get(section::request, name);
   const stored_message found{bytes ? std::move(bytes) : outbox_.get(section::reply, name)};
   out.setId(std::string{id});
+
+  // Without a caller, the record is missing, or the request came from another entity.
   if (!found->getRequest().hasCaller()) return false;
+
+  // Only the caller of a request may see its reply. A retry must also have the same body.
   const auto owner = found->getRequest().getCaller();
-  const bool is_same =
-      found->getType() == request.getType() && (owner.getUser() == request.getCaller().getUser() &&
-                                                owner.getName() == request.getCaller().getName());
-  if (input.fingerprint != 0 &&
-      (!is_same || input.fingerprint != found->getRequest().getFingerprint()))
+  const bool is_same_caller = owner.getUser() == request.getCaller().getUser() &&
+                              owner.getName() == request.getCaller().getName();
+  const bool is_same = found->getType() == request.getType() && is_same_caller;
+  const bool is_retry = input.fingerprint != 0;
+  if (is_retry && (!is_same || input.fingerprint != found->getRequest().getFingerprint()))
     throw inner_rejection{{message::Reason::MALFORMED,
                            "a different request was executed under the same Idempotency-Key"}};
   if (!is_same) return false;
+
   const auto result = found->getAnswer();
   if (result.isNone()) out.setOpen();
   if (result.isReply()) out.setReply(result.getReply());
@@ -198,13 +256,19 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
   if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
+
+  // Work that will run no code of the program needs no particular version.
   if (work != 0 && outcomes_.find_park_rule(pending)) return {};
   const auto [entity, handler] = find_target(pending);
   if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
     return {};
+
+  // If the entity may have a flow, this version must know its steps. The answer to a step that can
+  // no longer succeed needs no handler.
   bool needs_handler = is_for_program(pending);
-  if (entity != nullptr &&
-      (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler)) {
+  const bool may_have_flow =
+      entity != nullptr && (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler);
+  if (may_have_flow) {
     const stored_record<message::EntitySummary> summary{
         outbox_.get(section::summary, owner_at(receiver))};
     if (const auto step = find_unknown_step(*entity, summary->getFlow()); !step.empty())
@@ -212,6 +276,8 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
     if (kind_of(pending) == work_kind::answer && pending.getStep() != 0)
       needs_handler &= pending.getNeedsHandler() && may_succeed(summary->getFlow(), pending);
   }
+
+  // This version must also know the message's type, and every field that it sets.
   if (entity == nullptr || (handler == nullptr && needs_handler))
     return fmt::format(
         "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, restore the "
@@ -224,53 +290,62 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
       return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
                          describe(receiver), unknown);
   }
+
   if (environment_.verdict(work) == crash_verdict::wait)
     return "a message to " + describe(receiver) + " has crashed a node, and will be retried once";
   return {};
 }
 
-/// A full partition lets the channel wait, so that its senders feel the backpressure. With several
-/// writers, no log would order the messages that are set aside.
 dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   auto reason = reason_to_wait(work, pending);
   const bool has_log = !environment_.is_multi_writer();
-  // Like the operator's command, an abandonment needs no upgrade. It waits only for its request.
+
+  // A message must not overtake earlier ones to its entity that are set aside. Like the operator's
+  // command, however, an abandonment needs no upgrade. It waits only for its request.
   const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
-  if (reason.empty() && has_log && !may_overtake &&
-      outbox_.get(section::procedure, resume_procedure_name(owner_at(pending.getReceiver()))))
+  const bool must_keep_order = has_log && !may_overtake;
+  if (reason.empty() && must_keep_order && has_messages_aside(outbox_, pending.getReceiver()))
     reason = reason_of_aside(pending.getReceiver());
+
   if (reason.empty()) {
     handle(work, pending);
     return ran{};
   }
-  if (!has_log || environment_.verdict(work) != crash_verdict::run ||
-      environment_.aside_bytes() >= environment_.limits().outbox_bytes)
-    return waits{std::move(reason)};
+
+  // With several writers, no log would order the messages that are set aside. A full partition lets
+  // the channel wait, so that its senders feel the backpressure.
+  const bool can_set_aside = has_log && environment_.verdict(work) == crash_verdict::run &&
+                             environment_.aside_bytes() < environment_.limits().outbox_bytes;
+  if (!can_set_aside) return waits{std::move(reason)};
   outcomes_.note_growth();
   set_aside(outbox_, pending);
   return ran{};
 }
 
 std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
-  for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", 1))
-    if (auto reason = reason_to_wait(0, *stored_message{outbox_.get(section::aside, oldest)});
-        !reason.empty())
-      return reason;
+  // The oldest message holds up the others. The list has at most one name.
+  for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", 1)) {
+    auto reason = reason_to_wait(0, *stored_message{outbox_.get(section::aside, oldest)});
+    if (!reason.empty()) return reason;
+  }
   return "earlier messages to " + describe(entity) + " are set aside";
 }
 
-/// The procedure's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
 dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const auto procedure_name = resume_procedure_name(owner);
   const stored_message procedure{outbox_.get(section::procedure, procedure_name)};
   if (!procedure.exists()) return nothing_due{};
+
+  // The procedure's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
   const auto names =
       outbox_.names(section::aside, owner, text_of(procedure->getJob().getAfter()), 1);
   if (names.empty()) {
+    // No message is left, so the entity receives its messages directly again.
     outcomes_.note_reclaiming();
     outbox_.erase(section::procedure, procedure_name);
     return ran{};
   }
+
   const std::string bytes{*outbox_.get(section::aside, names.front())};
   const stored_message pending{bytes};
   const auto work = key_hash(environment_.service_name() + '/' + names.front());
@@ -280,33 +355,46 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
   if (!reason.empty() && !may_park) return waits{std::move(reason)};
+
+  // Consume the message and handle it in one log entry.
   outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
-  reason.empty() ? handle(work, *pending)
-                 : outcomes_.fail(work, *pending, failure_kind::parked, reason);
+  if (reason.empty())
+    handle(work, *pending);
+  else
+    outcomes_.fail(work, *pending, failure_kind::parked, reason);
   return ran{};
 }
 
 void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
+  // Work that an operator has parked, or that has crashed two nodes, runs no handler.
   if (const auto rule = outcomes_.find_park_rule(pending))
     return outcomes_.park(work, pending, *rule);
   if (environment_.verdict(work) == crash_verdict::park)
     return outcomes_.park_after_crashes(work, pending);
+
   const auto to = find_target(pending);
   try {
     run_message(to, pending, work);
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
-    if (is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo())
+
+    // If a handler rejects the input of a step, the step fails, and no dead letter is needed.
+    const bool fails_step =
+        is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo();
+    if (fails_step) {
       try {
         runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text,
                      cause.code);
-        return environment_.count(kind_of(pending), pending, "rejected");
+        environment_.count(kind_of(pending), pending, "rejected");
+        return;
       } catch (const rejected&) {
         // The step has too many timers to cancel. A dead letter keeps the channel moving.
       }
+    }
+
     if (cause.reason != message::Reason::INTERNAL_ERROR)
       return outcomes_.fail(work, pending, failure_kind::rejected, cause.text, cause.code);
     // Only operators see a dead letter, whereas the sender may show its answer to a client.
@@ -316,13 +404,15 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   }
 }
 
-/// A message that would be set aside or parked may crash its handler.
 bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Reader pending) {
   const auto to = find_target(pending);
-  return to.handler != nullptr && reason_to_wait(work, pending).empty() &&
-         !outbox_.get(section::procedure, resume_procedure_name(owner_at(pending.getReceiver()))) &&
-         !outcomes_.find_park_rule(pending) &&
-         ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
+
+  // A message that would be set aside or parked may crash its handler.
+  if (to.handler == nullptr || !reason_to_wait(work, pending).empty()) return false;
+  if (has_messages_aside(outbox_, pending.getReceiver())) return false;
+  if (outcomes_.find_park_rule(pending)) return false;
+
+  return ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
                    {.pending = pending, .handler = to.handler});
 }
 
@@ -332,12 +422,9 @@ bool dispatcher::speculate(speculation& ahead, std::string_view name) {
   return timer->getDueMillis() <= records_.now_ms() && speculate(ahead, work, *timer);
 }
 
-/// Erasing a timer and running its handler are one log entry.
 dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
-  const auto part = scheduled.starts_with(".j")   ? section::procedure
-                    : scheduled.starts_with(".r") ? section::reply
-                                                  : section::timer;
-  const auto name = scheduled.substr(part == section::timer ? 0 : 2);
+  // The relay's index and clock may be out of date, so check that the work exists and is due.
+  const auto [part, name] = parse_scheduled_name(scheduled);
   const auto stored = outbox_.get(part, name);
   if (!stored) return nothing_due{};
   const std::string bytes{*stored};  // The handler may replace the record.
@@ -346,9 +433,12 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
                           ? timer->getCreatedMillis() + environment_.limits().reply_retention_ms
                           : timer->getDueMillis();
   if (due_ms > records_.now_ms()) return nothing_due{};
+
+  // Only sweeps and the expiry of replies are certain to free space.
   const bool is_sweep =
       part == section::procedure && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return nothing_due{};
+
   if (part == section::procedure) {
     if (timer->getJob().getKind() == message::Job::Kind::RESUME_ENTITY)
       return resume_entity(name.substr(resume_procedure_name("").size()));
@@ -362,6 +452,8 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
     const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
     if (auto reason = reason_to_wait(work, *timer); !reason.empty())
       return waits{std::move(reason)};
+
+    // Erasing a timer and running its handler are one log entry.
     outbox_.erase(part, name);
     handle(work, *timer);
   }
@@ -369,6 +461,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
 }
 
 void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
+  // The framework's own messages have no handler in the program.
   if (is_abandonment(pending)) return on_abandonment(pending);
   const auto key = text_of(pending.getReceiver().getKey());
   if (is_cancellation(pending))
@@ -376,8 +469,11 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
                            canceller::sender);
   if (is_continuation(pending))
     return runner_.continue_flow({*to.entity, key, work}, pending, is_replayed(pending));
+
+  // The answer to a step has lost its handler in this version, so the step cannot use it.
   if (to.handler == nullptr && is_for_program(pending) && pending.getNeedsHandler())
     return runner_.skip({*to.entity, key}, pending, "this version lacks the answer's handler");
+
   const auto answered = pending.getAnswer();
   const auto empty_type = capnp::typeId<message::Empty>();
   const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
@@ -392,6 +488,8 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
         fmt::format("{} expects the reply type {} for {}, but {} replied with another type",
                     to.entity->name, to.handler->reply.getShortDisplayName().cStr(),
                     to.handler->name(), describe(pending.getSender()))};
+
+  // Run the handler. For an answer, it also gets the reply or the rejection.
   detail::check_entity_key(key);  // A fan-out takes the keys from rows.
   const stored_record<capnp::AnyPointer> body{
       pending.hasBody() ? record_bytes{text_of(pending.getBody())} : std::nullopt};
@@ -409,7 +507,10 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
   const auto result =
       runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");
-  if (pending.getWantsAnswer() && (result.request_id.empty() || result.reply))
+
+  // A request that stays open is answered later, when the entity replies.
+  const bool has_replied = result.request_id.empty() || result.reply;
+  if (pending.getWantsAnswer() && has_replied)
     outcomes_.succeed(pending, reply_type, result.reply ? *result.reply : to_bytes(reply));
 }
 
@@ -438,8 +539,11 @@ void dispatcher::on_abandonment(StoredMessage::Reader pending) {
   const stored_record<message::EntitySummary> summary{
       outbox_.get(section::summary, owner_at(child))};
   const auto flow = summary->getFlow();
-  if (request.exists() && flow.getRequest() == request->getId() && is_unfinished(flow) &&
-      flow.getDue() != message::Flow::Function::FINISHED)
+
+  // Abandon only the flow that serves this request, and only if it has not come to its end.
+  const bool serves_request = request.exists() && flow.getRequest() == request->getId();
+  const bool is_running = is_unfinished(flow) && flow.getDue() != message::Flow::Function::FINISHED;
+  if (serves_request && is_running)
     fail_entity(child.getName().cStr(), text_of(child.getKey()), pending.getFailure().cStr(),
                 /*abandons=*/true);
 }
@@ -452,11 +556,19 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
   const stored_message procedure{outbox_.get(section::procedure, procedure_name)};
   const stored_record<message::EntitySummary> summary{
       outbox_.get(section::summary, owner_name(entity, key))};
-  const bool only_frees_undos = procedure.exists() && !is_failed_by_operator(*procedure) &&
-                                !abandons &&
+
+  // A flow that is already undoing may only be held up by messages that are set aside. The
+  // operator's first command then leaves the flow alone, and just lets those messages be parked.
+  const bool is_first_command = procedure.exists() && !is_failed_by_operator(*procedure);
+  const bool only_frees_undos = is_first_command && !abandons &&
                                 summary->getFlow().getPhase() == message::Flow::Phase::UNDOING &&
                                 find_unknown_step(type, summary->getFlow()).empty();
-  if (!only_frees_undos && !runner_.fail_entity({type, key}, reason, abandons)) return false;
+  if (!only_frees_undos) {
+    const bool has_failed = runner_.fail_entity({type, key}, reason, abandons);
+    if (!has_failed) return false;
+  }
+
+  // The mark lets resume_entity() park the messages that still cannot be handled.
   if (procedure.exists())
     outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
                   changed.setFailure(shortened(reason));
@@ -464,17 +576,23 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
   return true;
 }
 
-/// The request ends without its handler if that throws, or has crashed a node.
 void dispatcher::close_request(message::EntityAddress::Reader address, const std::string& id,
                                std::string_view reason) {
   const entity_run entity{any_entity(address.getName().cStr()), text_of(address.getKey()),
                           key_hash(owner_at(address) + id)};
-  for (const auto by : {canceller::human_operator, canceller::discard}) try {
-      if (by == canceller::discard || environment_.verdict(entity.work) == crash_verdict::run)
-        return runner_.cancel_request(entity, id, reason, by);
+
+  // Try with the entity's handler first, unless that has crashed a node. If it throws, the request
+  // ends without it.
+  for (const auto by : {canceller::human_operator, canceller::discard}) {
+    try {
+      const bool runs_handler = by != canceller::discard;
+      if (runs_handler && environment_.verdict(entity.work) != crash_verdict::run) continue;
+      runner_.cancel_request(entity, id, reason, by);
+      return;
     } catch (...) {
       (void)runner_.explain_exception("the handler of a cancellation");
     }
+  }
 }
 
 // -- Dead letters

@@ -19,8 +19,8 @@ const detail::receiver_info* hosted_service::find(std::string_view receiver) con
 
 std::uint32_t hosted_service::partition_of_entity(std::string_view entity,
                                                   std::string_view key) const {
-  return partitions == 1 ? 0
-                         : definition.owning_partition(stored_entity_key(entity, key), partitions);
+  if (partitions == 1) return 0;  // Saves building and hashing the key.
+  return definition.owning_partition(stored_entity_key(entity, key), partitions);
 }
 
 std::string stored_entity_key(std::string_view entity, std::string_view key) {
@@ -35,6 +35,7 @@ entity_host::entity_host(settings from)
       request_bytes_(from.request_bytes),
       tracer_(std::move(from.tracer)),
       node_(from.node) {
+  // `by_class_` points into `services_`, whose elements keep their addresses because it is a deque.
   for (auto& each : from.services) {
     const auto& added = services_.emplace_back(std::move(each.definition), each.partitions,
                                                each.is_multi_writer, each.acknowledge);
@@ -67,11 +68,14 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
   const auto* owner = find_service(work.service);
   const auto* receiver = owner == nullptr ? nullptr : owner->find(work.receiver);
   if (receiver == nullptr) return nullptr;
+
   const bool is_answer = work.kind == work_kind::answer;
+  if (const auto* own = receiver->find(work.type, is_answer)) return own;
+
+  // A step awaits its answers without a handler, but the message's receiver knows the type.
   const bool is_for_step =
       (is_answer || work.kind == work_kind::fan_out) && !receiver->steps.empty();
-  if (const auto* own = receiver->find(work.type, is_answer); own != nullptr || !is_for_step)
-    return own;
+  if (!is_for_step) return nullptr;
   for (const auto& service : services_)
     for (const auto& other : service.definition.receivers())
       if (const auto* handler = other.find(work.type)) return handler;
@@ -87,6 +91,7 @@ std::string entity_host::type_name(const work_type& work) const {
 std::uint64_t entity_host::writer_of(const hosted_service& owner, std::uint32_t partition) const {
   if (!owner.is_multi_writer) return 0;
   const auto generation = owner.index.with(partition, [](auto& work) { return work.generation; });
+  // The lowest bit is set because 0 stands for a service with one leader.
   return key_hash(std::to_string(incarnation_) + '/' + std::to_string(generation)) | 1;
 }
 

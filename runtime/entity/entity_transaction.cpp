@@ -16,6 +16,7 @@ namespace understudy::entities {
 
 namespace {
 
+/// The size of the first segment of a staged message. Most messages are small.
 constexpr unsigned staged_segment_words = 32;
 
 void check_send_name(std::string_view name) {
@@ -31,10 +32,13 @@ void check_timer_type(const detail::receiver_info& entity, capnp::StructSchema t
                            ", but does not list that type in `messages`"};
 }
 
+/// Throws if the handler of `entity` has asked for a send or a timer that cannot work.
 void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_message& message) {
   constexpr std::int64_t plausible_ms_min = 100'000'000'000;  // In the year 1973.
   check_send_name(message.name);
+
   if (message.receiver_class == nullptr) {
+    // A time this early is almost certainly a delay that was passed as a time.
     check_timer_type(entity, message.type);
     if (message.due_ms < plausible_ms_min)
       throw std::logic_error{
@@ -42,9 +46,11 @@ void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_
           ", which lies decades in the past: pass a time of now_ms(), or a delay such as "
           "std::chrono::seconds{5}"};
   } else if (!message.is_for_effect) {
+    // A fan-out has no key of its own, because it takes the keys from rows.
     if (message.receivers == nullptr) detail::check_entity_key(message.key);
-    if (message.attempts_max != 0 || message.due_ms != 0 || message.backoff_ms_min != 0 ||
-        message.backoff_ms_max != 0)
+    const bool has_limits = message.attempts_max != 0 || message.due_ms != 0 ||
+                            message.backoff_ms_min != 0 || message.backoff_ms_max != 0;
+    if (has_limits)
       throw std::logic_error{
           entity.name + " limits the message " + message.type.getShortDisplayName().cStr() +
           " to an entity, but only an effect has `attempts`, `within` and `backoff`: set a timer"};
@@ -104,14 +110,19 @@ void entity_transaction::charge_change(std::size_t bytes) {
 step_runner& entity_transaction::flow() {
   if (steps_) return *steps_;
   const auto stored = summary().getFlow();
-  if (!input_.runs_no_code && (input_.handler == nullptr || !input_.handler->is_read_only))
+
+  // Code that may change the flow must know all of its steps, or a step would lose its undo.
+  const bool is_query = input_.handler != nullptr && input_.handler->is_read_only;
+  if (!input_.runs_no_code && !is_query) {
     if (const auto step = find_unknown_step(entity_, stored); !step.empty())
       throw unknown_field_error{"this " + entity_.name + " " + unknown_step_text(step)};
+  }
   return steps_.emplace(entity_, stored, records_, static_cast<step_work&>(*this));
 }
 
 staged_requests& entity_transaction::requests() {
-  return requests_ ? *requests_ : requests_.emplace(records_, entity_, owner(), summary());
+  if (!requests_) requests_.emplace(records_, entity_, owner(), summary());
+  return *requests_;
 }
 
 void entity_transaction::run(kj::FunctionParam<void()> code) {
@@ -119,20 +130,28 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   const auto input = input_.pending;
   const bool is_own = input.hasReceiver() && kind_of(input) != work_kind::message;
   if (is_own && input.getTicket() != 0) answered_note_ = note_name(owner(), input);
+
+  // Load the flow, if there can be one, and tell it which of its sends has been answered.
   if (!entity_.steps.empty() || (is_own && input.getStep() != 0)) flow();
   if (steps_ && is_own) steps_->on_input(input);
+
+  // Run the code, and let the flow react to what the code has done. A query moves no flow.
   request_budget{environment_.limits().handler_bytes}.run([&] {
     code();
-    if (!steps_ || (input_.handler != nullptr && input_.handler->is_read_only)) return;
+    const bool is_query = input_.handler != nullptr && input_.handler->is_read_only;
+    if (!steps_ || is_query) return;
     if (steps_->has_ended()) requests().on_end_of_flow(steps_->outcome());
     steps_->advance();
   });
+
+  // Everything that can fail must fail here, because commit() must not.
   if (environment_.checks_texts()) check_texts();
   new_state_ = run_.state.edited_bytes();
   check_result();
 }
 
 void entity_transaction::check_texts() {
+  // Collect the stored texts that the handler may have overwritten.
   erased_text_check texts;
   if (stored_state_ && run_.state.has_changes())
     texts.add_stored(entity_.state, *stored_record<capnp::AnyPointer>{*stored_state_});
@@ -142,6 +161,7 @@ void entity_transaction::check_texts() {
   }
   if (!texts.has_stored_texts()) return;
 
+  // Compare them with everything that went into the handler, and that has come out of it.
   if (const auto* handler = input_.handler) {
     texts.add_input(handler->request, run_.body);
     texts.add_input(handler->reply, run_.answer.reply);
@@ -161,6 +181,8 @@ capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_mes
   staged_message staged{{std::move(message)},
                         std::make_unique<counted_message_builder>(staged_segment_words)};
   if (staged.receivers != nullptr) staged.table = staged.receivers->pin_for_fan_out();
+
+  // Setting a timer replaces the one with the same type and name.
   if (staged.is_timer()) {
     const auto name = timer_name(owner(), staged.type.getProto().getId(), staged.name);
     cancel_timer(name);
@@ -186,38 +208,51 @@ void entity_transaction::log(std::string_view text) {
 
 std::vector<std::string> entity_transaction::stored_names(section part, const std::string& prefix) {
   constexpr std::size_t chunk = 256;
+
+  // Read in chunks, so that the budget stops a handler before a long list fills the memory.
   std::vector<std::string> all;
-  for (std::size_t expected = 0; all.size() == expected; expected += chunk)
-    for (auto& name : records_.names(part, prefix, all.empty() ? "" : all.back(), chunk)) {
+  for (;;) {
+    auto names = records_.names(part, prefix, all.empty() ? "" : all.back(), chunk);
+    for (auto& name : names) {
       charge_.add(name.size() + message_overhead_bytes / 4);
       all.push_back(std::move(name));
     }
+    if (names.size() != chunk) break;
+  }
   return all;
 }
 
 void entity_transaction::cancel_timer(const std::string& record_name) {
   const auto [staged, is_new] = timers_.try_emplace(record_name);
   if (is_new) other_bytes_ += record_name.size() + 2 * request_budget::change_overhead_bytes;
-  if (staged->second) outgoing_[*std::exchange(staged->second, std::nullopt)].is_dropped = true;
+
+  // If this handler has set the timer, the staged one is dropped too.
+  auto& position = staged->second;
+  if (position) outgoing_[*position].is_dropped = true;
+  position.reset();
 }
 
 void entity_transaction::cancel_effect(std::string_view sent) {
   const std::string name{effect_of_sent(sent)};
   const stored_message pending{records_.get(section::effect, name)};
   if (!pending.exists()) return;
-  if (cancelled_effects_.insert(name).second)
-    charge_change(sent.size() + (pending->getWantsAnswer() ? pending.bytes().size() : 0));
+
+  // The answer to a cancelled effect contains a copy of it.
+  const bool is_new = cancelled_effects_.insert(name).second;
+  if (is_new) charge_change(sent.size() + (pending->getWantsAnswer() ? pending.bytes().size() : 0));
 }
 
 void entity_transaction::cancel_requests(std::uint64_t type, std::string_view name) {
+  // The name of a note is a prefix of fixed length, with the step, followed by the type and name.
+  // Without steps, all notes have the same prefix, and so the scan can be narrower.
   const auto outside_steps = note_prefix(owner(), 0, 0);
   const auto wanted = timer_name("", type, name) + '\0';
-  for (auto& note : stored_names(section::awaited, steps_ ? owner() : outside_steps + wanted))
-    if (note != answered_note_ &&
-        std::string_view{note}.substr(outside_steps.size()).starts_with(wanted)) {
-      charge_change(note.size() + 2 * records_.get(section::awaited, note)->size());
-      cancelled_requests_.insert(std::move(note));
-    }
+  for (auto& note : stored_names(section::awaited, steps_ ? owner() : outside_steps + wanted)) {
+    if (note == answered_note_) continue;  // This transaction is handling its answer.
+    if (!std::string_view{note}.substr(outside_steps.size()).starts_with(wanted)) continue;
+    charge_change(note.size() + 2 * records_.get(section::awaited, note)->size());
+    cancelled_requests_.insert(std::move(note));
+  }
 }
 
 void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
@@ -226,20 +261,30 @@ void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
   const auto id = type.getProto().getId();
   const auto record_name = timer_name(owner(), id, name);
   const auto effects = stored_names(section::sent, record_name + '\0');
+
+  // A call that could never cancel anything is a bug of the program.
   const bool has_answer = steps_ || entity_.find(id, /*is_answer=*/true) != nullptr;
-  if (!sends.has_effects && !(sends.has_requests && has_answer) && effects.empty() &&
-      entity_.find(id) == nullptr)
+  const bool may_be_effect = sends.has_effects || !effects.empty();
+  const bool may_be_request = sends.has_requests && has_answer;
+  const bool may_be_timer = entity_.find(id) != nullptr;
+  if (!may_be_effect && !may_be_request && !may_be_timer)
     throw std::logic_error{entity_.name + " cancels " + type.getShortDisplayName().cStr() +
                            ", but does not list that type in `messages` and sends it to no effect; "
                            "a message to an entity cannot be cancelled unless its handler takes a "
                            "responder and the sender lists its answer"};
+
+  // Cancel what earlier transactions have stored.
   cancel_timer(record_name);
   for (const auto& each : effects) cancel_effect(each);
   if (sends.has_requests) cancel_requests(id, name);
-  if (sends.has_effects || sends.has_requests)
-    for (auto& each : outgoing_)
-      each.is_cancelled |= (each.is_for_effect || each.may_stay_open) &&
-                           each.receivers == nullptr && each.type == type && each.name == name;
+
+  // Cancel what this transaction has staged, except for fan-outs.
+  if (!sends.has_effects && !sends.has_requests) return;
+  for (auto& each : outgoing_) {
+    const bool is_cancellable =
+        (each.is_for_effect || each.may_stay_open) && each.receivers == nullptr;
+    if (is_cancellable && each.type == type && each.name == name) each.is_cancelled = true;
+  }
 }
 
 void entity_transaction::cancel_timers() {
@@ -252,9 +297,12 @@ void entity_transaction::cancel_timers() {
 void entity_transaction::claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) {
   for (auto& each : outgoing_) {
     if (each.is_dropped) continue;
+    // The flow says to which step the send belongs, or that it must be dropped.
     const auto tag = tag_of(each.is_timer());
     each.is_dropped = !tag;
     each.tag = tag.value_or(step_tag{});
+
+    // Only a timer outside any step is left.
     if (!each.is_timer() || each.tag.step != 0) continue;
     const auto name = timer_name(owner(), each.type.getProto().getId(), each.name);
     if (!tag) timers_.erase(name);
@@ -269,8 +317,11 @@ bool entity_transaction::has_changed_data() {
 }
 
 bool entity_transaction::awaits_answer(std::uint64_t step, std::uint32_t after) {
+  // Look at the staged sends first, and then at the notes of the stored ones.
   for (const auto& each : outgoing_)
     if (each.tag.step == step && each.tag.position > after) return true;
+
+  // One note may be that of the answer being handled, so two are enough to decide.
   const key_range notes{note_prefix(owner(), step, after + 1ull),
                         note_prefix(owner(), step + 1, 0)};
   return std::ranges::any_of(records_.names(section::awaited, notes, 2),
@@ -280,6 +331,8 @@ bool entity_transaction::awaits_answer(std::uint64_t step, std::uint32_t after) 
 bool entity_transaction::has_timer(std::uint64_t step) {
   for (const auto& each : outgoing_)
     if (each.is_timer() && !each.is_dropped && each.tag.step == step) return true;
+
+  // A stored timer counts unless this transaction has replaced or cancelled it.
   return std::ranges::any_of(stored_names(section::timer, owner()), [&](const std::string& name) {
     return !timers_.contains(name) &&
            stored_message(records_.get(section::timer, name))->getStep() == step;
@@ -289,6 +342,8 @@ bool entity_transaction::has_timer(std::uint64_t step) {
 void entity_transaction::cancel_timers_of(std::uint64_t step) {
   for (const auto& [name, position] : timers_)
     if (position && outgoing_[*position].tag.step == step) cancel_timer(name);
+
+  // A stored timer that this transaction has replaced no longer belongs to the step.
   for (const auto& name : stored_names(section::timer, owner()))
     if (!timers_.contains(name) &&
         stored_message(records_.get(section::timer, name))->getStep() == step)
@@ -307,10 +362,12 @@ void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t th
   constexpr std::int64_t parting_effect_ms = 60'000;
   if (through > 0 && awaits_answer(step, 0))
     cancellation_procedures_[message::Job::Kind::CANCEL_SENDS] = {step, through};
-  for (auto& each : outgoing_)
-    if (each.is_for_effect && each.tag.step == step && each.tag.position <= through &&
-        each.due_ms == 0)
+
+  for (auto& each : outgoing_) {
+    const bool is_of_step = each.tag.step == step && each.tag.position <= through;
+    if (each.is_for_effect && is_of_step && each.due_ms == 0)
       each.due_ms = run_.now_ms + parting_effect_ms;
+  }
 }
 
 std::string entity_transaction::served_request() {
@@ -331,10 +388,13 @@ std::string entity_transaction::open_request() {
     open.initRequest().setId(id);
     if (open.hasTrace() && environment_.tracer() == nullptr) open.disownTrace();
     if (!input_.call) return;
+
+    // A client's call has no stored message, so write what find_late_reply() checks.
     set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
     open.getRequest().setCaller(input_.call->getCaller());
     open.getRequest().getCaller();  // Also for an anonymous client.
     open.getRequest().setFingerprint(input_.fingerprint);
+
     if (run_.body.targetSize().wordCount > shown_words_max) return;
     small_message_builder body;
     body.getRoot<capnp::AnyPointer>().set(run_.body);
@@ -349,6 +409,8 @@ staged_table& entity_transaction::open_table(const std::string& name) {
   if (const auto open = std::ranges::find(tables_, name, &staged_table::name);
       open != tables_.end())
     return *open;
+
+  // A table that the summary does not list starts empty.
   message::EntitySummary::Table::Reader stored;
   for (const auto each : summary().getTables())
     if (each.getName().cStr() == name) stored = each;
@@ -380,6 +442,7 @@ void entity_transaction::erase() {
 // -- Checking the result
 
 void entity_transaction::check_result() {
+  // All changes together must fit into a log entry.
   const auto limits = environment_.limits();
   auto total = other_bytes_ + (new_state_ ? new_state_->size() : 0);
   for (auto& each : outgoing_) total += prepare(each);
@@ -390,14 +453,20 @@ void entity_transaction::check_result() {
     check_size("after " + (handler ? handler->name() : "a step") +
                    ", the entity's state and its new messages have",
                total, limits.handler_bytes);
-  if (input_.pending.hasReceiver() && handler != nullptr &&
-      size_in_bytes(run_.reply) > limits.message_bytes)
+
+  // The reply to a message travels as an answer, and so has the limit of a message.
+  const bool handles_message = input_.pending.hasReceiver() && handler != nullptr;
+  if (handles_message && size_in_bytes(run_.reply) > limits.message_bytes)
     throw rejected{
         fmt::format("the reply to {} exceeds {} bytes", handler->label, limits.message_bytes)};
+
+  // An erased entity must leave nobody waiting for it.
   if (!run_.state.was_erased() || run_.state.exists()) return;
   if (requests().open_count() > 0)
     throw std::logic_error{entity_.name + " calls erase() while requests are open: reply to them"};
-  if (steps_ ? steps_->is_unfinished() : is_unfinished(summary().getFlow()))
+  const bool has_unfinished_flow =
+      steps_ ? steps_->is_unfinished() : is_unfinished(summary().getFlow());
+  if (has_unfinished_flow)
     throw std::logic_error{entity_.name + " calls erase() before its steps have finished"};
 }
 
@@ -409,26 +478,32 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
                                 : environment_.locate(staged);
   const bool has_channel = !staged.is_timer() && !staged.is_for_effect && staged.table == 0;
   if (has_channel) staged.partition = environment_.partition_of(staged.to, staged.key).value();
+
   if (const auto bytes = size_in_bytes(*staged.builder); bytes > limits.message_bytes)
     check_size(fmt::format("the message {} has", staged.type.getShortDisplayName().cStr()), bytes,
                limits.message_bytes);
   staged.body = to_bytes(*staged.builder);
+
   // A struct that was copied from a newer state could otherwise block the channel forever.
   const stored_record<capnp::AnyPointer> body{staged.body};
   if (const auto unknown = find_unknown_field(staged.type, *body); !unknown.empty())
     throw unknown_field_error{entity_.name + " sends a message with " + unknown +
                               "; upgrade all nodes, or copy only the known fields"};
-  // Messages and answers are never rejected for a backlog. Otherwise two full partitions that send
-  // to each other would deadlock.
-  if (input_.call && (has_channel || staged.is_for_effect))
-    if (const auto backlog = environment_.backlog_bytes(staged.destination(), staged.is_for_effect);
-        backlog >= limits.outbox_bytes)
+
+  // Backpressure applies only to a client's call. Messages and answers are never rejected for a
+  // backlog, or two full partitions that send to each other would deadlock.
+  if (input_.call && (has_channel || staged.is_for_effect)) {
+    const auto backlog = environment_.backlog_bytes(staged.destination(), staged.is_for_effect);
+    if (backlog >= limits.outbox_bytes)
       throw overload_error{fmt::format(
           "the outbox of {} is full: {} bytes of messages are waiting for {}; try again later",
           group_name(environment_.service_name(), records_.records().partition()), backlog,
           staged.destination())};
+  }
   if (input_.call && staged.table != 0)
     check_room_for_fan_out(records_, staged.table, staged.body.size());
+
+  // A send whose answer is awaited also gets a note.
   const std::size_t record_count = staged.tag.position != 0 || staged.may_stay_open ? 2 : 1;
   return staged.body.size() +
          record_count * (3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
@@ -444,18 +519,19 @@ transaction_result entity_transaction::commit(const trace_context& trace) {
     line.trace = trace_;
     records_.report(std::move(line));
   }
-  if (steps_ && steps_->has_changes()) steps_->record_times(run_.key, trace_of_new_work());
-  if (steps_ && steps_->due_number() != summary().getFlow().getDueNumber())
-    result.due_number = steps_->due_number();
-  result.is_blocked = steps_ && steps_->has_changes() && steps_->is_blocked();
+
+  // Tell the handler_runner how the flow continues.
+  if (steps_) {
+    if (steps_->has_changes()) steps_->record_times(run_.key, trace_of_new_work());
+    if (steps_->due_number() != summary().getFlow().getDueNumber())
+      result.due_number = steps_->due_number();
+    result.is_blocked = steps_->has_changes() && steps_->is_blocked();
+  }
+
+  // Write the state. One that follows an erase() must not be merged with the old state.
   const bool is_erased = !new_state_ && stored_state_ && run_.state.was_erased();
   result.state_bytes = stored_key_.size() + (new_state_ ? new_state_->size() : 0);
-  result.only_deletes =
-      (is_erased || std::ranges::any_of(tables_, &staged_table::has_changes)) &&
-      std::ranges::none_of(tables_, &staged_table::has_edits) && outgoing_.empty() &&
-      !(requests_ && requests_->has_changes()) && cancelled_effects_.empty() &&
-      cancelled_requests_.empty() &&
-      (!new_state_ || (stored_state_ && new_state_->size() <= stored_state_->size()));
+  result.only_deletes = only_deletes(is_erased);
   auto& view = records_.records();
   if (new_state_ && run_.state.was_erased())
     view.overwrite(stored_key_, std::move(*new_state_));
@@ -464,6 +540,7 @@ transaction_result entity_transaction::commit(const trace_context& trace) {
   else if (is_erased)
     view.erase(stored_key_);
 
+  // Write the hidden records. Cancellations come first, so that they spare the new sends.
   if (!answered_note_.empty()) records_.erase(section::awaited, answered_note_);
   commit_cancellations();
   for (const auto& each : outgoing_) commit_message(each, result);
@@ -477,16 +554,30 @@ transaction_result entity_transaction::commit(const trace_context& trace) {
   return result;
 }
 
+/// Returns true if the changes free space and take none, and so may use the reserves.
+bool entity_transaction::only_deletes(bool is_erased) {
+  const bool deletes = is_erased || std::ranges::any_of(tables_, &staged_table::has_changes);
+  if (!deletes || std::ranges::any_of(tables_, &staged_table::has_edits)) return false;
+
+  // Even a cancellation writes a message.
+  const bool sends =
+      !outgoing_.empty() || !cancelled_effects_.empty() || !cancelled_requests_.empty();
+  if (sends || (requests_ && requests_->has_changes())) return false;
+
+  return !new_state_ || (stored_state_ && new_state_->size() <= stored_state_->size());
+}
+
 /// A request that stays open has a span of its own, which lasts until the reply.
 trace_context entity_transaction::trace_of_new_work() const {
-  return trace_ && requests_ && requests_->is_open(requests_->opened_id())
-             ? trace_of_request(trace_)
-             : trace_;
+  const bool stays_open = trace_ && requests_ && requests_->is_open(requests_->opened_id());
+  return stays_open ? trace_of_request(trace_) : trace_;
 }
 
 void entity_transaction::commit_cancellations() {
   for (const auto& [name, position] : timers_)
     if (!position && records_.get(section::timer, name)) records_.erase(section::timer, name);
+
+  // The sender answers a cancelled effect itself, whereas an entity is asked to cancel a request.
   for (const auto& name : cancelled_effects_) {
     const std::string bytes{*records_.get(section::effect, name)};
     const stored_message pending{bytes};
@@ -494,6 +585,8 @@ void entity_transaction::commit_cancellations() {
     records_.erase_effect(name, *pending);
   }
   for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
+
+  // The sends of a whole step may be too many for one log entry, so a procedure cancels them.
   for (const auto& [kind, last] : cancellation_procedures_)
     start_cancelling(records_, kind, last.step, [&, through = last.position](auto procedure) {
       set_address(procedure.initSender(), {environment_.service_name(), entity_.name}, run_.key);
@@ -502,16 +595,22 @@ void entity_transaction::commit_cancellations() {
     });
 }
 
+/// Writes the stored form of `staged` to `sent`.
 void entity_transaction::fill(const staged_message& staged,
                               message::StoredMessage::Builder sent) const {
   const auto type = staged.type.getProto().getId();
   set_address(sent.initSender(), {environment_.service_name(), entity_.name}, run_.key);
-  set_address(sent.initReceiver(), staged.to,
-              staged.is_timer()      ? run_.key
-              : staged.is_for_effect ? std::string_view{}
-                                     : staged.key);
+  // A timer goes to the entity itself, and an effect has no key.
+  std::string_view receiver_key = staged.key;
+  if (staged.is_timer())
+    receiver_key = run_.key;
+  else if (staged.is_for_effect)
+    receiver_key = {};
+  set_address(sent.initReceiver(), staged.to, receiver_key);
   sent.setType(type);
   sent.setBody(data_of(staged.body));
+
+  // The receiver answers if a step or an answer handler of the sender waits for that.
   sent.setNeedsHandler(!staged.is_timer() && entity_.find(type, /*is_answer=*/true) != nullptr);
   const bool is_in_step = staged.tag.position != 0;
   sent.setWantsAnswer(is_in_step || sent.getNeedsHandler());
@@ -519,25 +618,33 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setStep(staged.tag.step);
   sent.setPosition(staged.tag.position);
   sent.setIsUndo(staged.tag.is_undo);
+
+  // The limits of an effect, and the time of a timer.
   sent.setAttemptsMax(staged.attempts_max);
   sent.setBackoffMillisMin(staged.backoff_ms_min);
   sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
+
   // The limit of a trace's depth also limits the sends of one handler that continue the trace.
-  if (auto trace = trace_of_new_work();
-      trace && &staged - outgoing_.data() < trace_context::depth_max) {
-    // A step that polls is still a part of its flow's trace, until the trace is too deep.
-    trace.is_link = staged.is_timer() && staged.tag.step == 0 && input_.pending.getType() == type &&
-                    kind_of(input_.pending) == work_kind::timer;
+  const auto position = &staged - outgoing_.data();
+  if (auto trace = trace_of_new_work(); trace && position < trace_context::depth_max) {
+    // A timer that sets itself again only links to its trace, which would otherwise never end. A
+    // step that polls is still a part of its flow's trace, until the trace is too deep.
+    const bool repeats_timer = staged.is_timer() && input_.pending.getType() == type &&
+                               kind_of(input_.pending) == work_kind::timer;
+    trace.is_link = repeats_timer && staged.tag.step == 0;
     sent.setTrace(data_of(trace.encode()));
   }
+
   if (is_in_step && staged.table != 0)
     sent.setPurpose(message::StoredMessage::Purpose::END_OF_FAN_OUT);
   if (is_in_step && staged.is_for_effect)
     sent.setEffectId(fmt::format("{}-{}", environment_.service_name(),
                                  steps_->id_of_send(staged.tag, type, staged.name)));
-  if (is_in_step || (staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer()))
-    await_answer(records_, sent, staged.is_for_effect);
+
+  // A note lets the sender find the send again, to wait for it or to cancel it.
+  const bool may_be_cancelled = staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer();
+  if (is_in_step || may_be_cancelled) await_answer(records_, sent, staged.is_for_effect);
 }
 
 void entity_transaction::commit_message(const staged_message& staged, transaction_result& result) {
@@ -550,6 +657,7 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
                    write(timer);
                  }));
   } else if (staged.is_cancelled) {
+    // The send never leaves, but its sender still gets the answer that it waits for.
     const auto bytes = serialize<message::StoredMessage>(write);
     answer_as_cancelled(records_, *stored_message{bytes}, staged.is_for_effect);
   } else if (staged.is_for_effect) {
@@ -564,13 +672,17 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
 /// Also writes an unchanged summary after a change of a row, because the commit hook learns from
 /// the summary's key which entity's watchers to notify.
 void entity_transaction::commit_summary() {
-  if (!(requests_ && requests_->has_changes()) && !run_.state.was_erased() &&
-      !(steps_ && steps_->has_changes()) &&
-      std::ranges::none_of(tables_, &staged_table::has_changes))
-    return;
+  const bool has_changes = (requests_ && requests_->has_changes()) || run_.state.was_erased() ||
+                           (steps_ && steps_->has_changes()) ||
+                           std::ranges::any_of(tables_, &staged_table::has_changes);
+  if (!has_changes) return;
+
+  // The new summary also lists the tables that the handler has not touched.
   for (const auto each : summary().getTables()) open_table(each.getName());
   tables_.remove_if(
       [this](const staged_table& each) { return !run_.state.exists() || !each.has_had_rows(); });
+
+  // An entity that has nothing besides its state needs no summary.
   const auto open_count = requests().open_count();
   const bool is_erased = run_.state.was_erased() && !run_.state.exists();
   const bool has_flow = !is_erased && (steps_ ? !steps_->is_empty() : summary().hasFlow());
@@ -579,15 +691,21 @@ void entity_transaction::commit_summary() {
     if (summary_->exists()) records_.erase(section::summary, owner());
     return;
   }
-  records_.put(section::summary, owner(), serialize<message::EntitySummary>([&](auto out) {
-                 out.setOpenRequests(static_cast<std::uint32_t>(open_count));
-                 out.setHasCancelledRequests(has_cancelled);
-                 auto each = tables_.begin();
-                 for (auto listed : out.initTables(static_cast<unsigned>(tables_.size())))
-                   each++->write_summary(listed);
-                 if (has_flow)
-                   steps_ ? steps_->write(out.initFlow()) : out.setFlow(summary().getFlow());
-               }));
+
+  const auto write = [&](message::EntitySummary::Builder out) {
+    out.setOpenRequests(static_cast<std::uint32_t>(open_count));
+    out.setHasCancelledRequests(has_cancelled);
+    auto table = tables_.begin();
+    for (auto listed : out.initTables(static_cast<unsigned>(tables_.size()))) {
+      table->write_summary(listed);
+      ++table;
+    }
+    if (has_flow && steps_)
+      steps_->write(out.initFlow());
+    else if (has_flow)
+      out.setFlow(summary().getFlow());
+  };
+  records_.put(section::summary, owner(), serialize<message::EntitySummary>(write));
 }
 
 }  // namespace understudy::entities

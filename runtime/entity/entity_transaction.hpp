@@ -112,6 +112,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void check_texts();
   void check_result();
   std::size_t prepare(staged_message& staged);
+  bool only_deletes(bool is_erased);
   void fill(const staged_message& staged, message::StoredMessage::Builder sent) const;
   void commit_message(const staged_message& staged, transaction_result& result);
   void commit_cancellations();

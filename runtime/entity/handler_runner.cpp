@@ -24,6 +24,7 @@ std::string describe_abandonment(outbox& records, const entity_run& entity,
     if (step.getStatus() == message::Flow::Step::Status::NOT_UNDONE)
       names.push_back(shown_step_name(entity.type, step.getName().cStr()));
   if (names.empty()) return {};
+
   const stored_message request{records.get(
       section::request, owner_name(entity.type.name, entity.key) + flow.getRequest().cStr())};
   // A parent undoes the step of an abandoned child, so a refund by hand could be the second one.
@@ -36,6 +37,12 @@ std::string describe_abandonment(outbox& records, const entity_run& entity,
           : "settle these steps by hand";
   return fmt::format("{} {}; {}, and discard this letter; the failure was: {}", abandoned_flow_text,
                      fmt::join(names, ", "), advice, flow.getReason().cStr());
+}
+
+/// Names the function `due` for the operator. `step` is the name of the flow's current step.
+std::string describe_function(message::Flow::Function due, const std::string& step) {
+  if (due == message::Flow::Function::FINISHED) return "finished()";
+  return (due == message::Flow::Function::UNDO ? "the undo of " : "the step ") + quote_key(step);
 }
 
 }  // namespace
@@ -53,6 +60,7 @@ stored_record<message::EntitySummary> handler_runner::summary_of(const entity_ru
 
 transaction_result handler_runner::transact(const entity_run& entity, const handler_input& input,
                                             detail::invocation& run, transaction_body& body) {
+  // A handler of a parallel entity may already have run on another thread.
   auto* const ahead = entity.type.is_parallel ? environment_.speculation() : nullptr;
   auto result = ahead != nullptr ? ahead->commit(entity, input, records_, run.reply) : std::nullopt;
   if (!result) {
@@ -62,6 +70,7 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
                            entity.key, [&] { transaction.run([&] { body(transaction, run); }); });
     result = transaction.commit(input.trace);
   }
+
   state_bytes_ += result->state_bytes;
   on_commit_(*result);
   // A blocked flow chooses no function. Its continuation waits for the next version.
@@ -86,6 +95,8 @@ transaction_result handler_runner::handle(const entity_run& entity, const handle
   auto result = environment_.tracer() != nullptr && input.handler != nullptr
                     ? transact_in_span(entity, input, run, body)
                     : transact(entity, input, run, body);
+
+  // The handler may have started or ended a step.
   run_series(entity, {result.due_number, start_bytes, input.call});
   return result;
 }
@@ -94,10 +105,12 @@ transaction_result handler_runner::handle(const entity_run& entity, const handle
 transaction_result handler_runner::transact_in_span(const entity_run& entity, handler_input input,
                                                     detail::invocation& run,
                                                     transaction_body& body) {
+  // The gateway reports the span of a client's call.
   if (input.call) {
     input.trace = trace_context::decode(records_.records().trace());
     return transact(entity, input, run, body);
   }
+
   const handler_span traced{records_, input.pending, *input.handler};
   input.trace = traced.context();
   try {
@@ -117,8 +130,11 @@ transaction_result handler_runner::transact_in_span(const entity_run& entity, ha
 
 void handler_runner::run_series(const entity_run& entity, function_series series) {
   for (; series.due_number != 0; ++series.count) {
-    if (written_bytes() - series.start_bytes >= environment_.limits().message_bytes)
-      return send_continuation(entity, series.due_number, series.count);
+    // The log entry is full, so the rest of the series runs in a later one.
+    if (written_bytes() - series.start_bytes >= environment_.limits().message_bytes) {
+      send_continuation(entity, series.due_number, series.count);
+      return;
+    }
     series.due_number = run_function(entity, series, /*is_replay=*/false);
   }
 }
@@ -128,36 +144,39 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
   if (series.count >= functions_max)
     throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
+
   const auto before = summary_of(entity);
   const auto abandonment =
       describe_abandonment(records_, entity, before->getFlow(), series.due_number);
   const handler_input input{.call = series.call, .trace = trace_of_due_function(before->getFlow())};
   const auto result = transact(entity, input, [&](auto& transaction, auto& run) {
+    // A continuation is stale if the flow has moved on since it was sent.
     if (transaction.flow().due_number() == series.due_number) transaction.flow().run_due(run);
   });
   report_abandonment(entity, series.due_number, abandonment);
   return result.due_number;
 } catch (...) {
   const auto cause = explain_exception(flow_function_label);
+
+  // Backpressure rejects the whole call, and the client retries.
   if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
+
+  // A step whose function rejects has failed, and the flow starts to undo.
   const auto due = summary_of(entity)->getFlow().getDue();
-  if (is_handler_rejection(cause.reason) && due == message::Flow::Function::STEP)
-    return transact(entity, {},
-                    [&](auto& transaction, auto& run) {
-                      transaction.flow().skip_due(run, cause.text, cause.code);
-                    })
-        .due_number;
+  if (is_handler_rejection(cause.reason) && due == message::Flow::Function::STEP) {
+    const auto skipped = transact(entity, {}, [&](auto& transaction, auto& run) {
+      transaction.flow().skip_due(run, cause.text, cause.code);
+    });
+    return skipped.due_number;
+  }
+
+  // After any other exception, the flow waits until an operator replays or discards a dead letter.
   if (is_replay) throw inner_rejection{cause};
   const auto step =
       shown_step_name(entity.type, current_step_of(summary_of(entity)->getFlow()).getName().cStr());
-  add_dead_continuation(
-      entity, series.due_number, series.due_number,
-      fmt::format("{} has thrown, and the flow waits: {}",
-                  due == message::Flow::Function::FINISHED
-                      ? "finished()"
-                      : (due == message::Flow::Function::UNDO ? "the undo of " : "the step ") +
-                            quote_key(step),
-                  rejection_from_exception().text));
+  add_dead_continuation(entity, series.due_number, series.due_number,
+                        fmt::format("{} has thrown, and the flow waits: {}",
+                                    describe_function(due, step), rejection_from_exception().text));
   return 0;
 }
 
@@ -200,8 +219,11 @@ void handler_runner::continue_flow(const entity_run& entity,
                                    message::StoredMessage::Reader continuation, bool is_replay) {
   if (is_replay && continuation.getStep() == no_function)
     throw rejected{"this dead letter only reports an abandoned flow; discard it"};
-  function_series series{
-      continuation.getStep(), written_bytes(), {}, continuation.getAttempts() + 1};
+
+  // The count carries over, so that an endless series is detected across log entries.
+  function_series series{.due_number = continuation.getStep(),
+                         .start_bytes = written_bytes(),
+                         .count = continuation.getAttempts() + 1};
   series.due_number = run_function(entity, series, is_replay);
   run_series(entity, series);
 }
@@ -213,13 +235,20 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();
-        if (!is_continuation(pending)) return flow.skip_handler(std::string{reason}, code);
+        if (!is_continuation(pending)) {
+          flow.skip_handler(std::string{reason}, code);
+          return;
+        }
+
+        // Skip the function, if it is still due. Nobody else will reply for a flow that ends so.
         if (flow.due_number() != pending.getStep()) return;
         flow.skip_due(run, std::string{reason}, code);
         if (flow.has_ended())
           transaction.requests().close(flow.outcome().request, std::string{reason});
       });
   report_abandonment(entity, pending.getStep(), abandonment);
+
+  // The next function runs later, since this request must run no code of the program.
   send_continuation(entity, result.due_number);
 }
 
@@ -230,7 +259,8 @@ void handler_runner::cancel_request(const entity_run& entity, const std::string&
   const stored_message request{
       records_.get(section::request, owner_name(entity.type.name, entity.key) + id)};
   const auto type = request->getType();
-  if (type == 0) return;
+  if (type == 0) return;  // The request is not open.
+
   const auto start_bytes = written_bytes();
   const handler_input input{
       .handler = by == canceller::discard ? nullptr : entity.type.find(type),
@@ -239,30 +269,50 @@ void handler_runner::cancel_request(const entity_run& entity, const std::string&
   const auto result = transact(entity, input, [&](auto& transaction, detail::invocation& run) {
     auto& flow = transaction.flow();
     auto& requests = transaction.requests();
+
+    // Cancelling the request of a running flow fails the flow. After the final step, only an
+    // operator can cancel the request.
     const auto outcome = flow.outcome();
-    const bool awaits_flow = outcome.request == id && flow.is_unfinished();
+    const bool is_request_of_flow = outcome.request == id;
+    const bool awaits_flow = is_request_of_flow && flow.is_unfinished();
     if (awaits_flow && !outcome.failure) flow.fail(std::string{reason}, {});
-    if (outcome.request == id && outcome.is_final && !awaits_flow && by == canceller::sender)
+    const bool is_too_late = is_request_of_flow && outcome.is_final && !awaits_flow;
+    if (is_too_late && by == canceller::sender)
       throw rejected{"this " + entity.type.name + " cannot be cancelled after its final step"};
+
+    // The entity hears of a cancellation only once, and may refuse it by throwing.
     run.answer = {.key = {}, .rejection = reason, .name = id};
-    if (input.handler != nullptr && input.handler->on_cancelled && !requests.is_marked(id))
-      input.handler->on_cancelled(run);
-    awaits_flow ? requests.mark_cancelled(id) : requests.close(id, std::string{reason});
+    const bool has_handler = input.handler != nullptr && input.handler->on_cancelled;
+    if (has_handler && !requests.is_marked(id)) input.handler->on_cancelled(run);
+
+    // The request of a flow stays open until the flow has been undone.
+    if (awaits_flow)
+      requests.mark_cancelled(id);
+    else
+      requests.close(id, std::string{reason});
   });
-  if (by == canceller::discard) return send_continuation(entity, result.due_number);
-  run_series(entity, {result.due_number, start_bytes});
+
+  // A discard must run no code of the program, so it leaves the undos to a continuation.
+  if (by == canceller::discard)
+    send_continuation(entity, result.due_number);
+  else
+    run_series(entity, {result.due_number, start_bytes});
 }
 
 bool handler_runner::fail_entity(const entity_run& entity, std::string_view reason, bool abandons) {
   const bool has_flow = is_unfinished(summary_of(entity)->getFlow());
   const bool has_requests = summary_of(entity)->getOpenRequests() > 0;
   if (close_requests_beside_ended_flow(entity, reason)) return true;
-  if (has_flow)
-    send_continuation(entity,
-                      transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
-                        transaction.flow().fail_for_operator(std::string{reason}, abandons);
-                      }).due_number);
-  if (has_flow && abandons) abandon_children(entity, reason);
+
+  // The undos run in a continuation, so that the operator's command cannot fail in them.
+  if (has_flow) {
+    const auto failed = transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
+      transaction.flow().fail_for_operator(std::string{reason}, abandons);
+    });
+    send_continuation(entity, failed.due_number);
+    if (abandons) abandon_children(entity, reason);
+  }
+
   if (has_requests)
     start_closing_requests(records_, entity.type.name, entity.key, shortened(reason));
   return has_flow || has_requests;
@@ -308,6 +358,8 @@ void handler_runner::add_dead_letter(work_id work, message::StoredMessage::Reade
                                pending, text, has_crashed);
   if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
     count_dead_timer(records_, pending);
+
+  // Only messages have numbers.
   const auto subject = pending.getNumber() == 0
                            ? "a timer of "
                            : "a message from " + describe(pending.getSender()) + " to ";

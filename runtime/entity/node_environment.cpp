@@ -21,10 +21,11 @@ struct report_publisher {
 
   void operator()(const log_line& line) const {
     const log_field entity{"entity", line.entity}, key{"key", line.key}, text{"text", line.text};
-    if (!line.trace)
-      return node.ports.log->write(severity::info, "entity_log", {entity, key, text});
-    node.ports.log->write(severity::info, "entity_log",
-                          {entity, key, text, {"trace_id", line.trace.trace_id()}});
+    if (line.trace)
+      node.ports.log->write(severity::info, "entity_log",
+                            {entity, key, text, {"trace_id", line.trace.trace_id()}});
+    else
+      node.ports.log->write(severity::info, "entity_log", {entity, key, text});
   }
 
   void operator()(const span& finished) const { node.entity_host->tracer()->report(finished); }
@@ -50,6 +51,8 @@ struct report_publisher {
     else
       observe("understudy_step_duration_seconds",
               "Time from the start of a step or undo to its end");
+
+    // The request metrics have counted the call only as accepted, so they get its real latency now.
     if (work.what == kind::request_of_client)
       node.telemetry->record_late_reply(series_of(work.entity, work.name), length);
   }
@@ -62,11 +65,11 @@ struct report_publisher {
 /// Estimates the bytes of memory that a waiting report takes.
 std::size_t bytes_of_report(const work_report& report) {
   constexpr std::size_t overhead_bytes = 128;  // The node of the map, and the names.
-  const auto* line = std::get_if<log_line>(&report);
-  const auto* finished = std::get_if<span>(&report);
-  return overhead_bytes + sizeof report +
-         (line != nullptr ? line->key.size() + line->text.size() : 0) +
-         (finished != nullptr ? footprint_of(*finished) : 0);
+  auto bytes = overhead_bytes + sizeof report;
+  if (const auto* line = std::get_if<log_line>(&report))
+    bytes += line->key.size() + line->text.size();
+  if (const auto* finished = std::get_if<span>(&report)) bytes += footprint_of(*finished);
+  return bytes;
 }
 
 /// Tokens follow the monotonic clock, and so tell the age of their reports.
@@ -81,8 +84,9 @@ void drop_old_reports(const entity_host& host) {
   const auto bytes_max = node.memory->account()->bound(memory_use::spans);
   const auto oldest_token = first_token_at(node.ports.clock->now() - node.timing.stall_timeout);
   auto& reports = host.reports();
-  while (!reports.waiting.empty() &&
-         (reports.waiting_bytes > bytes_max || reports.waiting.begin()->first < oldest_token)) {
+  while (!reports.waiting.empty()) {
+    const bool is_too_old = reports.waiting.begin()->first < oldest_token;
+    if (!is_too_old && reports.waiting_bytes <= bytes_max) break;
     const auto oldest = reports.waiting.extract(reports.waiting.begin());
     reports.waiting_bytes -= bytes_of_report(oldest.mapped());
     if (std::holds_alternative<span>(oldest.mapped()))
@@ -127,7 +131,11 @@ void node_environment::count_opened_request(const std::string& entity) {
 
 void node_environment::supervise(work_id work, const char* label, std::string_view key,
                                  kj::FunctionParam<void()> handler) {
-  if (work == 0) return run_timed(label, handler);  // execute() has named the request.
+  // For a client's request, execute() has already said what a crash counts against.
+  if (work == 0) {
+    run_timed(label, handler);
+    return;
+  }
   const auto background = running_work::of_background(label, work, key);
   const handler_scope scope{host_.node().ports, background};
   run_timed(label, handler);
@@ -139,7 +147,12 @@ bool node_environment::checks_texts() const {
 
 /// Measures the handler if its time decides whether it gets a thread.
 void node_environment::run_timed(const char* label, kj::FunctionParam<void()>& handler) {
-  if (speculation() == nullptr) return handler();
+  if (speculation() == nullptr) {
+    handler();
+    return;
+  }
+
+  // A handler that throws has taken its time too.
   const auto& time = *host_.node().ports.clock;
   const auto started_at = time.now();
   const auto record = kj::defer([&] { host_.record_handler_time(label, time.now() - started_at); });
@@ -158,9 +171,11 @@ rejection node_environment::explain_exception(const detail::handler_info& handle
 
 void node_environment::count(work_kind kind, message::StoredMessage::Reader work,
                              std::string_view outcome) {
+  // The cache saves building the labels for each message.
   auto& reports = host_.reports();
   const auto [counter, is_new] = reports.counters.try_emplace({work_type::of(kind, work), outcome});
-  if (const auto& type = counter->first.first; is_new)
+  if (is_new) {
+    const auto& type = counter->first.first;
     counter->second = host_.node().metrics->make_counter(
         "understudy_handled_total", "Messages, answers, timers and attempts of effects, by outcome",
         {{"service", type.service},
@@ -168,6 +183,7 @@ void node_environment::count(work_kind kind, message::StoredMessage::Reader work
          {"type", host_.type_name(type)},
          {"kind", name_of(type.kind)},
          {"outcome", std::string{outcome}}});
+  }
   counter->second.add();
 }
 
@@ -177,6 +193,8 @@ tracer* node_environment::tracer() const {
 
 void node_environment::report_after_commit(log_token& token, work_report report) {
   auto& reports = host_.reports();
+
+  // The first report of a request draws the token, which is unique even if the clock stands still.
   if (token.number == 0) {
     reports.last_token =
         std::max(reports.last_token + 1, first_token_at(host_.node().ports.clock->now()));
@@ -191,7 +209,9 @@ void publish_committed_reports(const entity_host& host, const hosted_service& ow
                                std::string_view name, std::string_view value) {
   const stored_position token{value};
   auto& reports = host.reports();
-  if (name == host.node_name() && token->getBytes() == host.incarnation()) {
+  // Only this process has the reports of its tokens. The field `bytes` holds the incarnation.
+  const bool is_own_token = name == host.node_name() && token->getBytes() == host.incarnation();
+  if (is_own_token) {
     const auto [first, last] = reports.waiting.equal_range(token->getNumber());
     for (auto each = first; each != last; ++each) {
       reports.waiting_bytes -= bytes_of_report(each->second);

@@ -23,6 +23,7 @@ constexpr std::size_t wave_handlers_per_thread = 8;
 /// The handlers of a wave divide the budget of one handler. Smaller shares would often not suffice.
 constexpr std::size_t budget_share_bytes_min = 128u << 10;
 
+/// Returns the call or the stored message that causes a handler to run.
 capnp::AnyStruct::Reader content_of(const handler_input& input) {
   return input.call ? capnp::AnyStruct::Reader{*input.call} : input.pending;
 }
@@ -34,6 +35,7 @@ class recording_view final : public request_view_base {
   recording_view(record_view& base, std::mutex& mutex)
       : request_view_base(base.now_ms(), base.partition()), base_(&base), mutex_(&mutex) {}
 
+  /// Makes the timer `name` look erased, as it will be when its handler has its turn.
   void hide_timer(std::string_view name) {
     hidden_ = hidden_key{partition().index, section::timer, name}.stored();
     records_[hidden_] = std::nullopt;
@@ -44,11 +46,14 @@ class recording_view final : public request_view_base {
   bool validate(record_view& current) {
     base_ = &current;
     mutex_ = nullptr;
+
+    // Nearly every handler moves the serial, so comparing it would fail most runs.
     const auto serial_key = hidden_key{partition().index, section::serial, ""}.stored();
-    for (const auto& [key, value] : records_)
-      if (const auto stored = current.get(key);
-          key != serial_key && (stored ? value != *stored : value.has_value()))
-        return false;
+    for (const auto& [key, value] : records_) {
+      const auto stored = current.get(key);
+      const bool has_changed = stored ? value != *stored : value.has_value();
+      if (has_changed && key != serial_key) return false;
+    }
     return std::ranges::all_of(ranges_, [&](const range_read& each) {
       return current.ordered_keys(each.range, each.count_max) == each.keys;
     });
@@ -56,6 +61,8 @@ class recording_view final : public request_view_base {
 
   record_bytes get(std::string_view key) override {
     if (mutex_ == nullptr) return base_->get(key);
+
+    // The copy serves for validate(), and stays valid while other threads use the shared view.
     const auto [copy, is_new] = records_.try_emplace(std::string{key});
     if (is_new) {
       const auto lock = lock_base();
@@ -68,6 +75,8 @@ class recording_view final : public request_view_base {
 
   std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
     if (mutex_ == nullptr) return base_->ordered_keys(range, count_max);
+
+    // Read one key more, because the hidden timer may be among them.
     const auto lock = lock_base();
     auto keys = base_->ordered_keys(range, count_max + 1);
     std::erase(keys, hidden_);
@@ -114,9 +123,13 @@ class speculation::early_run {
   early_run(speculation& wave, const entity_run& of, const handler_input& input,
             const running_work& blamed)
       : key(of.key), entity{of.type, key, of.work}, work(blamed), wave_(wave), input_(input) {
+    // The input may belong to a request that is gone by the time of this handler's turn.
     input_copy_.setRoot(content_of(input));
-    if (input.call) input_.call = input_copy_.getRoot<message::Invoke>().asReader();
-    if (!input.call) input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
+    if (input.call)
+      input_.call = input_copy_.getRoot<message::Invoke>().asReader();
+    else
+      input_.pending = input_copy_.getRoot<message::StoredMessage>().asReader();
+
     // The dispatcher erases a timer before it runs the handler.
     if (const auto timer = input.pending; !input.call && kind_of(timer) == work_kind::timer)
       view_.hide_timer(
@@ -131,7 +144,12 @@ class speculation::early_run {
     has_started = true;
     const work_scope scope{*wave_.host_.node().ports.crash_recorder, work};
     const request_budget budget{{.bytes_max = bytes_max, .free_buffer_bytes = 0}, &reply_};
-    run_.body = input_.call ? input_.call->getBody() : *body_.emplace(input_.pending.getBody());
+    if (input_.call) {
+      run_.body = input_.call->getBody();
+    } else {
+      body_.emplace(input_.pending.getBody());
+      run_.body = **body_;
+    }
     transaction_.emplace(*wave_.environment_, records_, entity.type, input_, run_);
     transaction_->run([this] { input_.handler->run(run_); });
   } catch (const limit_error&) {
@@ -142,12 +160,17 @@ class speculation::early_run {
     transaction_.reset();
   }
 
+  /// See speculation::commit(). `input` is the real input of the handler whose turn has come.
   std::optional<transaction_result> commit(const handler_input& input, outbox& records,
                                            capnp::MessageBuilder& reply) {
-    if (!transaction_ || input.handler != input_.handler ||
-        content_of(input).equals(content_of(input_)) != capnp::Equality::EQUAL ||
-        !view_.validate(records.records()))
-      return std::nullopt;
+    if (!transaction_) return std::nullopt;
+
+    // The early run counts only if it has had the same input, and has read the same records.
+    const bool has_same_input =
+        input.handler == input_.handler &&
+        content_of(input).equals(content_of(input_)) == capnp::Equality::EQUAL;
+    if (!has_same_input || !view_.validate(records.records())) return std::nullopt;
+
     if (rejection_) std::rethrow_exception(rejection_);
     coverage_mark(coverage_point::speculation_committed);
     reply.getRoot<capnp::AnyPointer>().set(reply_.getRoot<capnp::AnyPointer>().asReader());
@@ -189,7 +212,8 @@ speculation::~speculation() {
 
 std::uint64_t speculation::draw_serial(std::uint64_t last) {
   const std::lock_guard lock{mutex_};
-  return last_serial_ = std::max(last_serial_, last) + 1;
+  last_serial_ = std::max(last_serial_, last) + 1;
+  return last_serial_;
 }
 
 speculation::run_list::iterator speculation::find(const entity_run& entity) {
@@ -198,14 +222,21 @@ speculation::run_list::iterator speculation::find(const entity_run& entity) {
   });
 }
 
-/// Work that has crashed a node runs alone. Otherwise a handler that hangs while it holds a lock of
-/// the program could get an innocent handler, which waits for that lock, blamed twice and parked.
 bool speculation::is_worth_a_thread(const entity_run& entity, const handler_input& input) const {
-  return entity.type.is_parallel && input.handler != nullptr &&
-         host_.handler_time(input.handler->label) >= slow_handler_time &&
-         !host_.node().crashes->has_crashed(entity.work) &&
-         (input.call || (input.pending.hasBody() && !is_answer(input.pending))) &&
-         content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
+  if (!entity.type.is_parallel || input.handler == nullptr) return false;
+  if (host_.handler_time(input.handler->label) < slow_handler_time) return false;
+
+  // Work that has crashed a node runs alone. Otherwise a handler that hangs while it holds a lock
+  // of the program could get an innocent handler, which waits for that lock, blamed twice and
+  // parked.
+  if (host_.node().crashes->has_crashed(entity.work)) return false;
+
+  // An early_run passes only a body to its handler, which is not enough for an answer.
+  const bool needs_only_body = input.call || (input.pending.hasBody() && !is_answer(input.pending));
+  if (!needs_only_body) return false;
+
+  // The input is copied, and so must fit into the handler's share of the budget.
+  return content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
 }
 
 bool speculation::add(const entity_run& entity, const handler_input& input) {
@@ -219,8 +250,10 @@ bool speculation::add(const entity_run& entity, const handler_input& input,
                       const running_work& work) {
   const auto size_max = std::min(host_.node().ports.executor->threads() * wave_handlers_per_thread,
                                  host_.handler_bytes_max() / budget_share_bytes_min);
-  if (wave_.size() >= size_max || find(entity) != wave_.end() || !is_worth_a_thread(entity, input))
-    return false;
+  if (wave_.size() >= size_max) return false;
+
+  // A second handler of one entity would read the state from before the first.
+  if (find(entity) != wave_.end() || !is_worth_a_thread(entity, input)) return false;
   detail::check_entity_key(entity.key);
   wave_.push_back(std::make_unique<early_run>(*this, entity, input, work));
   return true;
@@ -233,6 +266,7 @@ bool speculation::add(message::Request::Reader request) {
   if (entity == nullptr || call.hasResume() || call.getFindsFirstAttempt()) return false;
   const auto* handler = entity->find(call.getType());
   if (handler == nullptr) return false;
+
   // A parked request is rejected at its turn, so it must not run ahead of that turn either.
   const auto key = text_of(call.getKey());
   const auto work = running_work::of_request(handler->label, key, sender_id{request.getSender()});
@@ -265,15 +299,21 @@ void speculation::start_wave(const entity_run& first, const handler_input& input
   } catch (...) {
     // The wave ends before a malformed request, which fails at its own turn.
   }
-  wave_.size() > 1 ? run_wave() : wave_.clear();
+
+  // A single handler gains nothing from a thread.
+  if (wave_.size() > 1)
+    run_wave();
+  else
+    wave_.clear();
 }
 
 /// Adds a thread of the executor to the metrics, once, under the name that it has in the system.
 static void measure_this_thread(thread_clocks& threads) {
   thread_local bool is_measured = false;
   if (std::exchange(is_measured, true)) return;
-  if (char name[16]; ::pthread_getname_np(::pthread_self(), name, sizeof name) == 0)
-    threads.add_this_thread(name);
+
+  char name[16];  // The limit of Linux.
+  if (::pthread_getname_np(::pthread_self(), name, sizeof name) == 0) threads.add_this_thread(name);
 }
 
 /// After the end of the slice, each thread starts only its first handler.
@@ -289,6 +329,8 @@ void speculation::run_wave() {
     block();
   };
   const auto lengths = ports.executor->run_parallel({wave_.size(), run, supervise});
+
+  // The handlers that have not started run at their turn, or in a later wave.
   for (std::size_t item = 0; item < wave_.size(); ++item)
     if (wave_[item]->has_started) host_.record_handler_time(wave_[item]->label(), lengths[item]);
   std::erase_if(wave_, [](const auto& each) { return !each->has_started; });

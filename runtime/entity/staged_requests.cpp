@@ -33,24 +33,32 @@ bool staged_requests::is_open(std::string_view id) const {
 
 std::string staged_requests::only_open_id() const {
   if (open_count() != 1) return {};
-  for (const auto& name : records_.names(section::request, owner_, "", stored_count_))
-    if (auto id = name.substr(owner_.size()); !endings_.contains(id)) return id;
+
+  // The other stored requests end in this transaction.
+  for (const auto& name : records_.names(section::request, owner_, "", stored_count_)) {
+    auto id = name.substr(owner_.size());
+    if (!endings_.contains(id)) return id;
+  }
   return {};
 }
 
-/// The ids of cancelled requests are not kept, because the late reply may come after any time or
-/// never.
 capnp::AnyPointer::Builder staged_requests::add_reply(std::string_view id,
                                                       capnp::StructSchema type) {
   auto reply = std::make_unique<counted_message_builder>(32);
   const auto root = reply->getRoot<capnp::AnyPointer>();
+
+  // The reply to a cancelled request is dropped. The ids of such requests are not kept, because the
+  // reply may come after any time or never. So once any was cancelled, every unknown id may be one.
   if (!is_open(id)) {
-    if (!has_cancelled_ || id.empty() || endings_.contains(id))
+    const bool may_be_cancelled = has_cancelled_ && !id.empty() && !endings_.contains(id);
+    if (!may_be_cancelled)
       throw std::logic_error{entity_.name + " replies to the request " + quote_key(id) +
                              ", which is not open; a request has one reply, so check is_open()"};
     dropped_replies_.push_back(std::move(reply));
     return root;
   }
+
+  // Check now what commit() could no longer refuse.
   if (type.getProto().getId() != stored_message(record_of(id))->getReplyType())
     throw std::logic_error{entity_.name + " replies with " + type.getShortDisplayName().cStr() +
                            ", but the responder of the request has another type"};
@@ -74,17 +82,19 @@ void staged_requests::close(const std::string& id, std::string reason) {
 }
 
 void staged_requests::on_end_of_flow(const flow_outcome& flow) {
-  if ((flow.failure && is_marked(flow.request)) ||
-      stored_message(record_of(flow.request))->hasChildFlow())
+  // The request has stayed open because of a cancellation, or because of hold_early_reply().
+  const bool was_cancelled = flow.failure && is_marked(flow.request);
+  if (was_cancelled || stored_message(record_of(flow.request))->hasChildFlow())
     close(flow.request, flow.failure.value_or(""));
 }
 
 /// A parent must not start its undos before those of its child have ended.
 void staged_requests::hold_early_reply(const std::string& id) {
   const auto early = endings_.find(id);
-  if (early == endings_.end() || !early->second.reply ||
-      !stored_message(record_of(id))->getWantsAnswer())
-    return;
+  const bool has_replied = early != endings_.end() && early->second.reply;
+  if (!has_replied || !stored_message(record_of(id))->getWantsAnswer()) return;
+
+  // Keep the request open, with the reply in its record, until the flow has ended.
   records_.put(section::request, owner_ + id,
                edited_copy(*stored_message{record_of(id)}, [&](auto request) {
                  request.initChildFlow().setReply(data_of(to_bytes(*early->second.reply)));
@@ -114,17 +124,28 @@ std::optional<std::string> staged_requests::commit(const flow_outcome& flow,
     opened_record_ = edited_copy(*stored_message{opened_record_}, [&](auto open) {
       open.getRequest().setTrace(data_of(trace.encode()));
     });
+
+  // Update the requests that stay open while their flow undoes itself.
   if (flow.is_undoing) hold_early_reply(flow.request);
   if (is_open(marked_))
     records_.put(section::request, owner_ + marked_,
                  edited_copy(*stored_message{record_of(marked_)},
                              [](auto request) { request.setIsCancelled(true); }));
-  for (const auto& [id, how] : endings_)
-    if (id != opened_id_)
-      commit_end(id, how, id == flow.request || flow.has_just_ended ? flow : flow_outcome{});
+
+  // End the requests of earlier transactions. The flow's outcome applies to its own request, and to
+  // any that finished() ends.
+  for (const auto& [id, how] : endings_) {
+    if (id == opened_id_) continue;
+    const bool is_of_flow = id == flow.request || flow.has_just_ended;
+    commit_end(id, how, is_of_flow ? flow : flow_outcome{});
+  }
+
+  // A request that has its reply already needs no record.
   if (opened_id_.empty()) return std::nullopt;
   if (const auto replied = endings_.find(opened_id_); replied != endings_.end())
     return to_bytes(*replied->second.reply);
+
+  // Store the new request. Its sender knows only the ticket, by which it may cancel the request.
   const stored_message opened{opened_record_};
   if (opened->getRequest().hasCaller())
     records_.report(opened_request{entity_.name, entity_.find(opened->getType())->name()});
@@ -146,35 +167,50 @@ void staged_requests::report_end(message::StoredMessage::Reader request, std::st
                     text_of(request.getReceiver().getKey()), trace_of_request(opener), opener);
 }
 
-/// The answer of a flow that has failed is not done, although the flow has replied. Otherwise a
-/// parent flow would ship an order whose payment flow has replied "declined".
 void staged_requests::commit_end(const std::string& id, const request_end& how,
                                  const flow_outcome& flow) {
   const std::string bytes{*record_of(id)};
   const stored_message request{bytes};
+
+  // Without a reply of this transaction, hold_early_reply() may have kept one.
   const auto reply =
       how.reply ? to_bytes(*how.reply) : std::string{text_of(request->getChildFlow().getReply())};
   const auto set_result = [&](message::StoredMessage::Builder out, bool is_done) {
     out.setReplyType(request->getReplyType());
-    is_done ? out.getAnswer().setReply(data_of(reply))
-            : out.getAnswer().setRejection(flow.failure.value_or(how.reason));
-    if (!is_done && !flow.error_code.empty()) out.setErrorCode(flow.error_code);
+    if (is_done) {
+      out.getAnswer().setReply(data_of(reply));
+    } else {
+      out.getAnswer().setRejection(flow.failure.value_or(how.reason));
+      if (!flow.error_code.empty()) out.setErrorCode(flow.error_code);
+    }
   };
-  report_end(*request, reply.empty() ? "cancelled" : flow.failure ? "failed" : "done");
+
+  if (reply.empty())
+    report_end(*request, "cancelled");
+  else
+    report_end(*request, flow.failure ? "failed" : "done");
   records_.erase(section::request, owner_ + id);
   if (request->getTicket() != 0)
     records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));
+
+  // An entity that has sent the request gets an answer.
   if (request->getWantsAnswer() && records_.can_answer(*request))
     records_.answer(*request, [&](message::StoredMessage::Builder out) {
+      // The answer of a flow that has failed is not done, although the flow has replied. Otherwise
+      // a parent flow would ship an order whose payment flow has replied "declined".
       const bool is_done = !reply.empty() && !flow.failure;
       set_result(out, is_done);
       out.setIsAbandoned(!is_done && (!flow.is_undone || request->getIsCancelled()));
+
+      // A parent learns from this whether its step still has something to undo.
       if (flow.request.empty() && !flow.has_just_ended) return;
       auto child = out.initChildFlow();
       child.setIsUndone(flow.is_undone);
       child.setIsFinal(flow.is_final);
       if (!is_done) child.setReply(data_of(reply));
     });
+
+  // For a client, the result is kept until it expires.
   if (!request->getRequest().hasCaller()) return;
   const auto now_ms = records_.records().now_ms();
   records_.put(section::reply, owner_ + id, serialize<message::StoredMessage>([&](auto kept) {

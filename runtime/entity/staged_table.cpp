@@ -12,23 +12,30 @@
 namespace understudy::detail {
 
 void append_key_part(std::string& key, bool is_negative, std::uint64_t bits) {
-  (key += is_negative ? '-' : '0') += entities::sortable_hex(bits);
+  // '-' sorts before '0', and two's complement keeps the order among negative numbers.
+  key += is_negative ? '-' : '0';
+  key += entities::sortable_hex(bits);
 }
 
 void append_key_part(std::string& key, double number) {
   if (std::isnan(number)) throw rejected{"a part of a key is NaN, which has no order"};
   // Flipping the sign bit, and all bits of a negative number, orders IEEE 754 numbers as integers.
   const auto bits = std::bit_cast<std::uint64_t>(number + 0.0);  // Turns -0.0 into 0.0.
-  key += entities::sortable_hex(bits >> 63 != 0 ? ~bits : bits | std::uint64_t{1} << 63);
+  constexpr auto sign_bit = std::uint64_t{1} << 63;
+  const bool is_negative = (bits & sign_bit) != 0;
+  key += entities::sortable_hex(is_negative ? ~bits : bits | sign_bit);
 }
 
 /// The byte 1 ends the text, so a text sorts before its extensions. The byte 2 escapes 0, 1 and 2.
 void append_key_part(std::string& key, std::string_view text) {
-  for (const char c : text)
-    if (static_cast<unsigned char>(c) <= 2)
-      (key += '\2') += static_cast<char>('0' + c);
-    else
+  for (const char c : text) {
+    if (static_cast<unsigned char>(c) <= 2) {
+      key += '\2';
+      key += static_cast<char>('0' + c);
+    } else {
       key += c;
+    }
+  }
   key += '\1';
 }
 
@@ -73,6 +80,8 @@ staged_table::staged_table(outbox& records, std::string_view owner, detail::stag
 
 std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key) {
   check_row_key(name_, key);
+
+  // The handler sees its own changes before the stored rows.
   const auto& changes = generations_.back().changes;
   const auto changed = changes.find(key);
   if (changed == changes.end()) return load(key);
@@ -102,18 +111,28 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
                                          std::size_t limit) {
   key_range keys{"", end_of_keys(), is_reverse};
   bool has_gap = false;
+
   if (!cursor.empty()) {
+    // The cursor comes from a client, so check that it belongs to this table.
     const auto tag = cursor_tag();
     const auto digits = cursor.substr(std::min(cursor.size(), tag.size()));
     const auto key = kj::decodeHex({digits.data(), digits.size()});
     if (!cursor.starts_with(tag) || key.hadErrors || key.size() > detail::entity_key_bytes_max)
       throw rejected{"the cursor does not belong to the table " + name_ +
                      " of this entity; start with an empty cursor"};
+
+    // Continue behind the cursor's row. Appending a zero byte gives the next possible key.
     const std::string position{key.begin(), key.end()};
-    (is_reverse ? keys.to : keys.from) = is_reverse ? position : position + '\0';
-    has_gap = !is_reverse && has_gap_after(position);
+    if (is_reverse) {
+      keys.to = position;
+    } else {
+      keys.from = position + '\0';
+      has_gap = has_gap_after(position);
+    }
   }
   auto page = read(std::move(keys), limit, page_bytes_max_);
+
+  // Without rows, the reader keeps its position. One who starts at an empty table gets the tag.
   if (page.rows.empty())
     page.cursor = cursor.empty() && !is_reverse ? cursor_tag() : std::string{cursor};
   page.has_gap = has_gap;
@@ -137,6 +156,9 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size
   if (limit == 0 || limit > page_rows_max)
     throw rejected{fmt::format("a range read of {} needs a limit of 1 to {} rows, but has {}",
                                name_, page_rows_max, limit)};
+
+  // One key beyond the limit tells whether more rows follow. A page has at least one row, however
+  // large.
   detail::raw_page page;
   std::size_t bytes = 0;
   bytes_max = std::min(bytes_max, records_.environment().limits().handler_bytes / 4);
@@ -151,6 +173,7 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size
   return page;
 }
 
+/// Returns the first `count` keys of the range, as the handler sees them with its own changes.
 std::vector<std::string> staged_table::first_keys(const key_range& keys, std::size_t count) {
   const auto& current = generations_.back();
   const auto prefix = sortable_hex(current.id);
@@ -177,6 +200,8 @@ capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
   auto& changes = generations_.back().changes;
   if (const auto changed = changes.find(key); changed != changes.end() && changed->second)
     return changed->second->getRoot<capnp::AnyPointer>();
+
+  // The first edit of a row starts from a copy, so that Readers of the old row stay valid.
   const auto old = find(key);
   auto root = start_row(key, !old);
   if (old) root.set(*old);
@@ -196,10 +221,11 @@ capnp::AnyPointer::Builder staged_table::start_row(std::string_view key, bool is
   constexpr unsigned first_segment_words = 32;
   charge_.add(open_row_bytes + key.size());
   auto& builder = builders_.emplace_back(first_segment_words);
+  // An entity with rows exists, even if its state is empty.
   if (!state_.exists()) state_.replace().initAsAnyStruct(0, 0);
   assign_id();
   generations_.back().changes[std::string{key}] = &builder;
-  size_ += is_new ? 1u : 0u;
+  if (is_new) ++size_;
   return builder.getRoot<capnp::AnyPointer>();
 }
 
@@ -218,11 +244,13 @@ void staged_table::trim(std::uint64_t rows_kept) {
 
 void staged_table::erase_existing(const std::string& key) {
   generations_.back().changes[key] = nullptr;
+  // has_gap_after() needs the highest erased key.
   if (key > highest_erased_) highest_erased_ = key;
   --size_;
 }
 
 void staged_table::clear() {
+  // The old rows keep their id until a procedure has swept them.
   if (id() != 0) generations_.emplace_back();
   // The lowest key still tells a reader who has seen only the empty table that rows have existed.
   if (has_had_rows()) highest_erased_.assign(1, '\0');
@@ -252,12 +280,15 @@ std::size_t staged_table::check_changes() const {
 void staged_table::commit() {
   for (const auto& each : generations_) {
     const bool is_retired = &each != &generations_.back();
+
+    // The changes before a clear() are written only if a fan-out still has to read them.
     if (!is_retired || each.is_pinned) {
-      for (const auto& [key, row] : each.changes)
+      for (const auto& [key, row] : each.changes) {
         if (row != nullptr)
           records_.put(section::row, sortable_hex(each.id) + key, to_bytes(*row));
         else
           records_.erase(section::row, sortable_hex(each.id) + key);
+      }
     }
     if (is_retired && (each.is_stored || each.is_pinned)) start_sweep(records_, each.id);
   }

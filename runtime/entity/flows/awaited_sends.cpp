@@ -47,13 +47,17 @@ std::string note_name(std::string_view owner, message::StoredMessage::Reader wor
 void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is_effect) {
   const auto work = sent.asReader();
   const auto owner = owner_at(work.getSender());
-  // A restore into more partitions lets the messages' numbers start again, but raises the serial.
+
+  // The ticket is a hash of what identifies the send, and is never 0. A restore into more
+  // partitions lets the messages' numbers start again, but raises the serial.
   const auto serial = stored_position(records.get(section::serial, ""))->getNumber();
-  sent.setTicket(1 |
-                 key_hash(fmt::format("{}/{}{}/{}{}/{}/{}/{}", work.getSender().getService().cStr(),
-                                      owner, work.getReceiver().getService().cStr(),
-                                      owner_at(work.getReceiver()), records.environment().writer(),
-                                      work.getCreatedMillis(), work.getNumber(), serial)));
+  const auto identity = fmt::format("{}/{}{}/{}{}/{}/{}/{}", work.getSender().getService().cStr(),
+                                    owner, work.getReceiver().getService().cStr(),
+                                    owner_at(work.getReceiver()), records.environment().writer(),
+                                    work.getCreatedMillis(), work.getNumber(), serial);
+  sent.setTicket(key_hash(identity) | 1);
+
+  // The note omits the body. Any effect id marks it as the note of an effect.
   records.put(section::awaited, note_name(owner, work),
               serialize<message::StoredMessage>([&](auto note) {
                 note.setCreatedMillis(records.records().now_ms());
@@ -70,8 +74,11 @@ void send_cancellation(outbox& records, const std::string& name, bool repeats) {
   const std::string bytes{*records.get(section::awaited, name)};
   const stored_message note{bytes};
   if (note->getIsCancelled() && !repeats) return;
-  if (!follow_request(records, *note, [](auto sent) { sent.setPurpose(purpose::CANCELLATION); }))
-    return;
+
+  // The note stays, because the receiver still answers, and may even refuse the cancellation.
+  const bool is_sent =
+      follow_request(records, *note, [](auto sent) { sent.setPurpose(purpose::CANCELLATION); });
+  if (!is_sent) return;
   records.put(section::awaited, name,
               edited_copy(*note, [](auto changed) { changed.setIsCancelled(true); }));
 }

@@ -51,6 +51,7 @@ class flow_admission {
     const auto type = types_.find(entity);
     if (type == types_.end()) return true;
     for (auto& [queue, allowance] : type->second) {
+      // The limit stays in force while items have waited recently.
       const queue_load load = load_of(queue);
       if (load == queue_load::backlogged) allowance.waited_at = now;
       if (now - allowance.waited_at < allowance.linger) continue;
@@ -58,6 +59,8 @@ class flow_admission {
       allowance.credits = std::max<std::int64_t>(allowance.credits, 1);
       if (load == queue_load::idle) allowance.until = now;
     }
+
+    // Every queue that is still overloaded must have a credit left.
     std::erase_if(type->second, [now](const auto& each) { return each.second.until <= now; });
     return std::ranges::all_of(type->second,
                                [](const auto& each) { return each.second.credits > 0; });

@@ -4,6 +4,7 @@ namespace understudy::entities {
 
 namespace {
 
+/// Returns true if the flow has undone `step`, or has given that up.
 bool is_settled(message::Flow::Step::Reader step) {
   return step.getStatus() == message::Flow::Step::Status::UNDONE ||
          step.getStatus() == message::Flow::Step::Status::NOT_UNDONE;
@@ -17,6 +18,7 @@ bool is_unfinished(message::Flow::Reader flow) {
 }
 
 message::Flow::Step::Reader current_step_of(message::Flow::Reader flow) {
+  // The steps are undone from the last to the first, so the settled ones are at the end.
   const auto steps = flow.getSteps();
   for (auto i = steps.size(); i-- > 0;)
     if (!is_settled(steps[i]) || i == 0) return steps[i];
@@ -32,19 +34,21 @@ bool lacks_step(const detail::receiver_info& entity, std::string_view stored_nam
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
   // Once finished() is due, no step or undo runs any more, and an operator can fail none.
   if (!is_unfinished(flow) || flow.getDue() == message::Flow::Function::FINISHED) return {};
-  for (const auto each : flow.getSteps())
-    if (!is_settled(each) && !each.getIsGivenUp() &&
-        lacks_step(entity, each.getName().cStr(),
-                   each.getHasUndo() && flow.getPhase() == message::Flow::Phase::UNDOING))
-      return each.getName();
+
+  // A running flow needs only the step itself. An undoing one also needs the undo that it once had.
+  const bool is_undoing = flow.getPhase() == message::Flow::Phase::UNDOING;
+  for (const auto each : flow.getSteps()) {
+    if (is_settled(each) || each.getIsGivenUp()) continue;
+    const bool needs_undo = each.getHasUndo() && is_undoing;
+    if (lacks_step(entity, each.getName().cStr(), needs_undo)) return each.getName();
+  }
   return {};
 }
 
 std::string unknown_step_text(const std::string& step) {
   return "has started the step \"" + step +
          "\", which this version of the program lacks or cannot undo; finish the upgrade, restore "
-         "the step, or "
-         "run `entities fail`";
+         "the step, or run `entities fail`";
 }
 
 std::string shown_step_name(const detail::receiver_info& entity, std::string_view stored_name) {

@@ -44,12 +44,21 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       is_interrupted_(stored.getIsInterrupted()),
       trace_(trace_context::decode(text_of(stored.getTrace()))) {
   for (const auto each : stored.getSteps())
-    steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getSent(),
-                      each.getIsWaiting(), each.getIsLeaving(), each.getMayHaveActed(),
-                      each.getDeadTimers(), each.getCancelledThrough(), each.getHasUndo(),
-                      each.getIsFinal(), each.getIsGivenUp(), each.getHasAbandonedChild(),
-                      period{each.getStartMillis(), each.getEndMillis()},
-                      period{each.getUndoStartMillis(), each.getUndoEndMillis()}});
+    steps_.push_back({.name = each.getName(),
+                      .state = each.getStatus(),
+                      .number = each.getNumber(),
+                      .sent = each.getSent(),
+                      .is_waiting = each.getIsWaiting(),
+                      .is_leaving = each.getIsLeaving(),
+                      .may_have_acted = each.getMayHaveActed(),
+                      .dead_timers = each.getDeadTimers(),
+                      .cancelled_through = each.getCancelledThrough(),
+                      .has_undo = each.getHasUndo(),
+                      .is_final = each.getIsFinal(),
+                      .is_given_up = each.getIsGivenUp(),
+                      .has_abandoned_child = each.getHasAbandonedChild(),
+                      .run = {each.getStartMillis(), each.getEndMillis()},
+                      .undo = {each.getUndoStartMillis(), each.getUndoEndMillis()}});
   for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
@@ -71,8 +80,9 @@ void step_runner::write(message::Flow::Builder out) const {
   if (trace_ && records_.environment().tracer() != nullptr) out.setTrace(data_of(trace_.encode()));
   auto upcoming = out.initUpcoming(static_cast<unsigned>(upcoming_.size()));
   for (unsigned i = 0; i < upcoming.size(); ++i) upcoming.set(i, upcoming_[i]);
-  for (auto each = steps_.begin();
-       auto listed : out.initSteps(static_cast<unsigned>(steps_.size()))) {
+
+  auto each = steps_.begin();
+  for (auto listed : out.initSteps(static_cast<unsigned>(steps_.size()))) {
     listed.setName(each->name);
     listed.setStatus(each->state);
     listed.setNumber(each->number);
@@ -94,11 +104,14 @@ void step_runner::write(message::Flow::Builder out) const {
   }
 }
 
+/// Returns the step to which the running code belongs, or null if the flow is done with that step.
 step_runner::started_step* step_runner::owner() {
   const auto found = std::ranges::find(steps_, owner_, &started_step::number);
-  return found == steps_.end() || found->is_settled() || !is_unfinished() ? nullptr : &*found;
+  if (found == steps_.end() || found->is_settled() || !is_unfinished()) return nullptr;
+  return &*found;
 }
 
+/// Returns the step that is running, or whose undo is next. There must be one.
 step_runner::started_step& step_runner::last_unsettled() {
   return *std::find_if(steps_.rbegin(), steps_.rend(),
                        [](const auto& each) { return !each.is_settled(); });
@@ -110,6 +123,7 @@ const step_runner::started_step* step_runner::final_step() const {
   return nullptr;
 }
 
+/// Returns true if the flow may still need `step` or its undo, which this version lacks.
 bool step_runner::is_unknown(const started_step& step) const {
   return !step.is_settled() && !step.is_given_up &&
          lacks_step(entity_, step.name, step.has_undo && phase_ == phase::UNDOING);
@@ -122,13 +136,13 @@ bool step_runner::is_blocked() const {
 
 flow_outcome step_runner::outcome() const {
   if (ended_) return *ended_;
-  return {request_,
-          failed_step_.empty() ? std::nullopt : std::optional{reason_},
-          phase_ == phase::FAILED,
-          final_step() != nullptr,
-          phase_ == phase::UNDOING,
-          false,
-          failed_step_.empty() ? "" : error_code_};
+  const bool has_failed = !failed_step_.empty();
+  return {.request = request_,
+          .failure = has_failed ? std::optional{reason_} : std::nullopt,
+          .is_undone = phase_ == phase::FAILED,
+          .is_final = final_step() != nullptr,
+          .is_undoing = phase_ == phase::UNDOING,
+          .error_code = has_failed ? error_code_ : ""};
 }
 
 /// Flows that start in the same millisecond in the partitions 0 and 1 have the same id. A restore
@@ -151,25 +165,37 @@ void step_runner::start() {
   id_ = records_.next_serial();
   first_partition_ = records_.records().partition().index;
   has_just_started_ = true;
+
+  // Forget the entity's previous flow. advance() chooses the first step.
   steps_.clear();
   reason_.clear();
   error_code_.clear();
   failed_step_.clear();
   owner_ = 0;
-  is_cancelled_ = is_interrupted_ = is_late_ = false;
+  is_cancelled_ = false;
+  is_interrupted_ = false;
+  is_late_ = false;
 }
 
 std::string step_runner::current() const {
+  // No step is running while its function is only due.
   if (phase_ != phase::RUNNING || steps_.empty() || due_ != function::NONE) return {};
   return shown_step_name(entity_, steps_.back().name);
 }
 
 void step_runner::require(std::string_view name) {
-  if (current() != name ||
-      (!name.empty() && steps_.back().is_leaving && owner_ != steps_.back().number))
-    throw rejected{"this " + entity_.name + " is not at the step \"" + std::string{name} + '"'};
-  if (!name.empty() && std::exchange(owner_, steps_.back().number) != steps_.back().number)
-    is_late_ = false;
+  const auto refusal = [&] {
+    return rejected{"this " + entity_.name + " is not at the step \"" + std::string{name} + '"'};
+  };
+  if (current() != name) throw refusal();
+  if (name.empty()) return;
+
+  // The running code joins the step, unless next() has already asked the step to end.
+  const auto& step = steps_.back();
+  if (owner_ == step.number) return;
+  if (step.is_leaving) throw refusal();
+  owner_ = step.number;
+  is_late_ = false;
 }
 
 void step_runner::refuse(const std::string& text) const {
@@ -177,11 +203,16 @@ void step_runner::refuse(const std::string& text) const {
 }
 
 step_runner::started_step* step_runner::join_step() {
-  if (owner_ == 0 && !current().empty() && cause_ != cause::request)
-    throw std::logic_error{entity_.name +
-                           " calls next() or wait() for an answer or a timer that belongs to no "
-                           "step; call require_step() first"};
-  if (owner_ == 0 && !current().empty() && !steps_.back().is_leaving) owner_ = steps_.back().number;
+  if (owner_ == 0 && !current().empty()) {
+    // An answer or a timer from outside the steps could arrive at any step, and end the wrong one.
+    if (cause_ != cause::request)
+      throw std::logic_error{entity_.name +
+                             " calls next() or wait() for an answer or a timer that belongs to no "
+                             "step; call require_step() first"};
+
+    // A request acts on the running step.
+    if (!steps_.back().is_leaving) owner_ = steps_.back().number;
+  }
   if (owner_ == 0) refuse("no step of this " + entity_.name + " is running");
   return is_late_ ? nullptr : owner();
 }
@@ -200,20 +231,26 @@ void step_runner::retry() {
 
 void step_runner::wait() {
   auto* step = join_step();
+  // A late answer with which the step would go on waiting is no success; see on_answer().
   if (is_late_ && owner() != nullptr) is_interrupted_ = false;
   if (step == nullptr) return;
   if (step->state == status::UNDOING)
     throw std::logic_error{entity_.name + " calls wait() in an undo, which no request can end"};
+
+  // Waiting also overrides a rejected answer, unless the code has called fail() itself.
   step->is_waiting = true;
   step->is_leaving = false;
   if (verdict_ == verdict::none) failure_.reset();
 }
 
 void step_runner::fail(std::string reason, std::string code) {
+  // The step has already ended or failed. The late answer just counts as no success.
   if (is_late_) {
     if (owner() != nullptr) is_interrupted_ = false;
     return;
   }
+
+  // Code outside any step cancels the whole flow, which is possible only before its final step.
   if (owner_ == 0) {
     if (phase_ != phase::RUNNING || steps_.empty() || due_ == function::FINISHED)
       return refuse("no step of this " + entity_.name + " is running");
@@ -229,37 +266,56 @@ void step_runner::fail(std::string reason, std::string code) {
 // -- Answers and timers
 
 void step_runner::on_input(message::StoredMessage::Reader input) {
-  cause_ = !is_answer(input)       ? cause::timer
-           : is_for_program(input) ? cause::answer
-                                   : cause::end_of_fan_out;
+  if (!is_answer(input))
+    cause_ = cause::timer;
+  else if (is_for_program(input))
+    cause_ = cause::answer;
+  else
+    cause_ = cause::end_of_fan_out;
+
+  // The input is late if its step has ended meanwhile. Its handler then cannot move the flow.
   owner_ = input.getStep();
   auto* step = owner();
-  is_late_ = owner_ != 0 &&
-             (step == nullptr || step->state == status::DONE || step->state == status::FAILED);
+  const bool has_step_ended =
+      step == nullptr || step->state == status::DONE || step->state == status::FAILED;
+  is_late_ = owner_ != 0 && has_step_ended;
   if (step == nullptr) return;
-  if (cause_ != cause::timer) return on_answer(*step, input);
-  if (is_replayed(input) && step->dead_timers > 0) --step->dead_timers;
+
+  if (cause_ != cause::timer)
+    on_answer(*step, input);
+  else if (is_replayed(input) && step->dead_timers > 0)
+    --step->dead_timers;  // See count_dead_timer().
 }
 
 void step_runner::on_answer(started_step& step, message::StoredMessage::Reader answer) {
   const bool is_done = answer.getAnswer().isReply();
   const auto child = answer.getChildFlow();
+
+  // A rejection fails the step, unless the step has cancelled the send, or the handler objects.
   is_late_ |= answer.getPosition() <= step.cancelled_through;
   if (!is_done && !is_late_) failure_ = {answer.getAnswer().getRejection(), answer.getErrorCode()};
   if (step.state == status::UNDOING) return;
-  step.may_have_acted |=
-      cause_ == cause::answer && (is_done || answer.getIsAbandoned()) && !child.getIsUndone();
+
+  // Learn whether the step needs its undo. An abandoned send may have acted, and a child flow that
+  // has undone itself has not.
+  const bool may_have_succeeded = is_done || answer.getIsAbandoned();
+  step.may_have_acted |= cause_ == cause::answer && may_have_succeeded && !child.getIsUndone();
+
   // An undo may take back a child flow past its final step only if that child has simply succeeded.
   step.is_final |=
       child.getIsFinal() && (!step.has_undo || !is_done || step.state == status::FAILED);
   step.has_abandoned_child |= answer.hasChildFlow() && !is_done && !child.getIsUndone();
+
+  // A cancellation or a timeout may have interrupted a step that then succeeds after all. If all
+  // its work has succeeded and cannot be taken back, the cancellation counts as refused.
   if (step.state != status::FAILED) return;
   is_interrupted_ &= is_done;
   if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, 0)) return;
-  // All work has succeeded and cannot be taken back, so the cancellation counts as refused.
   phase_ = phase::RUNNING;
   step.state = status::RUNNING;
-  is_late_ = is_cancelled_ = is_interrupted_ = false;
+  is_late_ = false;
+  is_cancelled_ = false;
+  is_interrupted_ = false;
   failed_step_.clear();
   // The step has lost its timeout, and must not wait again.
   if (step.is_waiting) failure_ = {reason_, error_code_};
@@ -284,13 +340,18 @@ void step_runner::run_due(detail::invocation& run) {
     if (entity_.finish_steps) entity_.finish_steps(run, end);
     return;
   }
+
+  // The sends and timers of the function belong to its step.
   auto& step = last_unsettled();
   const auto* planned = entity_.find_step(step.name);
   owner_ = step.number;
   if (due == function::UNDO) {
     step.is_given_up = planned == nullptr || !planned->undo;
-    return step.is_given_up ? void() : planned->undo(run);
+    if (!step.is_given_up) planned->undo(run);
+    return;
   }
+
+  // Record what this version promises, so that a later one without the undo is noticed.
   step.has_undo = planned->undo != nullptr;
   step.is_final = planned->is_final;
   planned->run(run);
@@ -298,11 +359,16 @@ void step_runner::run_due(detail::invocation& run) {
 
 void step_runner::skip_due(detail::invocation& run, std::string reason, std::string code) {
   cause_ = cause::due_function;
-  if (std::exchange(due_, function::NONE) == function::FINISHED) return void(end_flow(run));
+  const auto due = std::exchange(due_, function::NONE);
+  if (due == function::FINISHED) {
+    end_flow(run);
+    return;
+  }
   owner_ = last_unsettled().number;
   skip_handler(std::move(reason), std::move(code));
 }
 
+/// Moves the flow to its last phase, and returns the argument for finished().
 ending step_runner::end_flow(detail::invocation& run) {
   ending end;
   if (phase_ == phase::UNDOING)
@@ -310,10 +376,18 @@ ending step_runner::end_flow(detail::invocation& run) {
   for (const auto& each : steps_)
     if (each.state == status::NOT_UNDONE)
       end.not_undone.push_back(shown_step_name(entity_, each.name));
-  phase_ = end.done() ? phase::SUCCEEDED : end.abandoned() ? phase::ABANDONED : phase::FAILED;
+
+  if (end.done())
+    phase_ = phase::SUCCEEDED;
+  else if (end.abandoned())
+    phase_ = phase::ABANDONED;
+  else
+    phase_ = phase::FAILED;
   if (end.abandoned())
     run.actions->log(
         fmt::format("{} {}: {}", abandoned_flow_text, fmt::join(end.not_undone, ", "), reason_));
+
+  // Keep the outcome, because finished() may start the next flow in the same transaction.
   upcoming_.clear();
   ended_ = outcome();
   ended_->has_just_ended = true;
@@ -333,6 +407,8 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
     throw rejected{"this " + entity_.name +
                    " only waits for its finished(); replay or discard its dead letter"};
   has_changes_ = true;
+
+  // Give up the steps that this version lacks. Losing an undo needs the operator's consent.
   bool was_blocked = false;
   for (auto& each : steps_) {
     if (!is_unknown(each)) continue;
@@ -342,10 +418,13 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
                       "flow continues; otherwise --abandon gives up every undo that this version "
                       "lacks, and if a final step has started, even in a child flow that has "
                       "succeeded, it can also give up that step and ALL earlier ones");
-    each.is_given_up = was_blocked = true;
+    each.is_given_up = true;
+    was_blocked = true;
   }
+
   auto& step = last_unsettled();
   if (phase_ == phase::RUNNING) {
+    // The flow is running, so fail its step as a cancellation would.
     if (final_step() != nullptr)
       require_abandon(*final_step(),
                       "is final, and has started; --abandon ends the flow without undoing that "
@@ -356,12 +435,14 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
   } else if (was_blocked) {
     // The flow can continue now.
   } else if (step.state == status::UNDOING) {
+    // The flow waits for an undo, which the operator gives up.
     require_abandon(step,
                     "is already being undone; --abandon ends the flow without undoing that step");
     cancel_work(step, step.sent);
     step.state = status::NOT_UNDONE;
     due_ = function::NONE;
   } else {
+    // The flow waits for the answers of a failed step, before it can start the undo.
     cancel_work(step, step.sent);
     if (abandons) {  // The missing answer could come from a child flow in its final step.
       step.state = status::NOT_UNDONE;
@@ -375,73 +456,107 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
 
 void step_runner::advance() {
   auto* step = owner();
-  const auto earlier = step != nullptr ? step->sent : steps_.empty() ? 0 : steps_.back().sent;
+
+  // `earlier` separates the step's earlier sends from those of the running code.
+  std::uint32_t earlier = 0;
+  if (step != nullptr)
+    earlier = step->sent;
+  else if (!steps_.empty())
+    earlier = steps_.back().sent;
   claim_work(step);
   has_changes_ |= step != nullptr;
+
+  // Apply the verdict of the running code.
   if (verdict_ == verdict::cancellation) {
     is_cancelled_ = true;
     fail_step(earlier);
   } else if (step != nullptr && !is_late_) {
     conclude(*step, earlier);
   } else if (step != nullptr && (step->sent > earlier || cause_ == cause::end_of_fan_out)) {
+    // Late code, or a fan-out, has added sends that the step's cancellation has missed.
     work_.cancel_requests_of(step->number,
                              step->state == status::RUNNING ? step->cancelled_through : step->sent);
   }
+
+  // Choose the next function, unless one is due already, or this version lacks a step.
   if (due_ != function::NONE || is_blocked()) return;
   if (phase_ == phase::UNDOING) choose_undo();
-  if (phase_ == phase::RUNNING && (steps_.empty() || steps_.back().state == status::DONE))
-    choose_step();
+  const bool is_between_steps = steps_.empty() || steps_.back().state == status::DONE;
+  if (phase_ == phase::RUNNING && is_between_steps) choose_step();
 }
 
+/// Marks the sends and timers of the running code as the work of `step`, which may be null.
 void step_runner::claim_work(started_step* step) {
   bool has_work = false;
   work_.claim([&](bool is_timer) -> std::optional<step_tag> {
     has_work = true;
+
+    // Late code must not prolong its step with a timer or a retry.
     if (is_late_ && (is_timer || verdict_ == verdict::retry)) {
       is_interrupted_ &= step == nullptr;
       return std::nullopt;
     }
     if (step == nullptr) return step_tag{};
-    return step_tag{step->number, is_timer ? 0 : ++step->sent, step->state == status::UNDOING};
+
+    // Sends are numbered, so that the step can cancel those up to a position.
+    if (!is_timer) ++step->sent;
+    return step_tag{step->number, is_timer ? 0 : step->sent, step->state == status::UNDOING};
   });
   if (verdict_ == verdict::retry && !has_work && !is_late_)
     throw std::logic_error{entity_.name +
                            " calls retry(), but neither sends again nor sets a timer"};
 }
 
+/// Ends the step or undo `step`, if it has failed or has nothing left to wait for.
 void step_runner::conclude(started_step& step, std::uint32_t earlier) {
   const bool is_undo = step.state == status::UNDOING;
   if (failure_ && is_undo)
     throw rejected{"the undo of a step has failed, and the flow waits: " + failure_->reason};
   if (failure_) return fail_step(earlier);
-  // An undo cancels nothing, because any of its messages or timers could carry the refund.
+
+  // next() drops what the step still waits for. An undo cancels nothing, because any of its
+  // messages or timers could carry the refund.
   if (verdict_ == verdict::next && !is_undo) {
     cancel_work(step, earlier);
     step.is_waiting = false;
     step.is_leaving = true;
     step.dead_timers = 0;
   }
-  if (step.is_waiting || step.dead_timers > 0 ||
-      work_.awaits_answer(step.number, step.cancelled_through) || work_.has_timer(step.number))
-    return;
+
+  if (step.is_waiting || step.dead_timers > 0) return;
+  if (work_.awaits_answer(step.number, step.cancelled_through)) return;
+  if (work_.has_timer(step.number)) return;
+
+  // A step without sends has acted through its own function.
   step.may_have_acted |= step.sent == 0;
-  step.state = !is_undo ? status::DONE : step.is_given_up ? status::NOT_UNDONE : status::UNDONE;
+  if (!is_undo)
+    step.state = status::DONE;
+  else
+    step.state = step.is_given_up ? status::NOT_UNDONE : status::UNDONE;
 }
 
+/// Fails the flow's last step with `failure_`, and turns the flow to undoing.
 void step_runner::fail_step(std::uint32_t earlier) {
   auto& step = steps_.back();
-  // Without a message, no answer tells that the step has done nothing.
-  const bool has_run = std::exchange(due_, function::NONE) == function::NONE;
+
+  // Without a message, no answer tells that the step has done nothing. It then counts as having
+  // acted, unless its function was still due, or has failed the step without changing any data.
+  const bool has_run = due_ == function::NONE;
+  due_ = function::NONE;
   step.may_have_acted |=
       earlier == 0 && has_run && (cause_ != cause::due_function || work_.has_changed_data());
+
+  // Late answers may still revive an interrupted step; see on_answer().
   is_interrupted_ = is_cancelled_ || cause_ == cause::timer;
   step.is_waiting |= owner_ != 0 || step.dead_timers > 0 || work_.has_timer(step.number);
   step.state = status::FAILED;
   cancel_work(step, earlier);
+
   phase_ = phase::UNDOING;
   failed_step_ = step.name;
   error_code_ = failure_->code;
-  reason_ = std::exchange(failure_, std::nullopt)->reason;
+  reason_ = std::move(failure_->reason);
+  failure_.reset();
   since_ms_ = records_.records().now_ms();
   has_changes_ = true;
 }
@@ -454,36 +569,46 @@ void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
   work_.cancel_requests_of(step.number, step.state == status::RUNNING ? earlier : step.sent);
 }
 
-/// A release may have changed the plan. A step that it has inserted before the flow's position is
-/// skipped, whereas a step that it has moved there is still upcoming, and runs.
+/// Makes the next step due, or finished() if no step is left.
 void step_runner::choose_step() {
   if (steps_.empty()) request_ = work_.served_request();
+
+  // A release may have changed the plan. A step that it has inserted before the flow's position is
+  // skipped, whereas a step that it has moved there is still upcoming, and runs.
   const auto before = std::exchange(upcoming_, {});
   bool is_ahead = steps_.empty();
   for (const auto& each : entity_.steps) {
-    if (std::ranges::count(steps_, each.stored_name, &started_step::name) == 0 &&
-        (is_ahead || std::ranges::count(before, each.stored_name) > 0))
-      upcoming_.push_back(each.stored_name);
+    const bool has_started = std::ranges::count(steps_, each.stored_name, &started_step::name) > 0;
+    const bool was_upcoming = std::ranges::count(before, each.stored_name) > 0;
+    if (!has_started && (is_ahead || was_upcoming)) upcoming_.push_back(each.stored_name);
     is_ahead = is_ahead || each.stored_name == steps_.back().name;
   }
+
   make_due(upcoming_.empty() ? function::FINISHED : function::STEP);
   if (upcoming_.empty()) return;
   steps_.push_back({.name = upcoming_.front(), .number = due_number_, .run = {since_ms_}});
   upcoming_.erase(upcoming_.begin());
 }
 
+/// Goes back through the steps, and makes the next undo due, or finished() if none is left.
 void step_runner::choose_undo() {
+  // Once a final step stays in effect, so do all steps before it.
   bool is_before_final = false;
   for (auto step = steps_.rbegin(); step != steps_.rend(); ++step) {
+    // The undos run one at a time.
     if (step->state == status::UNDOING) return;
     if (!step->is_settled()) {
+      // Only the missing answers can tell whether the step has acted.
       const bool is_pending = work_.awaits_answer(step->number, 0);
       if (is_pending && !is_before_final) return;
+
       const auto* planned = entity_.find_step(step->name);
       const bool can_undo = planned != nullptr && planned->undo;
       const bool has_acted = step->may_have_acted || is_pending;
       has_changes_ = true;
-      if (has_acted && can_undo && !step->is_final && !is_before_final) {
+      const bool may_undo = can_undo && !step->is_final && !is_before_final;
+      if (has_acted && may_undo) {
+        // The undo gets a new number, so that late inputs of the step do not count for it.
         make_due(function::UNDO);
         *step = {.name = step->name,
                  .state = status::UNDOING,
@@ -494,10 +619,11 @@ void step_runner::choose_undo() {
                  .undo = {since_ms_}};
         return;
       }
-      step->state =
-          has_acted && (can_undo || step->has_undo || step->is_final || step->has_abandoned_child)
-              ? status::NOT_UNDONE
-              : status::UNDONE;
+
+      // No undo runs. That is a loss only if the step has acted, and has left something behind.
+      const bool needs_undo =
+          can_undo || step->has_undo || step->is_final || step->has_abandoned_child;
+      step->state = has_acted && needs_undo ? status::NOT_UNDONE : status::UNDONE;
     }
     is_before_final |= step->is_final && step->state == status::NOT_UNDONE;
   }

@@ -7,11 +7,16 @@
 namespace understudy::entities {
 
 void dead_letter_resolver::replay(message::StoredMessage::Reader letter) {
-  is_failed_undo(letter) || is_effect(letter) ? send_again(letter) : handlers_.handle_again(letter);
+  // These letters record a failure elsewhere, so running the local handler again would not help.
+  if (is_failed_undo(letter) || is_effect(letter))
+    send_again(letter);
+  else
+    handlers_.handle_again(letter);
 }
 
 /// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
 void dead_letter_resolver::send_again(message::StoredMessage::Reader letter) {
+  // An answer travels against the direction of its send.
   const bool is_reversed = is_answer(letter);
   const auto to = is_reversed ? letter.getSender() : letter.getReceiver();
   const bool is_for_effect = is_effect(letter) || is_answer_of_effect(letter);
@@ -27,9 +32,12 @@ void dead_letter_resolver::send_again(message::StoredMessage::Reader letter) {
     sent.setFailure(letter.getFailure());
     sent.setEffectId(is_reversed ? letter.getAnsweredEffectId() : letter.getEffectId());
   };
+
   const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
-  if (is_for_effect)
-    return void(outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill));
+  if (is_for_effect) {
+    outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill);
+    return;
+  }
   const auto partition = outbox_.environment().partition_of(receiver, text_of(to.getKey()));
   if (!partition) throw rejected{"this node has no service " + std::string{receiver.service}};
   outbox_.send(receiver.service, *partition, fill);
@@ -37,10 +45,13 @@ void dead_letter_resolver::send_again(message::StoredMessage::Reader letter) {
 
 void dead_letter_resolver::discard(message::StoredMessage::Reader letter) {
   constexpr std::string_view reason = "an operator has discarded this work";
+  // Whoever waits for the work must learn that it will not run.
   if (!letter.getWantsAnswer())
     handlers_.skip(letter, reason);
   else if (outbox_.can_answer(letter))
     handlers_.outcomes().fail(0, letter, failure_kind::parked, reason);
+
+  // Discarding frees space, and so must work on a full node.
   outbox_.records().use_reserve();
 }
 

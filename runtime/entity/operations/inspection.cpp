@@ -24,6 +24,8 @@ using message::StoredMessage;
 constexpr std::size_t examined_records_max = 4096;
 constexpr std::size_t examined_bytes_max = 8u << 20;
 constexpr std::size_t operator_results_max = 1000;
+/// The number of names that a search reads at a time.
+constexpr std::size_t searched_names_max = 128;
 /// A larger body or row is not returned.
 constexpr std::size_t shown_body_bytes_max = 4096;
 constexpr std::size_t inspected_items_max = 100;
@@ -44,24 +46,27 @@ std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
   const auto text = text_of(cursor);
   std::uint32_t number = 0;
   const auto* end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
-  return {number, std::string{text.substr(std::min<std::size_t>(
-                      text.size(), static_cast<std::size_t>(end - text.data()) + 1))}};
+  const auto digits = static_cast<std::size_t>(end - text.data());
+  return {number, std::string{text.substr(std::min(text.size(), digits + 1))}};
 }
 
 bool is_of_type(message::EntityAddress::Reader address, message::EntityAddress::Reader type) {
   return address.getService() == type.getService() && address.getName() == type.getName();
 }
 
+/// Returns true if `flow` is at the filter's step, or may still have to undo its needed step.
 bool is_selected_flow(message::WorkFilter::Flows::Reader filter, message::Flow::Reader flow) {
   using status = message::Flow::Step::Status;
   if (filter.getStep().size() > 0) return current_step_of(flow).getName() == filter.getStep();
-  for (const auto step : flow.getSteps())
-    if (step.getName() == filter.getNeededStep() && step.getStatus() != status::UNDONE &&
-        step.getStatus() != status::NOT_UNDONE)
-      return true;
+  for (const auto step : flow.getSteps()) {
+    const bool is_settled =
+        step.getStatus() == status::UNDONE || step.getStatus() == status::NOT_UNDONE;
+    if (step.getName() == filter.getNeededStep() && !is_settled) return true;
+  }
   return filter.getNeededStep().size() == 0;
 }
 
+/// Executes one OperatorRequest.
 class operator_step {
  public:
   operator_step(const entity_host& host, const hosted_service& owner, record_view& view,
@@ -77,12 +82,16 @@ class operator_step {
   void execute(OperatorRequest::Reader request) {
     reply_.setNowMillis(view_.now_ms());
     count_max_ = std::clamp<std::size_t>(request.getCountMax(), 1, operator_results_max);
+
+    // The schema lists the reading requests first. Of the others, those that relieve a node may use
+    // its reserves.
     if (request.which() <= OperatorRequest::INSPECT) view_.read_only();
     switch (request.which()) {
       case OperatorRequest::SUMMARIZE: return summarize();
       case OperatorRequest::LIST_KEYS: return list_keys(request);
       case OperatorRequest::FIND_WORK:
-        return request.getFindWork().isFlows() ? find_flows(request) : find_work(request);
+        if (request.getFindWork().isFlows()) return find_flows(request);
+        return find_work(request);
       case OperatorRequest::INSPECT: return inspect(request.getInspect());
       case OperatorRequest::PARK:
         view_.use_reserve();
@@ -107,6 +116,7 @@ class operator_step {
     std::string waits_for;
   };
 
+  /// Returns `f(work)` for the partition's index, which must be complete.
   template <class F>
   auto with_index(F f) const {
     return owner_.index.with(partition_, [&](const partition_work& work) {
@@ -119,9 +129,10 @@ class operator_step {
   void summarize() {
     std::map<work_type, work_total> totals;
     with_index([&](const partition_work& work) { work.tally.add_to(totals); });
-    for (auto each = totals.begin();
-         auto out : reply_.initTotals(static_cast<unsigned>(totals.size()))) {
-      const auto& [type, total] = *each++;
+    auto each = totals.begin();
+    for (auto out : reply_.initTotals(static_cast<unsigned>(totals.size()))) {
+      const auto& [type, total] = *each;
+      ++each;
       out.setKind(static_cast<std::uint8_t>(type.kind));
       out.setService(type.service);
       out.setReceiver(type.receiver);
@@ -129,13 +140,16 @@ class operator_step {
       out.setCount(total.count);
       out.setOldestMillis(total.oldest_ms);
     }
+
+    // The operator's standing orders: the park rules and the broadcasts.
     reply_.setRules(stored_park_rules(records_.get(section::park, ""))->getRules());
     const auto prefix = broadcast_procedure_name("");
     const auto names = records_.names(section::procedure, prefix, "", operator_results_max);
-    for (auto name = names.begin();
-         auto out : reply_.initBroadcasts(static_cast<unsigned>(names.size()))) {
+    auto name = names.begin();
+    for (auto out : reply_.initBroadcasts(static_cast<unsigned>(names.size()))) {
       const stored_message procedure{records_.get(section::procedure, *name)};
-      out.setId(name++->substr(prefix.size()));
+      out.setId(name->substr(prefix.size()));
+      ++name;
       out.setEntity(procedure->getReceiver().getName());
       out.setType(procedure->getType());
       out.setSent(procedure->getJob().getSent());
@@ -159,8 +173,9 @@ class operator_step {
                      " has several writers, and so has neither flows nor open requests"};
     view_.use_reserve();
     const auto key = text_of(order.getKey());
-    if (!dispatcher_.fail_entity(order.getEntity().cStr(), key, order.getReason().cStr(),
-                                 order.getAbandons()))
+    const bool has_failed = dispatcher_.fail_entity(order.getEntity().cStr(), key,
+                                                    order.getReason().cStr(), order.getAbandons());
+    if (!has_failed)
       throw rejected{
           fmt::format("nothing to fail: {} {} has neither an unfinished flow nor an open request",
                       order.getEntity().cStr(), quote_key(key))};
@@ -174,21 +189,28 @@ class operator_step {
   /// only unfinished flows are returned.
   std::vector<std::string> next_names(section part, const std::string& owners,
                                       const std::string& after) const {
-    constexpr std::size_t chunk = 128;
+    // Three sections are stored by hash, so only the index can list them in order.
     if (part == section::summary)
-      return with_index(
-          [&](const partition_work& work) { return work.flows.owners(owners, after, chunk); });
-    if (part != section::dead && part != section::message)
-      return records_.names(part, owners, after, chunk);
-    std::vector<std::string> names;
-    if (part == section::dead) {
-      with_index([&](const partition_work& work) {
-        for (auto id = work.dead_letters.upper_bound(after);
-             id != work.dead_letters.end() && names.size() < chunk; ++id)
-          names.push_back(*id);
+      return with_index([&](const partition_work& work) {
+        return work.flows.owners(owners, after, searched_names_max);
       });
-      return names;
-    }
+    if (part == section::dead) return next_dead_letters(after);
+    if (part == section::message) return next_messages(after);
+    return records_.names(part, owners, after, searched_names_max);
+  }
+
+  std::vector<std::string> next_dead_letters(const std::string& after) const {
+    std::vector<std::string> names;
+    with_index([&](const partition_work& work) {
+      for (auto id = work.dead_letters.upper_bound(after);
+           id != work.dead_letters.end() && names.size() < searched_names_max; ++id)
+        names.push_back(*id);
+    });
+    return names;
+  }
+
+  /// A message's name is `CHANNEL/NUMBER`, so the names follow from the ends of each channel.
+  std::vector<std::string> next_messages(const std::string& after) const {
     const auto slash = after.rfind('/');
     const auto last_channel = after.substr(0, slash);
     const auto channels = with_index([&](const partition_work& work) {
@@ -197,17 +219,28 @@ class operator_step {
         rest.push_back(each->first);
       return rest;
     });
+
+    std::vector<std::string> names;
     for (const auto& channel : channels) {
+      // Start behind the erased messages, and behind those that the search has already seen.
       auto number = stored_position(records_.get(section::head, channel))->getNumber();
       if (channel == last_channel)
         number =
             std::max<std::uint64_t>(number, std::strtoull(after.c_str() + slash + 1, nullptr, 10));
       const auto last = stored_position(records_.get(section::tail, channel))->getNumber();
-      while (number < last && names.size() < chunk)
-        names.push_back(message_name(channel, ++number));
-      if (names.size() == chunk) break;
+      while (number < last && names.size() < searched_names_max) {
+        ++number;
+        names.push_back(message_name(channel, number));
+      }
+      if (names.size() == searched_names_max) break;
     }
     return names;
+  }
+
+  /// Returns true if the request must end, so that it does not hold up the partition.
+  bool has_reached_limit() const {
+    return examined_ > examined_records_max || examined_bytes_ > examined_bytes_max ||
+           results_ == count_max_ || dispatcher_.is_batch_full();
   }
 
   /// Calls `visit(part, name, Record::Reader)`, which returns true for a result, for the records in
@@ -218,49 +251,57 @@ class operator_step {
     for (auto names = next_names(part, owners, after); !names.empty();
          names = next_names(part, owners, after))
       for (auto& name : names) {
-        if (++examined_ > examined_records_max || examined_bytes_ > examined_bytes_max ||
-            results_ == count_max_ || dispatcher_.is_batch_full())
-          return false;
+        ++examined_;
+        if (has_reached_limit()) return false;
+
+        // A record of the section `sent` only refers to its effect.
         const stored_record<Record> work{part == section::sent
                                              ? records_.get(section::effect, effect_of_sent(name))
                                              : records_.get(part, name)};
         if (work.exists()) {
           examined_bytes_ += work.bytes().size();
-          results_ += visit(part, name, *work) ? 1u : 0u;
+          if (visit(part, name, *work)) ++results_;
         }
         after = std::move(name);
       }
     return true;
   }
 
+  /// Adds `work` to the results, with the reason why it waits. Returns true, for search().
   bool add_work(section part, const std::string& name, StoredMessage::Reader work) {
-    const bool may_wait =
-        (part == section::timer || part == section::message || part == section::aside) &&
-        work.getReceiver().getService().cStr() == owner_.name();
+    // Only the receiver's service knows whether it could handle the work.
+    const bool needs_handler =
+        part == section::timer || part == section::message || part == section::aside;
+    const bool may_wait = needs_handler && work.getReceiver().getService().cStr() == owner_.name();
     std::string reason = may_wait ? dispatcher_.reason_to_wait(0, work) : "";
     if (part == section::aside)
       reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
-    found_.push_back({edited_copy(work,
-                                  [](auto copy) {
-                                    if (copy.getBody().size() > shown_body_bytes_max)
-                                      copy.disownBody();
-                                    if (copy.getAnswer().isReply()) copy.getAnswer().initReply(0);
-                                  }),
-                      part == section::dead ? name : "", std::move(reason)});
+
+    // Leave out the large parts, so that a page of results stays small.
+    auto shown = edited_copy(work, [](auto copy) {
+      if (copy.getBody().size() > shown_body_bytes_max) copy.disownBody();
+      if (copy.getAnswer().isReply()) copy.getAnswer().initReply(0);
+    });
+    found_.push_back({std::move(shown), part == section::dead ? name : "", std::move(reason)});
     return true;
   }
 
-  /// A timer is old only if it is overdue.
+  /// Adds the key of one entity that `work` has held up for too long. Returns true for a new key.
   bool add_stuck_keys(message::WorkFilter::Stuck::Reader filter, section part,
                       StoredMessage::Reader work) {
+    // A timer is old only if it is overdue.
     const auto since_ms = part == section::timer ? work.getDueMillis() : work.getCreatedMillis();
     if (view_.now_ms() - since_ms < filter.getAgeMillis()) return false;
-    const auto before = found_keys_.size();
-    for (const auto party : {work.getSender(), work.getReceiver()})
-      if (found_keys_.size() == before && is_of_type(party, filter.getEntities()) &&
-          text_of(party.getKey()).starts_with(text_of(filter.getEntities().getKey())))
-        found_keys_.emplace(text_of(party.getKey()));
-    return found_keys_.size() > before;
+
+    for (const auto party : {work.getSender(), work.getReceiver()}) {
+      const auto key = text_of(party.getKey());
+      const bool is_selected = is_of_type(party, filter.getEntities()) &&
+                               key.starts_with(text_of(filter.getEntities().getKey()));
+      if (!is_selected) continue;
+      const bool is_new = found_keys_.emplace(key).second;
+      if (is_new) return true;
+    }
+    return false;
   }
 
   /// Adds the keys of the unfinished flows of `entities` for which `selects(flow)` is true.
@@ -269,13 +310,16 @@ class operator_step {
     const auto type = std::string{entities.getName().cStr()} + '\0';
     const auto visit = [&](section, const std::string& owner,
                            message::EntitySummary::Reader summary) {
-      return is_unfinished(summary.getFlow()) && selects(summary.getFlow()) &&
-             found_keys_.insert(owner.substr(type.size(), owner.size() - type.size() - 1)).second;
+      if (!is_unfinished(summary.getFlow()) || !selects(summary.getFlow())) return false;
+      // The key stands between the type and a final zero byte.
+      return found_keys_.insert(owner.substr(type.size(), owner.size() - type.size() - 1)).second;
     };
-    if (entities.getService().cStr() == owner_.name() &&
-        !search<message::EntitySummary>(
-            section::summary, type + std::string{text_of(entities.getKey())}, after, visit))
-      reply_.setCursor(data_of(fmt::format("{} {}", work_sections.size(), after)));
+    if (entities.getService().cStr() != owner_.name()) return;
+
+    // In a cursor, the flows count as the section after the last of work_sections.
+    const bool is_complete = search<message::EntitySummary>(
+        section::summary, type + std::string{text_of(entities.getKey())}, after, visit);
+    if (!is_complete) reply_.setCursor(data_of(fmt::format("{} {}", work_sections.size(), after)));
   }
 
   void find_flows(OperatorRequest::Reader request) {
@@ -285,6 +329,7 @@ class operator_step {
     set_keys(found_keys_);
   }
 
+  /// Lists the work that a rule would select, or the entities whose work is stuck.
   void find_work(OperatorRequest::Reader request) {
     const auto filter = request.getFindWork();
     const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
@@ -295,16 +340,23 @@ class operator_step {
                                                   : filter.getRule().getReceiver();
     const auto key = text_of(filter.isStuck() ? filter.getStuck().getEntities().getKey()
                                               : filter.getRule().getKey());
+
+    // Search the sections in turn. The cursor holds the section's index and the last name.
     auto [index, after] = split_cursor(request.getCursor());
     for (; index < work_sections.size(); ++index, after.clear()) {
       const auto part = work_sections[index].first;
       if (part == section::awaited && !filter.isStuck()) continue;
       // An effect is stored under its sender, whereas a rule names the effect.
       const bool has_owner = filter.isStuck() || part != section::sent;
-      if (search(part, has_owner ? (receiver + '\0').append(key) : "", after, visit)) continue;
-      reply_.setCursor(data_of(fmt::format("{} {}", index, after)));
-      break;
+      const auto owners = has_owner ? (receiver + '\0').append(key) : "";
+      const bool is_complete = search(part, owners, after, visit);
+      if (!is_complete) {
+        reply_.setCursor(data_of(fmt::format("{} {}", index, after)));
+        break;
+      }
     }
+
+    // A flow that waits for a request has no pending work, but can be stuck too.
     if (filter.isStuck() && index == work_sections.size())
       search_flows(filter.getStuck().getEntities(), after, [&](message::Flow::Reader flow) {
         return view_.now_ms() - flow.getSinceMillis() >= filter.getStuck().getAgeMillis();
@@ -313,17 +365,24 @@ class operator_step {
     set_work();
   }
 
+  /// Ends the backoff of the selected effects, and lists them.
   void retry(OperatorRequest::Reader request) {
     const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
       const auto effect = effect_of_sent(name);
-      return matches(request.getRetry(), work) && dispatcher_.effects().bring_forward(effect) &&
-             add_work(part, name, *stored_message{records_.get(section::effect, effect)});
+      if (!matches(request.getRetry(), work)) return false;
+      const bool has_waited = dispatcher_.effects().bring_forward(effect);
+      if (!has_waited) return false;
+      return add_work(part, name, *stored_message{records_.get(section::effect, effect)});
     };
     auto after = split_cursor(request.getCursor()).second;
     if (!search(section::sent, "", after, visit)) reply_.setCursor(data_of("0 " + after));
     set_work();
+
     // The attempts will free the space of their effects.
-    records_.written_bytes() > 0 ? view_.use_reserve() : view_.read_only();
+    if (records_.written_bytes() > 0)
+      view_.use_reserve();
+    else
+      view_.read_only();
   }
 
   // -- One entity
@@ -345,16 +404,23 @@ class operator_step {
       return (is_entity(work.getSender()) || is_entity(work.getReceiver())) &&
              add_work(part, name, work);
     };
+
+    // Each list has limits of its own. A partition other than the entity's home can have only
+    // messages and dead letters that concern it.
     std::vector<capnp::Text::Reader> cut;
     count_max_ = inspected_items_max;
     for (const auto& [part, noun] : work_sections) {
       if (!is_home && part != section::dead && part != section::message) continue;
       std::string after;
-      examined_ = examined_bytes_ = results_ = 0;
+      examined_ = 0;
+      examined_bytes_ = 0;
+      results_ = 0;
       if (!search(part, owner, after, visit)) cut.emplace_back(noun);
     }
     reply_.setCutLists(kj::arrayPtr(cut.data(), cut.size()));
     set_work();
+
+    // Only the home partition has the entity itself.
     if (!is_home) return;
     auto notes = reply_.initAwaited(static_cast<unsigned>(awaited.size()));
     for (unsigned i = 0; i < notes.size(); ++i) notes.set(i, data_of(awaited[i]));
@@ -371,8 +437,11 @@ class operator_step {
       for (auto& name :
            records_.names(section::row, sortable_hex(table.getId()), "", inspected_rows_max))
         rows.emplace_back(table.getId(), std::move(name));
-    for (auto each = rows.begin(); auto out : reply_.initRows(static_cast<unsigned>(rows.size()))) {
-      const auto& [table, name] = *each++;
+
+    auto each = rows.begin();
+    for (auto out : reply_.initRows(static_cast<unsigned>(rows.size()))) {
+      const auto& [table, name] = *each;
+      ++each;
       out.setTable(table);
       out.setKey(data_of(std::string_view{name}.substr(sortable_hex(table).size())));
       if (const auto value = records_.get(section::row, name);
@@ -384,12 +453,13 @@ class operator_step {
   template <class Keys>
   void set_keys(const Keys& keys) {
     auto list = reply_.initKeys(static_cast<unsigned>(keys.size()));
-    for (unsigned i = 0; const auto& each : keys) list.set(i++, data_of(each));
+    auto key = keys.begin();
+    for (unsigned i = 0; i < list.size(); ++i, ++key) list.set(i, data_of(*key));
   }
 
   void set_work() {
-    for (auto each = found_.begin();
-         auto out : reply_.initWork(static_cast<unsigned>(found_.size()))) {
+    auto each = found_.begin();
+    for (auto out : reply_.initWork(static_cast<unsigned>(found_.size()))) {
       out.setRecord(data_of(each->record));
       if (!each->dead_letter.empty()) out.setDeadLetter(each->dead_letter);
       if (!each->waits_for.empty()) out.setWaitsFor(each->waits_for);

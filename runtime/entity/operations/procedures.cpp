@@ -20,7 +20,10 @@ constexpr std::size_t procedure_step_items_max = 512;
 constexpr std::size_t queued_fan_outs_max = 1000;
 /// The delay of a procedure that waits for an upgrade.
 constexpr std::int64_t procedure_blocked_delay_ms = 1000;
+/// For how long the id of a broadcast is remembered after its end.
 constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
+/// Keeps the pause of a broadcast with a tiny rate within the range of an integer.
+constexpr double broadcast_pause_ms_max = 1e12;
 /// A restore into more partitions divides the rate of a broadcast again.
 constexpr double rate_rounding_error = 1e-9;
 constexpr std::string_view deadline_procedure_prefix = "effect/";
@@ -47,6 +50,7 @@ void put_procedure(outbox& records, std::string_view name, Job::Kind kind, std::
               }));
 }
 
+/// Appends a procedure to the queue of `table`. Only the first of the queue is ever due.
 void queue_table_procedure(outbox& records, std::uint64_t table, Job::Kind kind,
                            const outbox::message_filler& fill = {}) {
   const auto prefix = table_procedure_prefix(table);
@@ -81,6 +85,8 @@ class procedure_step {
     if (procedure_.getKind() == Job::Kind::CANCEL_SENDS)
       return !records_.get(section::procedure,
                            step_procedure_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
+
+    // A broadcast sends within its own partition, and a fan-out to the partition of its next row.
     if (procedure_.getKind() == Job::Kind::BROADCAST)
       return procedure_.getIsFinished() || !is_congested(records_.records().partition().index);
     if (procedure_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
@@ -107,6 +113,7 @@ class procedure_step {
  private:
   std::string cursor() { return std::string{text_of(procedure_.asReader().getAfter())}; }
 
+  /// Stores the procedure with its new cursor, and makes it due after `delay_ms`.
   void continue_after(std::int64_t delay_ms) {
     copy_.getRoot<StoredMessage>().setDueMillis(records_.records().now_ms() + delay_ms);
     records_.put(section::procedure, name_, to_bytes(copy_));
@@ -149,11 +156,12 @@ class procedure_step {
   /// channel keeps the latency of other messages low, and their senders from being rejected.
   bool is_congested(std::uint32_t partition) const {
     const auto limits = environment_.limits();
-    return environment_.backlog_bytes(
-               std::string{receiver().service} + '/' + std::to_string(partition), false) >=
-           std::min(limits.outbox_bytes / 4 + 1, limits.message_bytes);
+    const auto channel = std::string{receiver().service} + '/' + std::to_string(partition);
+    const auto bytes_max = std::min(limits.outbox_bytes / 4 + 1, limits.message_bytes);
+    return environment_.backlog_bytes(channel, /*is_effect=*/false) >= bytes_max;
   }
 
+  /// Sends one copy of the procedure's message to the entity `key` in `partition`.
   void send(std::uint32_t partition, std::string_view key) {
     handlers_.outcomes().note_growth();
     records_.send(receiver().service, partition, [&](StoredMessage::Builder sent) {
@@ -190,16 +198,21 @@ class procedure_step {
   }
 
   void end_fan_out(bool is_complete) {
+    // A step awaits the end of its fan-out like an answer.
     if (stored_.getStep() != 0)
       records_.answer(stored_, [&](StoredMessage::Builder out) {
-        is_complete ? void(out.getAnswer().initReply(0))
-                    : out.getAnswer().setRejection("the fan-out was cancelled");
+        if (is_complete)
+          out.getAnswer().initReply(0);
+        else
+          out.getAnswer().setRejection("the fan-out was cancelled");
       });
     finish_table_procedure();
   }
 
   void fan_out() {
     if (is_cancelled_by_step()) return end_fan_out(false);
+
+    // Send in the order of the rows, until the log entry is full or a receiver is congested.
     const auto rows = next_rows();
     auto row = rows.begin();
     for (; row != rows.end() && !handlers_.is_batch_full(); ++row) {
@@ -208,6 +221,8 @@ class procedure_step {
       // The receiver makes a dead letter of a key that no entity can have.
       send(*partition, key_of(*row));
     }
+
+    // Fewer rows than were asked for mean that the table has no more.
     if (row == rows.end() && rows.size() < procedure_step_items_max) return end_fan_out(true);
     if (row != rows.begin()) procedure_.setAfter(data_of(*std::prev(row)));
     continue_after(0);
@@ -215,7 +230,13 @@ class procedure_step {
 
   /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
   void broadcast() {
-    if (procedure_.getIsFinished()) return records_.erase(section::procedure, name_);
+    // The record of a finished broadcast is due again when its id may be forgotten.
+    if (procedure_.getIsFinished()) {
+      records_.erase(section::procedure, name_);
+      return;
+    }
+
+    // Send at least one message, and no more than fit into a log entry.
     const auto partition = records_.records().partition().index;
     const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
     const auto count = std::clamp(procedure_.getRatePerSecond() / 10, 1.0,
@@ -225,13 +246,15 @@ class procedure_step {
     const auto page = scan_keys(records_.records(), prefix, {procedure_.getSlot(), cursor()},
                                 static_cast<std::size_t>(count));
     for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(kind.size()));
+
     procedure_.setIsFinished(!page.next);
     if (!page.next) return continue_after(finished_broadcast_kept_ms);
     procedure_.setSlot(page.next->slot);
     procedure_.setAfter(data_of(page.next->key));
     const auto pause_ms =
         1000 * static_cast<double>(page.keys.size()) / procedure_.getRatePerSecond();
-    continue_after(static_cast<std::int64_t>(std::ceil(std::min(pause_ms, 1e12))));
+    continue_after(
+        static_cast<std::int64_t>(std::ceil(std::min(pause_ms, broadcast_pause_ms_max))));
   }
 
   void end_effect() {
@@ -243,11 +266,16 @@ class procedure_step {
   void park_effects() {
     handlers_.outcomes().note_reclaiming();
     const auto effects = records_.names(section::sent, "", cursor(), procedure_step_items_max);
+    if (effects.empty()) {
+      records_.erase(section::procedure, name_);
+      return;
+    }
+
+    // Effects may be large, so the step also ends once it has read enough bytes.
     auto each = effects.begin();
     for (std::size_t read_bytes = 0;
          each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
       read_bytes += handlers_.effects().apply_park_rules(effect_of_sent(*each));
-    if (effects.empty()) return records_.erase(section::procedure, name_);
     procedure_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
   }
@@ -257,9 +285,13 @@ class procedure_step {
             kj::FunctionParam<void(const std::string&)> visit) {
     const auto names = records_.names(part, prefix, cursor(), count_max);
     auto each = names.begin();
-    while (each != names.end() && !handlers_.is_batch_full()) visit(*each++);
-    if (each == names.end() && names.size() < count_max)
-      return records_.erase(section::procedure, name_);
+    for (; each != names.end() && !handlers_.is_batch_full(); ++each) visit(*each);
+
+    const bool has_visited_all = each == names.end() && names.size() < count_max;
+    if (has_visited_all) {
+      records_.erase(section::procedure, name_);
+      return;
+    }
     if (each != names.begin()) procedure_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
   }
@@ -269,10 +301,11 @@ class procedure_step {
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
     walk(section::awaited, owner + sortable_hex(stored_.getStep()), procedure_step_items_max,
          [&](const std::string& note) {
-           if (note >= end) return;
-           procedure_.getKind() == Job::Kind::ABANDON_SENDS
-               ? send_abandonment(records_, note, stored_.getFailure())
-               : send_cancellation(records_, note, procedure_.getRepeats());
+           if (note >= end) return;  // The step has made this send after the cancellation.
+           if (procedure_.getKind() == Job::Kind::ABANDON_SENDS)
+             send_abandonment(records_, note, stored_.getFailure());
+           else
+             send_cancellation(records_, note, procedure_.getRepeats());
          });
   }
 
@@ -280,9 +313,10 @@ class procedure_step {
   void cancel_effects() {
     walk(section::sent, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& sent) {
-           if (const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
-               effect->getStep() == stored_.getStep() &&
-               effect->getPosition() <= stored_.getPosition())
+           const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
+           const bool is_cancelled = effect->getStep() == stored_.getStep() &&
+                                     effect->getPosition() <= stored_.getPosition();
+           if (is_cancelled)
              handlers_.effects().abandon(effect_of_sent(sent), "the effect was cancelled");
          });
   }
@@ -298,9 +332,10 @@ class procedure_step {
   void close_requests() {
     walk(section::request, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& name) {
-           if (const stored_message request{records_.get(section::request, name)};
-               request.exists() && precedes_procedure(*request) &&
-               request->getRequest().getId() != stored_.getName())
+           // The procedure's name is the id of the request that it spares.
+           const stored_message request{records_.get(section::request, name)};
+           if (!request.exists() || !precedes_procedure(*request)) return;
+           if (request->getRequest().getId() != stored_.getName())
              handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
                                      stored_.getFailure().cStr());
          });
@@ -322,6 +357,7 @@ void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_f
 }
 
 void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes) {
+  // Each queued fan-out stores its message, so large messages get a shorter queue.
   const auto count_max = std::clamp<std::size_t>(
       records.environment().limits().outbox_bytes / (body_bytes + 1), 1, queued_fan_outs_max);
   if (records.names(section::procedure, table_procedure_prefix(table), "", count_max).size() ==
@@ -336,22 +372,27 @@ void start_sweep(outbox& records, std::uint64_t table) {
 
 void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader order) {
   const auto rate = order.getRatePerSecond();
-  if (!(rate > 0)) throw rejected{"the rate of a broadcast must be positive"};
+  if (!(rate > 0)) throw rejected{"the rate of a broadcast must be positive"};  // Also NaN.
   const std::string id = order.getId();
   const auto key = text_of(order.isKey() ? order.getKey() : order.getPrefix());
   const auto name =
       order.isKey() ? "send/" + id + '/' + std::string{key} : broadcast_procedure_name(id);
+
+  // The command may be repeated, so a known id must not send anything again.
   if (records.get(section::procedure, cancelled_procedure_name(id)))
     throw rejected{"the broadcast " + id + " was cancelled; choose a new id to send it again"};
   if (const stored_message started{records.get(section::procedure, name)}; started.exists()) {
-    if (started->getReceiver().getName() == order.getEntity() &&
-        text_of(started->getReceiver().getKey()) == key && started->getType() == order.getType() &&
-        text_of(started->getBody()) == text_of(order.getBody()) &&
-        std::abs(started->getJob().getRatePerSecond() - rate) <= rate * rate_rounding_error)
-      return;
+    const bool has_same_receivers = started->getReceiver().getName() == order.getEntity() &&
+                                    text_of(started->getReceiver().getKey()) == key;
+    const bool has_same_message = started->getType() == order.getType() &&
+                                  text_of(started->getBody()) == text_of(order.getBody());
+    const bool has_same_rate =
+        std::abs(started->getJob().getRatePerSecond() - rate) <= rate * rate_rounding_error;
+    if (has_same_receivers && has_same_message && has_same_rate) return;
     throw rejected{"the id " + id +
                    " has another message, another rate or other receivers; choose a new id"};
   }
+
   const auto& service = records.environment().service_name();
   const auto write_message = [&](StoredMessage::Builder out) {
     set_address(out.initSender(), {service, operator_sender_name}, id);
@@ -359,10 +400,14 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
     out.setType(order.getType());
     out.setBody(order.getBody());
   };
+
+  // A message to one entity leaves now. Its procedure starts as finished, and only keeps the id.
   const auto partition = records.records().partition();
   if (order.isKey()) records.send(service, partition.index, write_message);
+
   // The partitions take turns, or 1,000 of them would send 1,000 messages at once at any rate.
-  const auto turn_ms = std::min(1000.0 * partition.index / partition.count / rate, 1e12);
+  const auto turn_ms =
+      std::min(1000.0 * partition.index / partition.count / rate, broadcast_pause_ms_max);
   const auto delay_ms =
       order.isKey() ? finished_broadcast_kept_ms : static_cast<std::int64_t>(turn_ms);
   put_procedure(records, name, Job::Kind::BROADCAST, records.records().now_ms() + delay_ms,

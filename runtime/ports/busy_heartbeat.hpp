@@ -44,16 +44,10 @@ class busy_heartbeat {
   /// Accepts busy heartbeats ("alive, but in a long operation") from `node` only if they carry
   /// `incarnation`, the id of that node's current process start. If `incarnation` is 0, ignores all
   /// busy heartbeats from `node`.
-  virtual void set_incarnation(node_id node, std::uint64_t incarnation) {
-    (void)node;
-    (void)incarnation;
-  }
+  virtual void set_incarnation(node_id /*node*/, std::uint64_t /*incarnation*/) {}
   /// Returns the most recent time at which `node`, which may be this node, was known to be alive
   /// but busy. Returns time_point{} if the node has never been busy.
-  virtual time_point last_busy_at(node_id node) const {
-    (void)node;
-    return {};
-  }
+  virtual time_point last_busy_at(node_id /*node*/) const { return {}; }
 };
 
 }  // namespace understudy

@@ -111,10 +111,7 @@ class disk {
   virtual bool is_in_place() { return true; }
   /// Returns the operating system's path for `path`, for libraries that open files directly.
   /// Returns an empty string if the disk has no real files, as in a simulation.
-  virtual std::string real_path(const std::string& path) const {
-    (void)path;
-    return {};
-  }
+  virtual std::string real_path(const std::string& /*path*/) const { return {}; }
 };
 
 }  // namespace understudy

@@ -17,6 +17,11 @@ namespace understudy::http {
 
 namespace {
 
+/// The limit of `Retry-After` keeps a wrong header from stopping a flow for years.
+constexpr std::int64_t retry_after_seconds_max = 86'400;
+/// How much of a failed response's body an error shows.
+constexpr std::size_t shown_response_bytes_max = 200;
+
 /// Returns true if `text` is a token (RFC 9110, 5.6.2), as a method and a header's name must be.
 bool is_http_token(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](char c) {
@@ -42,17 +47,21 @@ std::string host_of_url(std::string_view url) {
 /// Checks that `outgoing` can be sent.
 status validate_outgoing_request(const request& outgoing) {
   const auto& url = outgoing.url;
-  if (!(url.starts_with("http://") || url.starts_with("https://")) || host_of_url(url).empty())
+  const bool has_scheme = url.starts_with("http://") || url.starts_with("https://");
+  if (!has_scheme || host_of_url(url).empty())
     return failure{errc::invalid_input, "the URL must start with http:// or https:// and a host"};
   if (url.find(' ') != url.npos || printable(url) != url)
     return failure{errc::invalid_input,
                    "the URL contains a space or a control character; percent-encode the character"};
+
   if (!is_http_token(outgoing.method))
     return failure{errc::invalid_input, "the method must be a word such as GET or POST"};
   if (!outgoing.body.empty() && (outgoing.method == "GET" || outgoing.method == "HEAD"))
     return failure{errc::invalid_input, "GET and HEAD have no body; choose another method"};
   if (outgoing.timeout.count() <= 0)
     return failure{errc::invalid_input, "the timeout must be positive"};
+
+  // A line break would let a value inject further headers.
   for (const auto& [name, value] : outgoing.headers)
     if (!is_http_token(name) || value.find_first_of(std::string_view{"\r\n\0", 3}) != value.npos)
       return failure{errc::invalid_input,
@@ -73,17 +82,19 @@ std::optional<std::int64_t> parse_http_date(const std::string& text) {
   return ::timegm(&parts);
 }
 
-/// Returns the delay that `Retry-After` asks for, or 0. A date counts from the server's `Date`,
-/// because the clocks may differ. The limit keeps a wrong header from stopping a flow for years.
+/// Returns the delay that `Retry-After` asks for, or 0.
 std::chrono::seconds requested_delay(std::map<std::string, std::string> headers,
                                      std::int64_t now_ms) {
   const auto& text = headers["retry-after"];
   std::int64_t seconds = std::strtoll(text.c_str(), nullptr, 10);
+
+  // The header may also be a date. It counts from the server's `Date`, since the clocks may differ.
   if (const auto date = parse_http_date(text))
     seconds = *date - parse_http_date(headers["date"]).value_or(now_ms / 1000);
-  return std::chrono::seconds{std::clamp<std::int64_t>(seconds, 0, 86'400)};
+  return std::chrono::seconds{std::clamp<std::int64_t>(seconds, 0, retry_after_seconds_max)};
 }
 
+/// Turns the names of the headers to lowercase, and joins the values of equal names.
 void normalize_headers(response& received) {
   for (const auto& [name, value] : std::exchange(received.headers, {})) {
     auto lowercase = name;
@@ -104,10 +115,13 @@ client::client(std::shared_ptr<http_transport> transport, std::string idempotenc
       now_ms_(now_ms) {}
 
 response client::send(request outgoing) const {
+  // The key is the same in every attempt, so that the server can recognize a repetition.
   if (!has_header(outgoing, "Idempotency-Key"))
     outgoing.headers["Idempotency-Key"] = idempotency_key_;
   if (!outgoing.body.empty() && !has_header(outgoing, "Content-Type"))
     outgoing.headers["Content-Type"] = outgoing.content_type;
+
+  // An invalid request ends the effect, whereas all failures below cause a retry.
   if (const auto valid = validate_outgoing_request(outgoing); !valid)
     throw rejected{"invalid HTTP request: " + valid.error().text};
   const auto failed = [&outgoing](const std::string& cause) {
@@ -115,6 +129,7 @@ response client::send(request outgoing) const {
   };
   if (!transport_) throw failed("a simulation has no network; set cluster_options::answer_http");
   if (stop_.stop_requested()) throw failed("the effect was stopped");
+
   response received;
   try {
     received = transport_->exchange(outgoing, stop_);
@@ -127,10 +142,14 @@ response client::send(request outgoing) const {
     throw failed("the response exceeds " + std::to_string(outgoing.response_bytes_max) +
                  " bytes; raise response_bytes_max");
   normalize_headers(received);
-  if (received.status != 408 && received.status != 429 && received.status < 500) return received;
-  const auto error =
-      failed("status " + std::to_string(received.status) +
-             (received.body.empty() ? "" : ": " + printable(received.body.substr(0, 200))));
+
+  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest.
+  const bool is_temporary =
+      received.status == 408 || received.status == 429 || received.status >= 500;
+  if (!is_temporary) return received;
+  const auto excerpt = received.body.substr(0, shown_response_bytes_max);
+  const auto error = failed("status " + std::to_string(received.status) +
+                            (excerpt.empty() ? "" : ": " + printable(excerpt)));
   throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
 }
 

@@ -4,13 +4,14 @@
 
 namespace understudy::entities {
 
+/// Files `effect` in its line or among the absent ones, and adds it to the totals.
 void effect_queue::link(std::string_view name, const item& effect) {
   if (effect.returns_at)
     absent_.emplace(*effect.returns_at, name);
   else
     lines_[static_cast<std::size_t>(effect.line)].emplace(effect.due_ms, name);
-  first_attempt_count_ += effect.line == effect_line::first_attempts;
-  failed_count_ += effect.failed_attempts > 0;
+  if (effect.line == effect_line::first_attempts) ++first_attempt_count_;
+  if (effect.failed_attempts > 0) ++failed_count_;
   bytes_ += effect.bytes;
 }
 
@@ -19,14 +20,11 @@ void effect_queue::unlink(std::string_view name, const item& effect) {
     absent_.erase({*effect.returns_at, name});
   else
     lines_[static_cast<std::size_t>(effect.line)].erase({effect.due_ms, name});
-  first_attempt_count_ -= effect.line == effect_line::first_attempts;
-  failed_count_ -= effect.failed_attempts > 0;
+  if (effect.line == effect_line::first_attempts) --first_attempt_count_;
+  if (effect.failed_attempts > 0) --failed_count_;
   bytes_ -= effect.bytes;
 }
 
-/// Every change checks whether a backoff is over, because the relay and the record can report in
-/// either order. An operator's `pending retry` may be committed before the relay has learned that
-/// the failure is, and the relay must not start a delay of a day afterwards.
 template <class Edit>
 void effect_queue::change(std::string_view name, Edit edit) {
   const auto found = items_.find(name);
@@ -34,9 +32,14 @@ void effect_queue::change(std::string_view name, Edit edit) {
   auto& effect = found->second;
   unlink(found->first, effect);
   edit(effect);
-  const bool is_backoff_over = effect.failed_attempts == effect.backoff_number
-                                   ? effect.is_brought_forward
-                                   : effect.failed_attempts > effect.backoff_number;
+
+  // Every change checks whether a backoff is over, because the relay and the record can report in
+  // either order. An operator's `pending retry` may be committed before the relay has learned that
+  // the failure is, and the relay must not start a delay of a day afterwards.
+  const bool has_later_failure = effect.failed_attempts > effect.backoff_number;
+  const bool is_cut_short =
+      effect.failed_attempts == effect.backoff_number && effect.is_brought_forward;
+  const bool is_backoff_over = has_later_failure || is_cut_short;
   if (effect.backoff_number != 0 && is_backoff_over) {
     effect.backoff_number = 0;
     effect.returns_at.reset();
@@ -54,8 +57,11 @@ void effect_queue::put(std::string_view name, message::StoredMessage::Reader eff
                                                  .bytes = static_cast<std::uint32_t>(bytes)});
     link(added.first->first, added.first->second);
   }
+
+  // A record with failures belongs to the retries.
   if (effect.getAttempts() == 0) return;
   change(name, [&](item& failed) {
+    // This node has not timed the delay of a failure that another node has committed.
     if (effect.getAttempts() > std::max(failed.failed_attempts, failed.backoff_number))
       failed.rank = unranked;
     failed.line = effect_line::retries;
@@ -96,10 +102,12 @@ void effect_queue::back_off(std::string_view name, std::uint32_t number, std::in
 }
 
 void effect_queue::rank_retries(std::int64_t now_ms, time_point now) {
-  for (auto& [name, effect] : items_)
-    if (effect.rank == unranked)
-      effect.rank =
-          (now + std::chrono::milliseconds{effect.due_ms - now_ms}).time_since_epoch().count();
+  // Translate each due time from the partition's clock to this node's clock.
+  for (auto& [name, effect] : items_) {
+    if (effect.rank != unranked) continue;
+    const auto due_at = now + std::chrono::milliseconds{effect.due_ms - now_ms};
+    effect.rank = due_at.time_since_epoch().count();
+  }
 }
 
 void effect_queue::wake(time_point now) {

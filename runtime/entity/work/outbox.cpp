@@ -19,9 +19,11 @@ namespace {
 /// Returns the name of the record in the section `sent` that refers to the effect `name`.
 std::string sent_name(std::string_view name, message::StoredMessage::Reader effect) {
   const auto sender = effect.getSender();
-  return (timer_name(owner_name(sender.getName().cStr(), text_of(sender.getKey())),
-                     effect.getType(), effect.getName().cStr()) += '\0')
-      .append(name);
+  auto joined = timer_name(owner_name(sender.getName().cStr(), text_of(sender.getKey())),
+                           effect.getType(), effect.getName().cStr());
+  joined += '\0';
+  joined += name;
+  return joined;
 }
 
 }  // namespace
@@ -54,6 +56,7 @@ std::string_view effect_of_sent(std::string_view sent) {
 
 void set_address(message::EntityAddress::Builder address, receiver_name receiver,
                  std::string_view key) {
+  // The views have no terminating zero, which the setters of a Text need.
   std::ranges::copy(receiver.service,
                     address.initService(static_cast<unsigned>(receiver.service.size())).begin());
   std::ranges::copy(receiver.name,
@@ -108,16 +111,26 @@ std::vector<std::string> outbox::names(section part, const key_range& range,
 }
 
 std::uint64_t outbox::next_serial() {
+  // The clock forms the upper bits, so that a restored partition does not repeat its numbers.
+  constexpr unsigned counter_bits = 16;
   if (unsaved_serial_ == 0)
     unsaved_serial_ = std::max(stored_position(get(section::serial, ""))->getNumber(),
-                               static_cast<std::uint64_t>(records_.now_ms()) << 16);
-  auto* const shared = environment_.speculation();
-  return unsaved_serial_ = shared ? shared->draw_serial(unsaved_serial_) : unsaved_serial_ + 1;
+                               static_cast<std::uint64_t>(records_.now_ms()) << counter_bits);
+
+  // Handlers on several threads see the same stored serial, and so share one counter.
+  if (auto* const shared = environment_.speculation())
+    unsaved_serial_ = shared->draw_serial(unsaved_serial_);
+  else
+    ++unsaved_serial_;
+  return unsaved_serial_;
 }
 
 void outbox::write_through(outbox& other, kj::FunctionParam<void()> write) {
+  // Lend the request's token and serial to `other`, and take the results back afterwards.
   other.log_token_ = log_token_;
-  other.unsaved_serial_ = std::max(other.unsaved_serial_, std::exchange(unsaved_serial_, 0));
+  other.unsaved_serial_ = std::max(other.unsaved_serial_, unsaved_serial_);
+  unsaved_serial_ = 0;
+
   // A higher number may have been stored since `other` has drawn its last one.
   if (other.unsaved_serial_ != 0) other.next_serial();
   write();
@@ -127,13 +140,14 @@ void outbox::write_through(outbox& other, kj::FunctionParam<void()> write) {
 
 void outbox::save_serial() {
   if (unsaved_serial_ == 0) return;
-  put(section::serial, "", serialize<message::ChannelPosition>([this](auto position) {
-        position.setNumber(std::exchange(unsaved_serial_, 0));
-      }));
+  const auto serial = std::exchange(unsaved_serial_, 0);
+  put(section::serial, "",
+      serialize<message::ChannelPosition>([serial](auto position) { position.setNumber(serial); }));
 }
 
 std::string outbox::next_message(section part, const std::string& name,
                                  const message_filler& fill) {
+  // The time never goes back within a channel, because the receiver orders messages by it.
   const stored_position last{get(part, name)};
   const auto number = last->getNumber() + 1;
   const auto created_ms = std::max(records_.now_ms(), last->getCreatedMillis());
@@ -145,6 +159,8 @@ std::string outbox::next_message(section part, const std::string& name,
     fill(sent);
     sent.getSender().setProcess(environment_.process());
   });
+
+  // The difference of two offsets gives the size of a backlog without reading its messages.
   put(part, name, serialize_trimmed<message::ChannelPosition>([&](auto position) {
         position.setNumber(number);
         position.setCreatedMillis(created_ms);
@@ -169,6 +185,8 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
   const receiver_name sender{to.getService().cStr(), to.getName().cStr()};
   const auto partition = environment_.partition_of(sender, text_of(to.getKey()));
   ensure(partition.has_value());  // Otherwise the message would wait; see reason_to_wait().
+
+  // The answer repeats the message and its marks, so that the sender need not store them.
   send(sender.service, *partition, [&](message::StoredMessage::Builder sent) {
     sent.setSender(pending.getReceiver());
     sent.setReceiver(to);
@@ -182,6 +200,7 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
 }
 
 std::string outbox::start_effect(const std::string& destination, const message_filler& fill) {
+  // The padding makes the names sort by the time of the send.
   const auto writer = environment_.writer();
   std::string serial;
   auto bytes = next_message(section::serial, std::to_string(writer), [&](auto sent) {
@@ -191,6 +210,8 @@ std::string outbox::start_effect(const std::string& destination, const message_f
     if (!sent.hasEffectId())
       sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial));
   });
+
+  // Besides its record, an effect has an entry under its sender, and possibly a deadline.
   auto name = destination + '/' + serial;
   const stored_message effect{bytes};
   put(section::sent, sent_name(name, *effect), serialize<message::ChannelPosition>([](auto) {}));
@@ -224,13 +245,15 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
   letter.setFailure(std::string{failure});
   letter.setFailedMillis(records_.now_ms());
   letter.setHasCrashed(has_crashed);
-  auto id = fmt::format("{}-{:016x}", partition_, work);
+
   // A client can choose entity keys whose work ids are equal. Keep the letters of both.
+  auto id = fmt::format("{}-{:016x}", partition_, work);
   const auto key = text_of(failed.getReceiver().getKey());
   const auto body = text_of(failed.getBody());
-  if (const stored_message other{get(section::dead, id)};
-      other.exists() &&
-      (text_of(other->getReceiver().getKey()) != key || text_of(other->getBody()) != body)) {
+  const stored_message other{get(section::dead, id)};
+  const bool is_taken = other.exists() && (text_of(other->getReceiver().getKey()) != key ||
+                                           text_of(other->getBody()) != body);
+  if (is_taken) {
     records_digest digest;
     digest.add(id, key);
     digest.add(id, body);
@@ -243,6 +266,8 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
 void outbox::report(work_report content) {
   const auto earlier = log_token_.number;
   environment_.report_after_commit(log_token_, std::move(content));
+
+  // The first report of a request writes its token, whose commit then releases all the reports.
   if (log_token_.number == earlier) return;
   put(section::log, log_token_.node, serialize<message::ChannelPosition>([this](auto token) {
         token.setNumber(log_token_.number);
@@ -263,19 +288,22 @@ std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
   const auto last = stored_position(get(section::tail, channel))->getNumber();
   std::vector<record_bytes> messages;
   std::size_t bytes = 0;
-  for (auto number = stored_position(get(section::head, channel))->getNumber() + 1;
-       number <= last && messages.size() < count_max && bytes < environment_.limits().message_bytes;
-       ++number)
-    if (auto stored = get(section::message, message_name(channel, number))) {
-      bytes += stored->size();
-      messages.push_back(std::move(stored));
-    }
+  const auto head = stored_position(get(section::head, channel))->getNumber();
+  for (auto number = head + 1; number <= last; ++number) {
+    if (messages.size() >= count_max || bytes >= environment_.limits().message_bytes) break;
+    auto stored = get(section::message, message_name(channel, number));
+    if (!stored) continue;
+    bytes += stored->size();
+    messages.push_back(std::move(stored));
+  }
   return messages;
 }
 
 bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
   const auto last = stored_position(get(section::tail, channel))->getNumber();
   const auto old_head = stored_position(get(section::head, channel))->getNumber();
+
+  // Compare each message with `through`, since a number alone may have been reused after a restore.
   auto head = old_head;
   for (; head < last; ++head) {
     const auto name = message_name(channel, head + 1);
@@ -284,6 +312,7 @@ bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Rea
     if (is_after(*oldest, through)) break;
     erase(section::message, name);
   }
+
   if (head == old_head) return false;
   put(section::head, channel, serialize_trimmed<message::ChannelPosition>([head](auto position) {
         position.setNumber(head);
@@ -295,8 +324,9 @@ std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {
   std::uint32_t partition = 0;
   const auto* end = id.data() + id.size();
   const auto [rest, error] = std::from_chars(id.data(), end, partition);
-  return error == std::errc{} && rest != end && *rest == '-' ? std::optional{partition}
-                                                             : std::nullopt;
+  const bool is_valid = error == std::errc{} && rest != end && *rest == '-';
+  if (!is_valid) return std::nullopt;
+  return partition;
 }
 
 }  // namespace understudy::entities

@@ -10,6 +10,8 @@ void pending_effects::end(std::string_view name,
                           kj::FunctionParam<void(message::StoredMessage::Reader)> conclude) {
   const auto stored = outbox_.get(section::effect, name);
   if (!stored) return;
+
+  // Work on a copy, because `conclude` writes records.
   const std::string bytes{*stored};
   const stored_message pending{bytes};
   conclude(*pending);
@@ -18,12 +20,16 @@ void pending_effects::end(std::string_view name,
 
 /// Suppose that node a starts a charge and crashes, and that the bank rejects the attempt of node b
 /// as a duplicate. Only a count that was committed before the first attempt tells b that the bank
-/// may have acted. Beyond two attempts, the count adds nothing.
+/// may have acted.
 bool pending_effects::start_attempt(std::string_view name) {
   const stored_message pending{outbox_.get(section::effect, name)};
-  if (!pending->getWantsAnswer() || environment_.is_multi_writer() || pending->getAttempts() > 0 ||
-      outbox_.started_attempts(name, *pending) > 1)
-    return false;
+
+  // Only an answer uses the count, and several writers cannot keep one.
+  if (!pending->getWantsAnswer() || environment_.is_multi_writer()) return false;
+
+  // After a recorded failure or a second start, the effect is in doubt anyway.
+  if (pending->getAttempts() > 0 || outbox_.started_attempts(name, *pending) > 1) return false;
+
   outbox_.count_started_attempt(name, *pending);
   outcomes_.note_reclaiming();  // The effect must run in order to leave the outbox.
   return true;
@@ -32,8 +38,11 @@ bool pending_effects::start_attempt(std::string_view name) {
 void pending_effects::finish(message::OutboxRequest::FinishEffect::Reader result) {
   end(text_of(result.getKey()), [&](message::StoredMessage::Reader pending) {
     if (result.getHasCrashed()) return outcomes_.park_after_crashes(0, pending);
+
     if (!result.hasReply()) {
-      // Several writers cannot count their attempts. A dead letter has failed before its replay.
+      // A rejection promises that nothing has happened, which an earlier attempt may have made
+      // untrue. Several writers cannot count their attempts. A dead letter has failed before its
+      // replay.
       const bool is_in_doubt = result.getMayHaveActed() || has_failed_before(pending) ||
                                environment_.is_multi_writer() ||
                                outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
@@ -42,18 +51,21 @@ void pending_effects::finish(message::OutboxRequest::FinishEffect::Reader result
                             is_abandoned ? failure_kind::abandoned : failure_kind::rejected,
                             result.getFailure().cStr(), result.getErrorCode());
     }
+
     environment_.count(work_kind::effect, pending, "done");
     if (pending.getWantsAnswer())
       outcomes_.succeed(pending, result.getReplyType(), text_of(result.getReply()));
   });
 }
 
-/// Storing the number of the attempt, instead of adding 1, makes a repeated request harmless.
 void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader attempt) {
   const auto name = text_of(attempt.getKey());
   const stored_message pending{outbox_.get(section::effect, name)};
+
+  // Storing the number of the attempt, instead of adding 1, makes a repeated request harmless.
   if (!pending.exists() || attempt.getAttempt() <= pending->getAttempts()) return;
-  const auto is_last =
+
+  const bool is_last =
       pending->getAttemptsMax() != 0 && attempt.getAttempt() >= pending->getAttemptsMax();
   if (!is_last) environment_.count(work_kind::effect, *pending, "retried");
   outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
@@ -63,19 +75,22 @@ void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader at
                 changed.setFailedMillis(outbox_.records().now_ms());
                 changed.setRetryAtMillis(outbox_.records().now_ms() + attempt.getDelayMillis());
               }));
+
+  // abandon() quotes the failure that has just been stored.
   if (is_last) abandon(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
 }
 
-/// An effect that is due by its record is marked too, because the relay measures the delay on its
-/// own clock, and still waits after the wall clocks have jumped. With several writers, however,
-/// that write could conflict with the end of a running attempt, and bring the effect back.
 bool pending_effects::bring_forward(std::string_view name) {
   const stored_message pending{outbox_.get(section::effect, name)};
   if (pending->getAttempts() == 0) return false;
+  if (pending->getIsBroughtForward()) return true;
+
+  // An effect that is due by its record is marked too, because the relay measures the delay on its
+  // own clock, and still waits after the wall clocks have jumped. With several writers, however,
+  // that write could conflict with the end of a running attempt, and bring the effect back.
   const auto now_ms = outbox_.records().now_ms();
-  if (pending->getIsBroughtForward() ||
-      (environment_.is_multi_writer() && pending->getRetryAtMillis() <= now_ms))
-    return true;
+  if (environment_.is_multi_writer() && pending->getRetryAtMillis() <= now_ms) return true;
+
   outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
                 changed.setRetryAtMillis(std::min(changed.getRetryAtMillis(), now_ms));
                 changed.setIsBroughtForward(true);

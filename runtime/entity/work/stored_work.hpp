@@ -63,11 +63,10 @@ inline bool is_answer_of_effect(message::StoredMessage::Reader work) {
 /// Returns the kind of a record of the sections message, timer, effect, request, aside or dead.
 /// Ignores the purpose of the record.
 inline work_kind kind_of(message::StoredMessage::Reader work) {
-  return work.hasRequest()       ? work_kind::request
-         : is_answer(work)       ? work_kind::answer
-         : is_effect(work)       ? work_kind::effect
-         : work.getNumber() == 0 ? work_kind::timer
-                                 : work_kind::message;
+  if (work.hasRequest()) return work_kind::request;
+  if (is_answer(work)) return work_kind::answer;
+  if (is_effect(work)) return work_kind::effect;
+  return work.getNumber() == 0 ? work_kind::timer : work_kind::message;
 }
 
 /// Returns true for the answer of a compensation that has not succeeded.

@@ -25,10 +25,11 @@ channel_backlog read_backlog(std::uint32_t partition, std::string_view channel,
   const stored_position tail{load(section::tail, channel)};
   const stored_position head{load(section::head, channel)};
   if (tail->getNumber() <= head->getNumber()) return {};
-  channel_backlog backlog{tail->getNumber() - head->getNumber(),
-                          0,
-                          tail->getCreatedMillis(),
-                          {tail->getCreatedMillis(), tail->getNumber()}};
+  channel_backlog backlog{.count = tail->getNumber() - head->getNumber(),
+                          .oldest_ms = tail->getCreatedMillis(),
+                          .last = {tail->getCreatedMillis(), tail->getNumber()}};
+
+  // With several writers, the message after the head may be missing (outbox.cpp).
   const stored_message oldest{load(section::message, message_name(channel, head->getNumber() + 1))};
   if (!oldest.exists()) return backlog;
   backlog.bytes = tail->getBytes() - oldest->getOffset();
@@ -36,9 +37,14 @@ channel_backlog read_backlog(std::uint32_t partition, std::string_view channel,
   return backlog;
 }
 
+// In the following functions, a `value` of nullopt means that the record was erased.
+
 void update_timer(partition_work& work, std::string_view name,
                   std::optional<std::string_view> value) {
-  if (!value) return work.timers.erase(name);
+  if (!value) {
+    work.timers.erase(name);
+    return;
+  }
   const stored_message timer{*value};
   work.timers.put(name, timer->getDueMillis());
   work.latest_timer_set_ms = std::max(work.latest_timer_set_ms, timer->getCreatedMillis());
@@ -49,7 +55,11 @@ void update_kept_reply(partition_work& work, std::string_view name,
                        std::optional<std::string_view> value, std::int64_t retention_ms) {
   const auto scheduled = scheduled_name(section::reply, name);
   if (work.timers.contains(scheduled)) --work.kept_replies;
-  if (!value) return work.timers.erase(scheduled);
+  if (!value) {
+    work.timers.erase(scheduled);
+    return;
+  }
+
   ++work.kept_replies;
   const auto created_ms = stored_message(*value)->getCreatedMillis();
   work.timers.put(scheduled, created_ms + retention_ms, name.size() + value->size());
@@ -116,7 +126,10 @@ std::vector<std::string> schedule::queue_heads(std::string_view prefix,
   for (auto head = items_.lower_bound(prefix);
        head != items_.end() && head->first.starts_with(prefix) && names.size() < count_max;) {
     const auto& name = names.emplace_back(head->first);
-    head = items_.lower_bound(name.substr(0, name.rfind('/') + 1) + '\xff');
+
+    // Jump behind all other items of this queue.
+    const auto queue = name.substr(0, name.rfind('/') + 1);
+    head = items_.lower_bound(queue + '\xff');
   }
   return names;
 }
@@ -159,9 +172,11 @@ bool work_index::admits(std::uint32_t partition, std::string_view entity, time_p
   const auto channel_load = [&](std::string_view channel) {
     return work.channels.contains(channel) ? queue_load::backlogged : queue_load::idle;
   };
-  return work.admission.admits(entity, now, channel_load) &&
-         (!work.is_driven ||
-          effect_admission_.admits(entity, now, std::bind_front(&work_index::load_of, this)));
+  if (!work.admission.admits(entity, now, channel_load)) return false;
+
+  // This node knows the load of the effects only where it runs them.
+  if (!work.is_driven) return true;
+  return effect_admission_.admits(entity, now, std::bind_front(&work_index::load_of, this));
 }
 
 void work_index::count_opened(std::uint32_t partition, std::string_view entity) {
@@ -175,6 +190,8 @@ void work_index::reset(std::uint32_t partition) {
   with(partition, [this](partition_work& work) {
     for (const auto& [channel, messages] : work.kept_messages)
       for (const auto& [number, bytes] : messages) kept_bytes_ -= bytes.size();
+
+    // Keep only what does not follow from the records.
     work = {.generation = work.generation + 1,
             .read_count = work.read_count,
             .scan_cursor = 0,
@@ -186,18 +203,22 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
                                const record_getter& get) {
   const auto cursor = with(partition, [](auto& work) { return work.scan_cursor; });
   if (!cursor) return;
+
+  // Updating a channel reads other records, so that waits until the scan of this chunk has ended.
   std::vector<std::pair<std::string, std::string>> found;
   scan_budget budget;
   const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
     const auto hidden = hidden_key::parse(key);
     if (hidden && (hidden->section == section::tail || hidden->section == section::head))
-      found.emplace_back(key, value);  // Their update reads other records.
+      found.emplace_back(key, value);
     else if (hidden)
       update(partition, *hidden, value, get);
     else
       update_entity(partition, key, true);
   });
   for (const auto& [key, value] : found) update(partition, *hidden_key::parse(key), value, get);
+
+  // The scan is complete when its cursor returns to 0.
   with(partition,
        [next](auto& work) { work.scan_cursor = next == 0 ? std::nullopt : std::optional{next}; });
 }
@@ -205,16 +226,21 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
 void work_index::update_entity(std::uint32_t partition, std::string_view stored_key, bool exists) {
   constexpr std::size_t types_max = 16;
   constexpr std::size_t sampled_keys_max = 256;
+
+  // Only a kind that the program lacks is of interest. The framework's own kinds start with '.'.
   const auto kind = kinds_.parse_key(stored_key).kind_name;
-  if (kind.empty() || kind.front() == '.' ||
-      std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) > 0)
-    return;
+  if (kind.empty() || kind.front() == '.') return;
+  if (std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) > 0) return;
+
+  // A sample of the keys tells when the entities of that type have been erased.
   const std::lock_guard lock{mutex_};
   auto& types = partitions_.at(partition).unknown_entity_types;
   const auto type = types.try_emplace(std::string{kind}).first;
   auto& sample = type->second;
-  if (!exists) sample.erase(key_hash(stored_key));
-  if (exists && sample.size() < sampled_keys_max) sample.insert(key_hash(stored_key));
+  if (!exists)
+    sample.erase(key_hash(stored_key));
+  else if (sample.size() < sampled_keys_max)
+    sample.insert(key_hash(stored_key));
   if (sample.empty() || types.size() > types_max) types.erase(type);
 }
 
@@ -233,10 +259,12 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return backlog.count > 0;
     }
     case section::message:
+      // The change of the channel's tail wakes the relay.
       update_kept_message(work, key.name, value, get);
       update_tally(work.tally, key, value);
       return false;
     case section::request:
+      // A request that has closed makes room for another one (flow_admission.hpp).
       if (!value) {
         const auto entity = key.name.substr(0, key.name.find('\0'));
         work.admission.count_closed(entity);
@@ -253,7 +281,8 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return value.has_value();
     case section::effect:
       update_tally(work.tally, key, value);
-      update_effect(work, key.name, value, ++effect_updates_);
+      ++effect_updates_;
+      update_effect(work, key.name, value, effect_updates_);
       return true;
     case section::aside:
       update_tally(work.tally, key, value);
@@ -273,21 +302,24 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
 
 void work_index::update_flow(partition_work& work, std::string_view owner,
                              std::optional<std::string_view> value) const {
-  if (!value) return work.flows.erase(owner);
-  const stored_record<message::EntitySummary> summary{*value};
-  if (!is_unfinished(summary->getFlow())) return work.flows.erase(owner);
+  const stored_record<message::EntitySummary> summary{value ? record_bytes{*value} : std::nullopt};
+  if (!is_unfinished(summary->getFlow())) {
+    work.flows.erase(owner);
+    return;
+  }
+
+  // An owner's name starts with its entity type, which this version may lack.
   const auto entity = std::ranges::find(receivers_, owner.substr(0, owner.find('\0')),
                                         &detail::receiver_info::name);
   if (entity != receivers_.end()) work.flows.put(owner, *entity, summary->getFlow());
 }
 
-/// A full index forgets all messages, so that a stuck channel cannot occupy the space for ever. The
-/// messages of a running restore must wait until every receiver has its inbox position. A scan
-/// keeps nothing, because on a leader it also finds uncommitted messages.
 void work_index::update_kept_message(partition_work& work, std::string_view name,
                                      std::optional<std::string_view> value,
                                      const record_getter& get) {
   if (!work.keeps_messages && work.kept_messages.empty()) return;
+
+  // Drop the old copy of the message, whose name is `CHANNEL/NUMBER`.
   const auto channel = name.substr(0, name.rfind('/'));
   std::uint64_t number = 0;
   std::from_chars(name.data() + channel.size() + 1, name.data() + name.size(), number);
@@ -295,8 +327,15 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
     if (const auto old = kept->second.extract(number)) kept_bytes_ -= old.mapped().size();
     if (kept->second.empty()) work.kept_messages.erase(kept);
   }
-  if (!value || !work.keeps_messages || marker_reason(get(restore_marker_key))) return;
+  if (!value || !work.keeps_messages) return;
+
+  // The messages of a running restore must wait until every receiver has its inbox position.
+  if (marker_reason(get(restore_marker_key))) return;
+
+  // A scan keeps nothing, because on a leader it also finds uncommitted messages.
   if (work.scan_cursor) return;
+
+  // A full index forgets all messages, so that a stuck channel cannot occupy the space for ever.
   if (kept_bytes_ + value->size() > kept_message_bytes_max) {
     for (auto& each : partitions_) each.kept_messages.clear();
     kept_bytes_ = 0;
@@ -317,6 +356,8 @@ std::vector<capnp::Data::Reader> work_index::next_messages(
   const auto kept = work.kept_messages.find(channel);
   if (backlog == work.channels.end() || kept == work.kept_messages.end()) return {};
   const auto& messages = kept->second;
+
+  // Start at the channel's head, or behind what the relay has delivered since.
   auto number = backlog->second.last.number - backlog->second.count + 1;
   if (delivered && delivered->number >= number) {
     // After a restore, another message may have the number of the delivered one.
@@ -326,13 +367,16 @@ std::vector<capnp::Data::Reader> work_index::next_messages(
       return {};
     number = delivered->number + 1;
   }
+
+  // Take consecutive messages, up to the first that the index has not kept.
   std::vector<capnp::Data::Reader> found;
   std::size_t bytes = 0;
-  for (auto next = messages.find(number); next != messages.end() && next->first == number &&
-                                          found.size() < count_max && bytes < bytes_max;
-       ++next, ++number) {
+  for (auto next = messages.find(number); next != messages.end(); ++next) {
+    const bool is_full = found.size() >= count_max || bytes >= bytes_max;
+    if (is_full || next->first != number) break;
     found.push_back(data_of(next->second));
     bytes += next->second.size();
+    ++number;
   }
   return found;
 }
@@ -368,11 +412,13 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
   };
   const std::span all{partitions_};
   for (const auto& work : partition ? all.subspan(*partition, 1) : all) {
+    // Messages, effects and messages that are set aside all count as the outbox.
     for (const auto& [name, backlog] : work.channels) add(backlog);
     for (const auto& [name, queue] : work.effects)
       add({queue.size(), queue.bytes(), queue.oldest_ms()});
     if (const auto aside = work.aside.sum_of_types(); aside.count > 0)
       add({aside.count, aside.bytes, aside.oldest_ms});
+
     work.flows.add_to(total.flows);
     total.timers += work.tally.count(work_kind::timer);
     total.kept_replies += work.kept_replies;

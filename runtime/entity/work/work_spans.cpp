@@ -12,6 +12,17 @@ namespace understudy::entities {
 namespace {
 
 constexpr std::int64_t span_ns_per_ms = 1'000'000;
+/// Returns the span of `work`, without its times and its entity.
+span span_of_ended_work(const ended_work& work, const trace_context& own,
+                        const trace_context& parent) {
+  using kind = ended_work::kind;
+  if (work.what != kind::step && work.what != kind::undo)
+    return make_span(own, parent, fmt::format("{}.{} open", work.entity, work.name), "request",
+                     work.outcome);
+  const std::string_view noun = work.what == kind::step ? "step" : "undo";
+  return make_span(own, parent, fmt::format("{} {} {}", work.entity, noun, work.name), noun,
+                   work.outcome);
+}
 
 }  // namespace
 
@@ -41,27 +52,22 @@ void name_entity(span& named, std::string_view entity, std::string_view key) {
 void report_ended_work(outbox& records, ended_work work, std::string_view key,
                        const trace_context& own, const trace_context& parent) {
   using kind = ended_work::kind;
+
+  // The start may come from an earlier leader, whose clock was ahead.
   work.end_ms = std::max(work.start_ms, work.end_ms);
   if (own && records.environment().tracer() != nullptr) {
-    const std::string_view noun = work.what == kind::step   ? "step"
-                                  : work.what == kind::undo ? "undo"
-                                                            : "request";
-    auto made = make_span(own, parent,
-                          noun == "request" ? fmt::format("{}.{} open", work.entity, work.name)
-                                            : fmt::format("{} {} {}", work.entity, noun, work.name),
-                          noun, work.outcome);
+    auto made = span_of_ended_work(work, own, parent);
     made.start_ns = work.start_ms * span_ns_per_ms;
     made.end_ns = work.end_ms * span_ns_per_ms;
     name_entity(made, work.entity, key);
     records.report(std::move(made));
   }
+
   // The histogram of steps tells an undo by its outcome.
   if (work.what == kind::undo) work.outcome = work.outcome == "done" ? "undone" : "not_undone";
   records.report(std::move(work));
 }
 
-/// A periodic timer is sampled again in each round. If it inherited the decision, one sampled call
-/// could start an endless series of traces. A timer of a step that is not sampled stays so.
 handler_span::handler_span(outbox& records, message::StoredMessage::Reader pending,
                            const detail::handler_info& handler)
     : records_(records),
@@ -69,9 +75,15 @@ handler_span::handler_span(outbox& records, message::StoredMessage::Reader pendi
       handler_(handler),
       parent_(trace_context::decode(text_of(pending.getTrace()))) {
   auto& sampler = *records.environment().tracer();
-  if (kind_of(pending) == work_kind::timer &&
-      (parent_.is_link || (!parent_ && pending.getStep() == 0)))
-    link_ = std::exchange(parent_, sampler.sample_new_trace());
+
+  // A periodic timer is sampled again in each round. If it inherited the decision, one sampled call
+  // could start an endless series of traces. A timer of a step that is not sampled stays so.
+  const bool needs_new_trace = parent_.is_link || (!parent_ && pending.getStep() == 0);
+  if (kind_of(pending) == work_kind::timer && needs_new_trace) {
+    link_ = parent_;
+    parent_ = sampler.sample_new_trace();
+  }
+
   own_ = sampler.start_span(parent_);
   if (!own_) return;
   clock_ = sampler.read_clock();
@@ -84,11 +96,15 @@ void handler_span::end(std::string_view outcome) const {
   const std::string entity = pending_.getReceiver().getName();
   auto made = make_span(own_, parent_, entity + '.' + handler_.name(), name_of(kind), outcome);
   if (kind != work_kind::message) made.name.append(" ").append(name_of(kind));
+
+  // The partition's time stands still during a request, so the handler's run time is added to it.
   const auto now_ms = records_.records().now_ms();
   const auto ready_ms = std::max(pending_.getCreatedMillis(), pending_.getDueMillis());
   made.start_ns = std::min(ready_ms, now_ms) * span_ns_per_ms;
   made.end_ns = now_ms * span_ns_per_ms + (clock_.now_ns() - started_ns_);
   name_entity(made, entity, text_of(pending_.getReceiver().getKey()));
+
+  // The attributes are OpenTelemetry's conventions for the consumer of a message.
   if (kind != work_kind::timer) {
     made.kind = span_kind::consumer;
     made.attributes.insert({{"messaging.system", "understudy"},

@@ -8,9 +8,17 @@
 namespace understudy::entities {
 
 const char* name_of(work_kind kind) {
-  return std::array{"message", "answer",       "timer",        "effect",
-                    "request", "cancellation", "continuation", "fan-out"}[static_cast<unsigned>(
-      kind)];
+  switch (kind) {
+    case work_kind::message: return "message";
+    case work_kind::answer: return "answer";
+    case work_kind::timer: return "timer";
+    case work_kind::effect: return "effect";
+    case work_kind::request: return "request";
+    case work_kind::cancellation: return "cancellation";
+    case work_kind::continuation: return "continuation";
+    case work_kind::fan_out: return "fan-out";
+  }
+  return "";
 }
 
 work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
@@ -24,6 +32,8 @@ work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
 void work_tally::put(unsigned section, std::string_view name, message::StoredMessage::Reader work,
                      std::size_t bytes) {
   erase(section, name);
+
+  // Counting by the second of creation keeps the age of the oldest record known after any erasure.
   const item added{types_.try_emplace(work_type::of(kind_of(work), work)).first,
                    work.getCreatedMillis() / 1000, bytes};
   auto& total = added.type->second;
@@ -38,10 +48,15 @@ void work_tally::erase(unsigned section, std::string_view name) {
   if (found == items_.end()) return;
   const auto [type, second, bytes] = found->second;
   items_.erase(found);
+
+  // Empty counts are removed, so that `by_second` starts with the oldest record.
   auto& total = type->second;
+  auto& in_second = total.by_second[second];
   total.bytes -= bytes;
-  if (--total.by_second[second] == 0) total.by_second.erase(second);
-  if (--total.count == 0) types_.erase(type);
+  --total.count;
+  --in_second;
+  if (in_second == 0) total.by_second.erase(second);
+  if (total.count == 0) types_.erase(type);
 }
 
 void work_tally::counts::add_to(work_total& sum) const {
@@ -62,7 +77,8 @@ work_total work_tally::sum_of_types() const {
 
 std::uint64_t work_tally::count(work_kind kind) const {
   std::uint64_t sum = 0;
-  for (const auto& [type, total] : types_) sum += type.kind == kind ? total.count : 0;
+  for (const auto& [type, total] : types_)
+    if (type.kind == kind) sum += total.count;
   return sum;
 }
 

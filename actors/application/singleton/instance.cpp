@@ -9,6 +9,7 @@ namespace understudy::singletons {
 
 namespace {
 
+/// Hosts the singleton's object like any plain actor, but only while the lease is valid.
 class instance_host final : public detail::actor_host {
  public:
   instance_host(caf::actor_config& config, node_ptr context, const app_actor& definition,
@@ -34,6 +35,7 @@ class instance_host final : public detail::actor_host {
   }
   bool drains_requests() const override { return true; }
 
+  /// Announces the instance once per heartbeat. The nodes stop sending calls when that ceases.
   void schedule_announcement() {
     after(heartbeat_, [this] {
       // A stopping instance must attract no further calls.

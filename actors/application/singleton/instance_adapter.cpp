@@ -7,6 +7,7 @@ namespace understudy::singletons {
 instance_adapter::instance_adapter(manager* target_manager)
     : manager_(target_manager), actor_(target_manager->handle()) {}
 
+/// Runs `f(manager&)` in the manager's context. The group calls the adapter from another actor.
 template <class F>
 void instance_adapter::post_to_manager(F f) {
   post(actor_, task{[target = manager_, f = std::move(f)] { f(*target); }});
@@ -42,6 +43,7 @@ void instance_adapter::release(caf::actor receiver, status_callback callback) {
 }
 
 void instance_adapter::probe(duration, caf::actor receiver, probe_callback callback) {
+  // A singleton has no address that another machine could use, so the result is empty.
   post(receiver, task{[callback = std::move(callback)] { callback({}); }});
 }
 

@@ -24,6 +24,7 @@ bool predates_directory(const node_context& node, const std::string& name) {
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
 }
 
+/// Collects what the roles of a leader-follower replica need to know about their partition.
 raft::group make_raft_group(const node_context& node, const replica_environment& environment,
                             const service& definition, const service_config& settings,
                             const partition_id& partition) {
@@ -39,9 +40,13 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
       .on_commit = environment.on_commit,
       .move_budget = environment.move_budget};
+
+  // Some limits depend on the running node: on its current settings, and on its memory.
   if (node.access.settings) made.limits.snapshot_rate = node.access.settings->snapshot_rate();
   made.limits.uncommitted_bytes = node.memory->buffer_bytes(made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
+
+  // A simulation may shrink the limits of the services.
   if (environment.adjust_limits && definition.name() != metadata_group_name)
     environment.adjust_limits(made.limits);
   made.limits.log.redo = environment.redo;
@@ -84,9 +89,11 @@ node_ptr metadata_context(const node_context& node) {
 caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node,
                                   raft::group made) {
   made.limits.log.segment_bytes = 256u << 10;
-  made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
+  made.limits.snapshot_bytes = 1u << 20;
+  made.limits.retention.bytes = 1u << 20;
   made.on_commit = {};
   made.move_budget = nullptr;
+
   // An idle follower is heard once per heartbeat. The group has no table that would raise the
   // default.
   made.acknowledge.in_sync_lag =
@@ -94,6 +101,7 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
   return raft::spawn_replica(system, metadata_context(node), std::move(made));
 }
 
+/// Like make_raft_group(), without the parts that depend on the running node.
 multi_writer::group make_multi_writer_group(const cluster_view& view,
                                             const replica_environment& environment,
                                             const service& definition,
@@ -112,6 +120,7 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
           .move_budget = environment.move_budget};
 }
 
+/// Spawns the actor of a leader-leader or leaderless partition.
 caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
                               multi_writer::group made, const service_config& settings,
                               bool is_proxy) {
@@ -148,10 +157,15 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   const auto settings = settings_of(*environment.config, definition.name());
   const auto view = node->view();
   const auto* assigned = view->find_assignment(definition.name(), partition.index);
+
   const auto multi_writer_group = [&] {
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
+
+    // In each of these cases, the other replicas may have data that an empty replica lacks.
     made.existing = predates_directory(*node, definition.name()) || since > 1 ||
                     (assigned && assigned->is_bootstrapped);
+
+    // Some limits depend on the running node, as in make_raft_group().
     if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
     made.limits.log.redo = environment.redo;
     made.limits.pending_request_bytes =
@@ -159,6 +173,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;
   };
+
   switch (settings.replication) {
     case replication_pattern::leader_follower: {
       auto made = make_raft_group(*node, environment, definition, settings, partition);
@@ -168,7 +183,8 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     }
     case replication_pattern::leader_leader:
     case replication_pattern::leaderless:
-      return spawn_multi_writer(system, node, multi_writer_group(), settings, since == 0);
+      return spawn_multi_writer(system, node, multi_writer_group(), settings,
+                                /*is_proxy=*/since == 0);
   }
   return {};
 }

@@ -31,19 +31,28 @@ class local_message {
   /// Wraps `value`.
   template <class T>
   explicit local_message(T value)
-      : type_(&typeid(T)), value_(std::make_shared<const T>(std::move(value))) {}
+      : type_(&typeid(T)), value_(std::make_shared<T>(std::move(value))) {}
+  /// Wraps a pointer, which needs no further allocation.
+  template <class T>
+  explicit local_message(std::shared_ptr<T> pointer)
+      : type_(&typeid(std::shared_ptr<T>)), value_(std::move(pointer)) {}
 
   /// Returns the value if the value has type T, and null otherwise.
   template <class T>
   const T* get() const {
     return *type_ == typeid(T) ? static_cast<const T*>(value_.get()) : nullptr;
   }
+  /// Returns the pointer if the message is a std::shared_ptr<T>, and null otherwise.
+  template <class T>
+  std::shared_ptr<T> get_shared() const {
+    return *type_ == typeid(std::shared_ptr<T>) ? std::static_pointer_cast<T>(value_) : nullptr;
+  }
   /// Returns the mangled name of the value's type, for diagnostics.
   const char* type_name() const { return type_->name(); }
 
  private:
   const std::type_info* type_ = &typeid(void);
-  std::shared_ptr<const void> value_;
+  std::shared_ptr<void> value_;
 };
 
 /// Returns the type name of `msg`, for CAF's logs.
@@ -88,10 +97,18 @@ class local_handlers {
   void add(Function f) {
     using type = typename detail::first_parameter<decltype(&Function::operator())>::type;
     handlers_.emplace_back([f = std::move(f)](const local_message& msg) {
-      const auto* value = msg.get<type>();
-      if constexpr (std::is_same_v<type, local_message>) value = &msg;
-      if (value != nullptr) f(*value);
-      return value != nullptr;
+      if constexpr (std::is_same_v<type, local_message>) {
+        f(msg);
+        return true;
+      } else if constexpr (requires { typename type::weak_type; }) {
+        const auto pointer = msg.get_shared<typename type::element_type>();
+        if (pointer) f(pointer);
+        return pointer != nullptr;
+      } else {
+        const auto* value = msg.get<type>();
+        if (value != nullptr) f(*value);
+        return value != nullptr;
+      }
     });
   }
 

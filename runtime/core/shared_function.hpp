@@ -37,13 +37,14 @@ class shared_function<Result(Args...)> {
   template <class F, class = std::enable_if_t<!std::is_same_v<F, shared_function> &&
                                               std::is_invocable_r_v<Result, F&, Args...>>>
   shared_function(F f) {  // NOLINT(google-explicit-constructor)
-    detail::refuse_coroutine<F, Args...>();
     if constexpr (std::is_pointer_v<F> || requires { f.target_type(); })
       if (!f) return;
-    closure_ = std::make_shared<F>(std::move(f));
-    call_ = [](void* closure, Args... args) {
-      return static_cast<Result>((*static_cast<F*>(closure))(std::forward<Args>(args)...));
-    };
+    adopt(std::make_shared<F>(std::move(f)));
+  }
+  /// Takes a function object that is already on the heap, and so saves its move.
+  template <class F>
+  explicit shared_function(std::shared_ptr<F> f) {
+    adopt(std::move(f));
   }
 
   explicit operator bool() const { return closure_ != nullptr; }
@@ -52,6 +53,15 @@ class shared_function<Result(Args...)> {
   }
 
  private:
+  template <class F>
+  void adopt(std::shared_ptr<F>&& f) {
+    detail::refuse_coroutine<F, Args...>();
+    closure_ = std::move(f);
+    call_ = [](void* closure, Args... args) {
+      return static_cast<Result>((*static_cast<F*>(closure))(std::forward<Args>(args)...));
+    };
+  }
+
   std::shared_ptr<void> closure_;
   Result (*call_)(void*, Args...) = nullptr;
 };

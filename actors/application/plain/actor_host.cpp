@@ -241,7 +241,7 @@ caf::behavior actor_host::make_behavior() {
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
   return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped()) gate_->admit(delivery.request);
+                 if (!is_object_stopped()) gate_->admit(delivery);
                }});
 }
 
@@ -289,13 +289,14 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
                      receiver_.name + " on " + node().name + " has too many suspended handlers"});
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
-  const auto work = running_work::of_request(handler->label, {}, request->sender(), body.first);
+  const auto work = request->work(handler->label);
   if (const auto parked = check_parked(node(), work))
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
   const handler_scope blamed{node().ports, work};
   const request_scope on_behalf{request};
   const auto invoke = [&](capnp::MessageBuilder& reply) {
-    invocation run{.key = {}, .body = body.first, .reply = reply, .actor = object_.get()};
+    invocation run{{}, 0, body.first, reply};
+    run.actor = object_.get();
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
     require_known_fields(handler->request, body.first);

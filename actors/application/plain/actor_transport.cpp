@@ -118,12 +118,22 @@ void post_when_running(node_actor& host, actor_key receiver, Message msg) {
              [&host, receiver, msg] { post_when_running(host, receiver, msg); });
 }
 
+/// The task that passes an outcome to its handler. It is built in place, because an outcome is
+/// large enough for each move to count.
+struct outcome_delivery {
+  outcome_delivery(outcome_handler&& to, call_outcome&& result)
+      : handler(std::move(to)), outcome(std::move(result)) {}
+  void operator()() { handler(std::move(outcome)); }
+
+  outcome_handler handler;
+  call_outcome outcome;
+};
+
 /// Like deliver_in(), for a function that is certain to be called once.
 outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   return [to = host.address(), handler = std::move(handler)](call_outcome&& result) mutable {
-    post(caf::actor_cast<caf::actor>(to),
-         task{[handler = std::move(handler), owned = std::make_shared<call_outcome>(std::move(
-                                                 result))] { handler(std::move(*owned)); }});
+    auto delivery = std::make_shared<outcome_delivery>(std::move(handler), std::move(result));
+    post(caf::actor_cast<caf::actor>(to), task{std::move(delivery)});
   };
 }
 

@@ -24,6 +24,18 @@ bool is_ascii_letter_or_digit(unsigned char c) {
 
 }  // namespace
 
+kj::ArrayPtr<capnp::word> call_body::allocateSegment(unsigned words_min) {
+  if (allocated_words_ == 0 && words_min <= first_segment_.size()) {
+    allocated_words_ = first_segment_.size();
+    return {first_segment_.data(), first_segment_.size()};
+  }
+  // Each further segment doubles the message, so that their number stays small.
+  const auto words = std::max<std::size_t>(words_min, allocated_words_);
+  allocated_words_ += words;
+  further_segments_.push_back(std::make_unique<capnp::word[]>(words));
+  return {further_segments_.back().get(), words};
+}
+
 void check_request_id(std::string_view id) {
   const bool has_valid_size = !id.empty() && id.size() <= open_request_id_bytes_max;
   if (!has_valid_size || !std::ranges::all_of(id, is_ascii_letter_or_digit))

@@ -48,14 +48,19 @@ struct request_scope {
 /// The size of the first segment of a request or a reply, in words. Most messages need no other.
 inline constexpr unsigned short_message_words = 64;
 
-/// The first segment of a call_body, which must be constructed before the builder.
-struct call_body_segment {
-  std::array<capnp::word, short_message_words> first_segment = {};
-};
+/// The body of a call, which needs one allocation as long as it is short. A MallocMessageBuilder
+/// could borrow the first segment, but would zero it a second time in its destructor.
+class call_body final : public capnp::MessageBuilder {
+ public:
+  /// Not defaulted, because std::make_shared() would then zero the whole builder first.
+  call_body() {}  // NOLINT(modernize-use-equals-default)
 
-/// The body of a call, which needs one allocation as long as it is short.
-struct call_body : private call_body_segment, capnp::MallocMessageBuilder {
-  call_body() : MallocMessageBuilder({first_segment.data(), first_segment.size()}) {}
+ private:
+  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
+
+  std::size_t allocated_words_ = 0;
+  std::array<capnp::word, short_message_words> first_segment_ = {};
+  std::vector<std::unique_ptr<capnp::word[]>> further_segments_;
 };
 
 /// The default `fill` function of a call, which leaves the request at its default values.

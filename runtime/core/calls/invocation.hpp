@@ -145,6 +145,12 @@ class staged_state {
 };
 
 struct invocation {
+  /// A constructor, because the initializer of an aggregate would zero the unused storage of
+  /// `state`.
+  invocation(std::string_view of, std::int64_t at_ms, capnp::AnyPointer::Reader request,
+             capnp::MessageBuilder& out, const answer_input& result = {})
+      : key(of), now_ms(at_ms), body(request), reply(out), answer(result) {}
+
   /// The entity's key, or the id of an effect.
   std::string_view key;
   std::int64_t now_ms = 0;
@@ -152,7 +158,7 @@ struct invocation {
   capnp::MessageBuilder& reply;
   answer_input answer = {};
 
-  staged_state state = {};
+  staged_state state;
   entity_actions* actions = nullptr;  ///< Set for an entity.
 
   std::uint32_t attempt = 1;  ///< For an effect: the number of this attempt.

@@ -51,7 +51,7 @@ struct work_subject {
 /// One run of a handler. A copy can follow the work into a callback or onto another thread.
 struct running_work {
   /// Returns the work of a request. If `key` is empty, the content of `body` stands for the key.
-  /// Otherwise one bad request to a plain actor would count against all requests of its type.
+  /// Otherwise one bad request without a key would count against all requests of its type.
   static running_work of_request(const char* handler, std::string_view key, sender_id sender,
                                  capnp::AnyPointer::Reader body = {});
   static running_work of_background(const char* handler, work_id id, std::string_view key = {});

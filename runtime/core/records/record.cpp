@@ -191,7 +191,7 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
     const auto bytes = (count + 1) * sizeof(capnp::word);
     check_growth(*this, 0, count);
     charge_.add(bytes);
-    out_.assign(bytes, '\0');
+    out_ = std::string(bytes, '\0');
     return {reinterpret_cast<capnp::word*>(out_.data()) + 1, count};
   }
 

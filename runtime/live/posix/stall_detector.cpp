@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <csignal>
+#include <cstddef>
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
@@ -43,6 +44,13 @@ duration cpu_time_of(pthread_t thread) {
   return std::chrono::seconds{time.tv_sec} + std::chrono::nanoseconds{time.tv_nsec};
 }
 
+/// Returns the number of 64-bit words from the start of `subject` to the end of its key.
+std::size_t used_words(const work_subject& subject) {
+  const auto key_bytes = std::min<std::size_t>(subject.key_size, subject.key_start.size());
+  const auto bytes = offsetof(work_subject, key_start) + key_bytes;
+  return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
+}
+
 milliseconds to_ms(duration d) {
   return std::chrono::duration_cast<milliseconds>(d);
 }
@@ -59,11 +67,10 @@ void stall_detector::set_current_handler(const running_work* work) {
   if (work != nullptr) {
     // Copy the subject word by word, because the watchdog may read it at the same time.
     const auto* bytes = reinterpret_cast<const char*>(&work->subject);
-    for (auto& each : subject_) {
+    for (std::size_t i = 0, count = used_words(work->subject); i < count; ++i) {
       std::uint64_t word = 0;
-      std::memcpy(&word, bytes, sizeof word);
-      each.store(word, std::memory_order_relaxed);
-      bytes += sizeof word;
+      std::memcpy(&word, bytes + i * sizeof word, sizeof word);
+      subject_[i].store(word, std::memory_order_relaxed);
     }
     loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
     is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
@@ -120,6 +127,8 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
     for (std::size_t i = 0; i < words.size(); ++i)
       words[i] = subject_[i].load(std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_acquire);
+    // The words behind the key remain from earlier handlers.
+    std::fill(words.begin() + used_words(std::bit_cast<work_subject>(words)), words.end(), 0);
     const bool is_consistent =
         before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before;
     if (is_consistent)

@@ -98,6 +98,7 @@ caf::error make_error(call_error kind, std::string text, std::string code) {
 
 caf::error error_of_outcome(const call_outcome& ended) {
   const auto status = http_status_of(ended.kind, ended.reason);
+  // These statuses tell an HTTP client to try again later, so they define what is temporary.
   return with_context(
       ended.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown,
       caf::make_message(ended.text, ended.code, status == 503 || status == 507));
@@ -107,6 +108,8 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
   if (error == caf::sec::runtime_error)  // The text of an exception is not for outside clients.
     return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR,
             "the actor has failed before replying; the log of its node has the cause"};
+
+  // Only our own errors have a text, a code and the flag for a temporary rejection.
   const auto is_like = [&](const caf::error& other) {
     return error.category() == other.category();
   };
@@ -114,9 +117,12 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
   const bool has_parts =
       is_like(call_error::unknown) && context.match_elements<std::string, std::string, bool>();
   auto text = has_parts ? context.get_as<std::string>(0) : exit_reason_text(system, error);
+  // CAF's own errors, such as a timeout or the actor's end, do not say whether the handler has run.
   if (error == call_error::unknown || is_like(caf::sec::runtime_error) ||
       is_like(caf::exit_reason::kill))
     return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
+
+  // Any other error is the application's way to reject the request.
   const bool is_temporary = has_parts && context.get_as<bool>(2);
   return call_outcome::rejected(
       is_temporary ? message::Reason::OVERLOADED : message::Reason::FAILED, std::move(text),

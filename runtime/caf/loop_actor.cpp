@@ -27,12 +27,15 @@ class slice_queue {
  public:
   /// Schedules `actor`, from any thread.
   static void push(actor_loop& loop, caf::strong_actor_ptr actor) {
+    // Only the loop's thread may use the queue. Another thread passes the actor on to that thread.
     thread_local const actor_loop* loop_of_this_thread = nullptr;
     if (loop_of_this_thread != &loop)
       return call_on_loop(loop, [&loop, actor] {
         loop_of_this_thread = &loop;
         push(loop, actor);
       });
+
+    // Join the running slice, or else the one that is scheduled, or else schedule a new one.
     thread_local std::weak_ptr<slice_queue> scheduled;
     if (auto* queue = running) return queue->ready_.push_back(std::move(actor));
     auto queue = scheduled.lock();
@@ -51,6 +54,7 @@ class slice_queue {
   static void run_later(actor_loop& loop, std::shared_ptr<slice_queue> queue) {
     call_on_loop(loop, [&loop, queue = std::move(queue)] {
       queue->run_slice(loop);
+      // The rest waits until the loop has polled the sockets.
       if (!queue->ready_.empty()) run_later(loop, queue);
     });
   }
@@ -67,6 +71,7 @@ class slice_queue {
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
+      // The actor handles one message, and goes to the back if it has more.
       if (static_cast<loop_actor*>(next->get())->resume(&loop, 1) == caf::resumable::resume_later)
         ready_.push_back(std::move(next));
     } while (!ready_.empty() && time.now() < end);

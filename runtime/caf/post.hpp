@@ -24,6 +24,13 @@
 
 namespace understudy {
 
+namespace detail {
+template <class T>
+constexpr bool is_shared_ptr = false;
+template <class T>
+constexpr bool is_shared_ptr<std::shared_ptr<T>> = true;
+}  // namespace detail
+
 /// A type-erased, immutable value. Copies of a local_message share the value.
 class local_message {
  public:
@@ -40,6 +47,7 @@ class local_message {
   /// Returns the value if the value has type T, and null otherwise.
   template <class T>
   const T* get() const {
+    static_assert(!detail::is_shared_ptr<T>, "use get_shared()");
     return *type_ == typeid(T) ? static_cast<const T*>(value_.get()) : nullptr;
   }
   /// Returns the pointer if the message is a std::shared_ptr<T>, and null otherwise.
@@ -100,7 +108,7 @@ class local_handlers {
       if constexpr (std::is_same_v<type, local_message>) {
         f(msg);
         return true;
-      } else if constexpr (requires { typename type::weak_type; }) {
+      } else if constexpr (detail::is_shared_ptr<type>) {
         const auto pointer = msg.get_shared<typename type::element_type>();
         if (pointer) f(pointer);
         return pointer != nullptr;

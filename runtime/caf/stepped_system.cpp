@@ -27,8 +27,12 @@ class turn_limit {
   template <class Queue>
   void enforce(Queue& jobs) {
     const void* next = jobs.empty() ? nullptr : jobs.front();
-    steps_ = next != nullptr && std::exchange(running_, next) == next ? steps_ + 1 : 0;
+    const bool keeps_turn = next != nullptr && next == running_;
+    if (next != nullptr) running_ = next;
+    steps_ = keeps_turn ? steps_ + 1 : 0;
     if (steps_ < steps_max) return;
+
+    // The actor has used up its turn, and goes to the back.
     jobs.push_back(jobs.front());
     jobs.pop_front();
     steps_ = 0;
@@ -106,6 +110,7 @@ class stepped_scheduler final : public caf::scheduler {
     if (jobs_.empty()) return false;
     auto* job = jobs_.front();
     jobs_.pop_front();
+    // An actor with further messages keeps its turn. Otherwise, the queue gives up its reference.
     if (job->resume(this, 1) == caf::resumable::resume_later)
       jobs_.push_front(job);
     else
@@ -134,6 +139,7 @@ std::string exit_reason_text(caf::actor_system&, const caf::error& reason) {
 stepped_system::stepped_system() {
   register_caf_types();
   config_ = std::make_unique<caf::actor_system_config>();
+  // This hook is the only moment at which CAF lets us replace its clock and its scheduler.
   const auto setup = [](caf::actor_system& system, caf::actor_system_config&, void*) {
     caf::detail::actor_system_access access{system};
     access.clock(std::make_unique<selecting_clock>());
@@ -266,8 +272,8 @@ class stepped_timers::process_clock final : public caf::detail::test_actor_clock
 
 stepped_timers::scope::scope(stepped_system& system, stepped_timers& timers, time_point now)
     : system_(system) {
-  caf::logger::set_current_actor_system(
-      nullptr);  // Otherwise CAF calls the logger for each message.
+  // Otherwise CAF calls the logger for each message.
+  caf::logger::set_current_actor_system(nullptr);
   timers.clock_->current_time = now;
   scheduler_of(system_).select_clock(timers.clock_.get());
 }

@@ -77,6 +77,8 @@ class steady_actor_clock final : public caf::actor_clock {
     for (;;) {
       auto locked = state_.lockExclusive();
       if (locked->is_stopping) return;
+
+      // Sleep until the first timer is due. An earlier timer, or the destructor, ends the sleep.
       const auto next_due = [](const state& current, time_point otherwise) {
         return current.pending.empty() ? otherwise : current.pending.begin()->first;
       };
@@ -89,6 +91,8 @@ class steady_actor_clock final : public caf::actor_clock {
             std::chrono::nanoseconds{delay}.count() * kj::NANOSECONDS);
         continue;
       }
+
+      // The action runs without the lock, because it may schedule another timer.
       const auto first = locked->pending.extract(locked->pending.begin());
       locked.release();
       first.mapped().run();

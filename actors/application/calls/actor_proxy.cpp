@@ -14,13 +14,20 @@ namespace understudy {
 
 namespace {
 
+/// Writes `outcome` as one member of the reply's union. read_actor_outcome() is the inverse.
 void write_actor_outcome(message::ActorReply::Builder out, const attempt_outcome& outcome) {
-  if (!outcome) return out.setUndelivered("");
-  if (outcome->kind == outcome_kind::done) return out.setReply(data_of(outcome->reply));
-  out.setReason(outcome->reason);
-  if (outcome->kind != outcome_kind::rejected) return out.setUnknown(outcome->text);
-  out.setRejection(outcome->text);
-  out.setErrorCode(outcome->code);
+  if (!outcome) {
+    out.setUndelivered("");
+  } else if (outcome->kind == outcome_kind::done) {
+    out.setReply(data_of(outcome->reply));
+  } else if (outcome->kind == outcome_kind::rejected) {
+    out.setReason(outcome->reason);
+    out.setRejection(outcome->text);
+    out.setErrorCode(outcome->code);
+  } else {
+    out.setReason(outcome->reason);
+    out.setUnknown(outcome->text);
+  }
 }
 
 attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
@@ -30,6 +37,7 @@ attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
                         .reply = std::string{text_of(reply.getReply())}};
   if (reply.isRejection())
     return call_outcome::rejected(reply.getReason(), reply.getRejection(), reply.getErrorCode());
+  // A member that this version does not know leaves the outcome unknown too.
   return call_outcome{outcome_kind::unknown, reply.getReason(),
                       reply.isUnknown() ? reply.getUnknown().cStr() : ""};
 }
@@ -40,13 +48,9 @@ class actor_proxy final : public node_actor {
       : node_actor(config, std::move(context)), actors_(std::move(actors)) {
     run_in_slices();
     register_as(actor_proxy_key());
+    // The HTTP threads address a plain actor like a service, by the key of its gateway.
     for (const auto& each : actors_) node().registry->add(gateway_key(each.name), handle());
-    set_stop_handler([this] {
-      after(gateway_drain_timeout, [this] { quit(); });
-      for (const auto each : spreading_nodes_) send_empty<message::ActorFlush>(each);
-      calls_->stop();
-      quit_if_drained();
-    });
+    set_stop_handler([this] { begin_drain(); });
   }
 
   const char* name() const override { return "actor proxy"; }
@@ -67,6 +71,8 @@ class actor_proxy final : public node_actor {
              on<message::ActorQuery>(
                  [this](auto, const understudy::sender& from) { answer_query(from.node); }),
              on<message::ActorFlush>([this](auto, const understudy::sender& from) {
+               // Frames keep their order, so the answer follows all requests that this node has
+               // sent.
                send_empty<message::ActorFlushed>(from.node);
              }),
              on<message::ActorFlushed>(
@@ -76,10 +82,14 @@ class actor_proxy final : public node_actor {
 
   void on_exit() override {
     node_actor::on_exit();
+    // A successor may have registered these keys already.
     for (const auto& each : actors_)
       if (const auto found = node().registry->find(gateway_key(each.name));
           found && found.address() == address())
         node().registry->remove(gateway_key(each.name), found);
+
+    // Each pending call gets its outcome. Requests that end later find no `calls_`, and report
+    // nothing.
     calls_->abandon();
     calls_.reset();
     executions_.expire(time_point::max());
@@ -91,14 +101,18 @@ class actor_proxy final : public node_actor {
 
   void start_call(const std::string& actor, execute_request&& request) {
     if (calls_) return calls_->start(actor, std::move(request));
+    // The proxy has ended, but a caller still holds its handle.
     request.callback(
         {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
   }
 
   void end_request(const attempt_id& attempt, attempt_outcome&& outcome, bool has_started) {
     if (!calls_) return;
+    // A caller on this node needs no frame, and its request cannot be repeated.
     if (attempt.node == node().id)
       return calls_->on_answer(attempt, std::move(outcome), has_started);
+
+    // The reply may be lost, so keep it for a repetition of the request.
     executions_.complete(attempt, send_reply(attempt, outcome, has_started), now());
     schedule_expiry();
   }
@@ -111,8 +125,18 @@ class actor_proxy final : public node_actor {
     (void)node().send(to, make_frame<Message>(proxy_envelope(node()), [](auto) {}));
   }
 
+  /// Starts a graceful shutdown, which ends when no call is pending or on its way, or at the
+  /// timeout.
+  void begin_drain() {
+    after(gateway_drain_timeout, [this] { quit(); });
+    for (const auto each : spreading_nodes_) send_empty<message::ActorFlush>(each);
+    calls_->stop();
+    quit_if_drained();
+  }
+
   void on_node_status(const node_status_changed& change) {
     calls_->on_node_status(change);
+    // A shutdown must not wait for a node that will not answer its ActorFlush.
     if (change.state == node_state::suspected || change.cause == status_cause::removal)
       stop_awaiting(change.node);
   }
@@ -151,6 +175,7 @@ class actor_proxy final : public node_actor {
   // -- The receiver's side
 
   void on_request(const frame& f, const understudy::sender& from) {
+    // Only another member sends this frame. A caller on this node enters by start_call().
     if (from.node == node().id || !node().has_node(from.node)) return;
     opened_frame opened{f};
     const auto request = opened.body<message::ActorRequest>();
@@ -158,20 +183,26 @@ class actor_proxy final : public node_actor {
     const auto receiver = node().registry->find(plain_actor_key(request.getActor()));
     const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
                              request.getId(), request.getOrder(), request.getPrevious()};
+
+    // The timeout comes from a peer, and decides how long this node keeps the reply.
     const auto timeout = std::min<duration>(
         std::chrono::milliseconds{request.getTimeoutMillis()},
         std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
     const auto at = now();
     const auto deadline = at + timeout;
+
+    // The caller repeats an attempt until it has the reply, so this frame may be a duplicate.
     switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
       case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
         if (!request.hasBody()) return end_request(attempt, std::nullopt, /*has_started=*/false);
         auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
+        // Only an outside client can disconnect, and so shorten the deadline of a running request.
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
         return post(receiver, actor_delivery{std::move(delivered)});
       }
       case execution_table::attempt_state::running:
+        // The reply will follow. A repetition with less time means that the client has left.
         if (const auto running = executions_.request_of(attempt).lock()) running->shorten(deadline);
         return;
       case execution_table::attempt_state::replied:
@@ -180,9 +211,12 @@ class actor_proxy final : public node_actor {
         return;
       case execution_table::attempt_state::forgotten: break;
     }
+
+    // The attempt may have been executed, so it must not run again, and its outcome is unknown.
     call_outcome lost{outcome_kind::unknown, message::Reason::UNREACHABLE,
                       "node " + node().name + " no longer has the outcome of the request"};
     if (request.getReceiverStart() != executions_.start()) {
+      // The caller knows an earlier process of this node, so tell it the current locations.
       answer_query(from.node);
       lost.reason = message::Reason::SESSION_EXPIRED;
       lost.text = "node " + node().name + " has restarted since the request was sent";
@@ -194,6 +228,8 @@ class actor_proxy final : public node_actor {
     // The true reply may have been too large to store, and may still be on its way.
     auto head = proxy_envelope(node());
     head.may_overtake = !outcome || outcome->kind != outcome_kind::unknown;
+    constexpr std::size_t header_words = 24;
+    const auto content_bytes = outcome ? outcome->reply.size() + outcome->text.size() : 0;
     auto reply = make_frame<message::ActorReply>(
         head,
         [&](message::ActorReply::Builder out) {
@@ -203,13 +239,15 @@ class actor_proxy final : public node_actor {
           out.setHasStarted(has_started);
           write_actor_outcome(out, outcome);
         },
-        24 + (outcome ? outcome->reply.size() + outcome->text.size() : 0) / sizeof(capnp::word));
+        header_words + content_bytes / sizeof(capnp::word));
     (void)node().send(attempt.node, reply);
     return reply;
   }
 
+  /// Drops the stored replies whose callers have given up, by one timer for all of them.
   void schedule_expiry() {
-    if (!executions_.has_replies() || std::exchange(is_expiry_scheduled_, true)) return;
+    if (!executions_.has_replies() || is_expiry_scheduled_) return;
+    is_expiry_scheduled_ = true;
     after(node().timing.request_timeout / 4, [this] {
       is_expiry_scheduled_ = false;
       executions_.expire(now());
@@ -228,6 +266,7 @@ class actor_proxy final : public node_actor {
         to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
   }
 
+  /// Tells the callers on this node and on all others that an instance has started or ended.
   void broadcast(const instance_changed& change) {
     is_starting_[change.actor] = change.is_starting;
     const actor_location instance{.node = node().id,

@@ -48,13 +48,17 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
 }
 
 actor_request::~actor_request() {
-  if (phase_ == phase::unread) finish(std::nullopt);
-  if (phase_ == phase::started)
-    finish(
-        call_outcome{outcome_kind::unknown, message::Reason::NONE,
-                     std::uncaught_exceptions() > 0
-                         ? "the actor has failed before replying; the log of its node has the cause"
-                         : "the actor has dropped the request without replying"});
+  if (phase_ == phase::unread) {
+    // No handler has seen the request, so it may go to the next instance.
+    finish(std::nullopt);
+  } else if (phase_ == phase::started) {
+    // The handler may have acted, and nobody is left who could reply.
+    const auto* text =
+        std::uncaught_exceptions() > 0
+            ? "the actor has failed before replying; the log of its node has the cause"
+            : "the actor has dropped the request without replying";
+    finish(call_outcome{outcome_kind::unknown, message::Reason::NONE, text});
+  }
 }
 
 request_body actor_request::start(std::function<void()> on_end) {
@@ -66,12 +70,14 @@ request_body actor_request::start(std::function<void()> on_end) {
 
 bool actor_request::mark_ended(const attempt_outcome& outcome) {
   const auto last = outcome && outcome->kind == outcome_kind::done ? phase::done : phase::failed;
+  // A responder on another thread may race with the end of the instance. Only one of them wins.
   auto seen = phase_.load();
   return seen <= phase::started && phase_.compare_exchange_strong(seen, last);
 }
 
 void actor_request::finish(attempt_outcome&& outcome) {
   if (!mark_ended(outcome)) return;
+  // This may be any thread, or the inside of a handler, so the proxy learns the outcome by a task.
   const auto proxy = std::move(proxy_);
   post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome),
                     has_started = has_started_]() mutable {

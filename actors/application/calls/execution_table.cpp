@@ -8,32 +8,43 @@ namespace understudy {
 
 execution_table::attempt_state execution_table::admit(const attempt_id& attempt,
                                                       std::uint64_t start, time_point deadline) {
+  // Peers that keep restarting would let the table grow without bound. Forgetting is safe under a
+  // new start, because no request for the old one is executed any more.
   if (origins_.size() >= origins_max) {
     origins_.clear();
     memory_.set(0);
     ++start_;
   }
   if (start != start_) return attempt_state::forgotten;
+
+  // Within a slot, the numbers only rise. A lower number is a late copy of an attempt that has
+  // ended.
   auto& from = origin_of(attempt);
   if (attempt.number <= from.forgotten_until) return attempt_state::forgotten;
   auto& used = from.slots[attempt.slot];
   if (attempt.number < used.number) return attempt_state::forgotten;
   if (attempt.number == used.number) return used.state;
+
+  // A higher number proves that the caller no longer waits for the slot's previous attempt.
   drop_reply(used);
   used = {attempt.number, attempt_state::running, deadline};
   return attempt_state::unseen;
 }
 
-/// A new start of a node's proxy shrinks each of its other starts to one number.
+/// Returns the slots of the proxy start that has sent `attempt`, and creates them if necessary.
 execution_table::origin& execution_table::origin_of(const attempt_id& attempt) {
   const std::pair key{attempt.node, attempt.start};
   if (const auto known = origins_.find(key); known != origins_.end()) return known->second;
-  for (auto& [other, ended] : origins_)
-    if (other.first == attempt.node)
-      for (auto& [index, each] : std::exchange(ended.slots, {})) {
-        ended.forgotten_until = std::max(ended.forgotten_until, each.number);
-        drop_reply(each);
-      }
+
+  // The node has restarted, so nobody waits for the replies to its other starts. One number for
+  // each of them is enough to refuse late duplicates.
+  for (auto& [other, ended] : origins_) {
+    if (other.first != attempt.node) continue;
+    for (auto& [index, each] : std::exchange(ended.slots, {})) {
+      ended.forgotten_until = std::max(ended.forgotten_until, each.number);
+      drop_reply(each);
+    }
+  }
   return origins_[key];
 }
 
@@ -45,10 +56,13 @@ execution_table::slot* execution_table::find(const attempt_id& attempt) {
   return used != slots.end() && used->second.number == attempt.number ? &used->second : nullptr;
 }
 
-/// The stored replies leave half of the room to the replies of the services.
 void execution_table::complete(const attempt_id& attempt, frame reply, time_point now) {
   auto* used = find(attempt);
+  // The caller has given up, and has used the slot again.
   if (used == nullptr || used->state != attempt_state::running) return;
+
+  // The stored replies leave half of the room to the replies of the services. A reply that does not
+  // fit is still sent once, but a repetition of its request ends as unknown.
   const bool fits = memory_.bytes() + reply.size() <= memory_.limit() / 2;
   used->state = fits ? attempt_state::replied : attempt_state::forgotten;
   if (!fits) return;
@@ -59,6 +73,7 @@ void execution_table::complete(const attempt_id& attempt, frame reply, time_poin
 
 frame execution_table::repeat_reply(const attempt_id& attempt, time_point now) {
   auto& used = *find(attempt);
+  // Copies of a large reply would pile up behind the first one on a slow link.
   if (now < used.sent_at + transfer_time(used.reply.size())) return {};
   used.sent_at = now;
   return used.reply;
@@ -72,7 +87,8 @@ void execution_table::expire(time_point now) {
 
 void execution_table::drop_reply(slot& of) {
   if (of.state != attempt_state::replied) return;
-  memory_.remove(std::exchange(of.reply, {}).size());
+  memory_.remove(of.reply.size());
+  of.reply = {};
   of.state = attempt_state::forgotten;
 }
 

@@ -19,6 +19,7 @@ instance_pool::instance_pool(const node_context& node, std::string actor,
 
 void instance_pool::refresh(time_point now) {
   refreshed_at_ = now;
+  // Each node of the view may run an instance.
   if (auto current = node_.view(); current != view_) {
     view_ = std::move(current);
     auto nodes = view_->nodes;
@@ -27,6 +28,7 @@ void instance_pool::refresh(time_point now) {
     targets_.set_nodes(nodes);
   }
 
+  // A node that does not hear this one would never get the request, whatever it has announced.
   const auto deaf = node_.observed->links.reporters_deaf_to(node_.id);
   std::vector<observed_instance> observed;
   for (auto& each : targets_.all()) {
@@ -46,7 +48,8 @@ void instance_pool::refresh(time_point now) {
 
 void instance_pool::tick(time_point now, std::set<node_id>& wanted) {
   refresh(now);
-  if (!std::exchange(is_in_demand_, false)) return;
+  if (!is_in_demand_) return;
+  is_in_demand_ = false;
   for (const auto& each : targets_.all())
     if (each.state == instance_state::down || each.state == instance_state::starting)
       wanted.insert(each.node);
@@ -75,11 +78,14 @@ const actor_location* instance_pool::choose(spread_call& call, time_point now) {
     chosen = targets_.choose(now, random);
   }
   if (chosen == nullptr) return nullptr;
+  // Without a token, the call waits. Retries must not multiply the load on instances that fail.
   if (call.needs_retry_token && !take_retry_token(call, now)) return nullptr;
   call.needs_retry_token = false;
   return instances_.find(chosen->node, now);
 }
 
+/// Returns false if `call` must wait for the retry budget. An overdue call goes even without a
+/// token.
 bool instance_pool::take_retry_token(const spread_call& call, time_point now) {
   if (!is_overdue(call, now)) return budget_.try_withdraw(now);
   budget_.force_withdraw(now);
@@ -99,7 +105,9 @@ bool instance_pool::has_candidate(const spread_call& call, time_point now) {
 
 void instance_pool::record_outcome(node_id at, const call_outcome& outcome, time_point now) {
   auto* instance = targets_.find(at);
+  // The node has left the view since the attempt began.
   if (instance == nullptr) return;
+  // A handler that rejects a request is working, so only other failures count toward an ejection.
   if (outcome.kind == outcome_kind::done || is_handler_rejection(outcome.reason)) {
     instance->health.record_success();
     instance->handled_calls.add(now);

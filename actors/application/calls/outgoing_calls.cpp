@@ -23,6 +23,9 @@ constexpr int failover_grace_heartbeats = 5;
 /// A larger request is not repeated as a whole, because the instance usually holds it already.
 constexpr std::size_t repeated_request_bytes_max = 4u << 10;
 
+/// The words of an ActorRequest without its body. Only a hint for the size of the frame.
+constexpr std::size_t actor_request_header_words = 24;
+
 }  // namespace
 
 outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
@@ -39,12 +42,18 @@ outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_acto
 void outgoing_calls::start(const std::string& actor, execute_request&& request) {
   using message::Reason;
   auto& to = receivers_.at(actor);
+  // With tracing, the callback also ends the call's span.
   if (node().entity_host->tracer())
     if (auto observed = observe_call(node(), to.name, request))
       request.callback = std::move(observed->callback);
+
+  // Even a call that fails at once takes a slot, so that it is counted, and fails the calls behind
+  // it.
   auto& added = add(to, std::move(request));
   const auto now = added.started_at;
   wake_by(now + node().timing.heartbeat, now);
+
+  // Reject what can never be sent.
   if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
   const bool names_other_node = !added.node.is_none() && added.node != node().id;
   if (names_other_node && !node().has_node(added.node))
@@ -55,11 +64,14 @@ void outgoing_calls::start(const std::string& actor, execute_request&& request) 
   if (exceeds_limits(added))
     return refuse(added,
                   "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
+
+  // A call that ends inside try_send() has left its slot, and needs no timer.
   const auto slot = added.slot;
   try_send(added, now);
   if (slots_[slot]) wake_by(deadline_of(added), now);
 }
 
+/// Puts `request` into a free slot, and at the end of its receiver's backlog.
 outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& request) {
   if (free_slots_.empty()) {
     free_slots_.push_back(static_cast<std::uint32_t>(slots_.size()));
@@ -71,6 +83,9 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.position = ++last_number_;
   added.started_at = proxy_.now();
   added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
+
+  // A call to any instance has no order, because each attempt may go to another node. A singleton
+  // has no pool, and its calls name no node.
   if (const auto& name = added.request.node; to.pool && name == detail::any_node) {
     added.spread = spread_call{to.idempotent_types.contains(added.request.type), added.timeout};
     added.request.order = 0;
@@ -79,10 +94,14 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
     added.node = name.empty() ? node().id : node_id_of(name);
   }
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
+  // Remember the rights of an outside client, which may be withdrawn while the call waits.
   if (added.request.flow.caller != 0)
     added.withdrawal_count = node().access.users->withdrawal_count();
+
+  // Count the call, and link it behind the previous pending call of the same actor.
   added.queue = &to.backlogs[{added.node, added.request.port}];
-  if (added.queue->count++ == 0) ++backlog_count_;
+  if (added.queue->count == 0) ++backlog_count_;
+  ++added.queue->count;
   added.queue->bytes += added.bytes;
   if (added.request.order != 0)
     added.previous = std::exchange(added.queue->last_calls[added.request.order], &added);
@@ -97,9 +116,13 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
 bool outgoing_calls::exceeds_limits(const call& added) const {
   static const std::size_t usual_max = singleton_config{}.requests_max;
   const auto& [count, bytes, last_calls] = *added.queue;
-  if (count > (added.to.singleton ? added.to.singleton->requests_max : usual_max)) return true;
+  const auto count_max = added.to.singleton ? added.to.singleton->requests_max : usual_max;
+  if (count > count_max) return true;
+
+  // The first call of a backlog always fits, so that each receiver makes progress.
+  if (count == 1) return false;
   const auto room = memory_.limit() / 2;
-  return count > 1 && memory_.bytes() > room && bytes > room / backlog_count_;
+  return memory_.bytes() > room && bytes > room / backlog_count_;
 }
 
 /// Starts an attempt if an instance is known, and the previous call has gone there too.
@@ -107,21 +130,27 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   if (now >= waiting.cancelled_at)
     return fail(waiting, message::Reason::OVERLOADED,
                 "the client closed its connection while the request was waiting");
+  // The next tick rejects the call. If it were sent now, it would probably end as unknown.
   if (now >= deadline_of(waiting)) return;
   const auto* instance = waiting.spread ? waiting.to.pool->choose(*waiting.spread, now)
                                         : waiting.to.instances.find(waiting.node, now);
   if (instance == nullptr || suspected_.contains(instance->node)) return;
+
+  // A call must not overtake an earlier call of its actor, which still waits or has gone elsewhere.
   const auto* previous = waiting.previous;
-  if (waiting.is_refused ||
-      (previous && (!previous->sent || previous->sent->instance.node != instance->node)))
-    return;
+  const bool is_its_turn =
+      !previous || (previous->sent && previous->sent->instance.node == instance->node);
+  if (waiting.is_refused || !is_its_turn) return;
+
   // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
   if (waiting.request.flow.caller != 0 &&
       waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
-  waiting.sent = {++last_number_, *instance,
-                  previous && (previous->bytes > repeated_request_bytes_max ||
-                               previous->sent->is_behind_large)};
+
+  // A small frame may overtake a large one on the link, and would then arrive out of turn.
+  const bool is_behind_large =
+      previous && (previous->bytes > repeated_request_bytes_max || previous->sent->is_behind_large);
+  waiting.sent = {++last_number_, *instance, is_behind_large};
   if (waiting.spread)
     waiting.sent->load = waiting.to.pool->start_attempt(*waiting.spread, instance->node, now);
   if (instance->node != node().id) return transmit(waiting, now);
@@ -136,10 +165,12 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
 }
 
+/// Sends the current attempt to its node, for the first time or again.
 void outgoing_calls::transmit(call& pending, time_point now) {
   auto& sent = *pending.sent;
   const auto rest =
       std::max<duration>(std::min(deadline_of(pending), pending.cancelled_at) - now, {});
+  // Without its body, a repetition only asks for the outcome.
   const bool has_body = sent.send_count == 0 || pending.bytes <= repeated_request_bytes_max;
   const auto fill = [&](message::ActorRequest::Builder out) {
     out.setStart(start_);
@@ -161,13 +192,17 @@ void outgoing_calls::transmit(call& pending, time_point now) {
   };
   auto head = proxy_envelope(node());
   head.may_overtake = has_body && !sent.is_behind_large;  // A question must not pass its request.
-  const auto words = 24 + (has_body ? pending.request.body->sizeInWords() : 0);
+  const auto words =
+      actor_request_header_words + (has_body ? pending.request.body->sizeInWords() : 0);
   const auto error =
       node().send(sent.instance.node, make_frame<message::ActorRequest>(head, fill, words));
+
   // Linear backoff, because the instance may hold the request for minutes.
-  sent.resend_at = now + transfer_time(has_body ? pending.bytes : 0) +
-                   std::min<duration>(2 * node().timing.heartbeat * ++sent.send_count,
-                                      node().timing.request_timeout / 4);
+  ++sent.send_count;
+  const auto pause = std::min<duration>(2 * node().timing.heartbeat * sent.send_count,
+                                        node().timing.request_timeout / 4);
+  sent.resend_at = now + transfer_time(has_body ? pending.bytes : 0) + pause;
+  // An earlier copy may have arrived, so the failure of a repetition proves nothing.
   if (error == errc::none || sent.send_count > 1) return;
 
   // The attempt has not left this node, so a spread call can try another instance at once.
@@ -176,6 +211,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     return on_spread_answer(pending, {outcome_kind::rejected, message::Reason::OVERLOADED, no_room},
                             /*has_started=*/false);
   if (pending.spread) return on_undelivered(pending);
+  // Any other call waits until the link is up, unless the link has no room for it.
   pending.sent.reset();
   if (error == errc::overloaded) refuse(pending, no_room);
 }
@@ -198,12 +234,15 @@ void outgoing_calls::send_waiting() {
 /// reached an instance that is gone, and which have reached its successor.
 void outgoing_calls::resend_to(node_id other, const receiver* only) {
   if (other == node().id) return;
-  for (const auto now = proxy_.now(); auto* slot : in_order())
-    if (auto& each = *slot; each && each->sent && each->sent->instance.node == other &&
-                            (only == nullptr || only == &each->to))
-      transmit(*each, now);
+  const auto now = proxy_.now();
+  for (auto* slot : in_order()) {
+    auto& each = *slot;
+    const bool is_at_node = each && each->sent && each->sent->instance.node == other;
+    if (is_at_node && (only == nullptr || only == &each->to)) transmit(*each, now);
+  }
 }
 
+/// Asks `other` to announce its instances.
 void outgoing_calls::query(node_id other) {
   (void)node().send(other, make_frame<message::ActorQuery>(proxy_envelope(node()), [](auto) {}));
 }
@@ -223,6 +262,7 @@ void outgoing_calls::cancel(std::uint64_t caller) {
 
 void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome,
                                bool has_started) {
+  // Ignore an answer to an earlier process, to a call that has ended, or to an abandoned attempt.
   if (attempt.start != start_ || attempt.slot >= slots_.size()) return;
   auto& pending = slots_[attempt.slot];
   if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
@@ -231,6 +271,7 @@ void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outc
   finish(*pending, std::move(*outcome));
 }
 
+/// Lets a call wait again, because its attempt has certainly not reached a handler.
 void outgoing_calls::on_undelivered(call& pending) {
   forget_instance(pending.to, pending.sent->instance.node);
   // No instance starts the attempts that are ordered behind this one.
@@ -251,6 +292,7 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
   auto& to = found->second;
   const auto now = proxy_.now();
   if (to.singleton) {
+    // A singleton repeats its announcement, so its location expires when the announcements stop.
     instance.valid_until = now + to.singleton->heartbeat * to.singleton->missed_heartbeats;
   } else if (const auto* known = to.instances.find(instance.node, now);
              known != nullptr && known->start != instance.start && instance.node != node().id) {
@@ -258,10 +300,15 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
     forget_instance(to, instance.node);
     return query(instance.node);
   }
-  if (!is_live)
+
+  if (is_live) {
+    const bool is_news = to.instances.add(instance, now);
+    if (!is_news) return;
+  } else {
     to.instances.forget(instance.node);
-  else if (!to.instances.add(instance, now))
-    return;
+  }
+
+  // The sent calls may have gone to an instance that has ended, and the waiting ones may go now.
   if (to.pool) to.pool->refresh(now);
   resend_to(instance.node, &to);
   send_waiting();
@@ -269,6 +316,8 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
 
 void outgoing_calls::on_node_status(const node_status_changed& change) {
   if (change.state == node_state::unknown) return;
+
+  // Stop sending to a node that is in doubt, or whose instances have ended with their process.
   if (change.state != node_state::alive || change.process_ended())
     for (auto& [name, each] : receivers_) each.instances.forget(change.node);
   suspected_.erase(change.node);
@@ -276,6 +325,8 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
     suspected_.insert(change.node);
   for (auto& [name, each] : receivers_)
     if (each.pool) each.pool->refresh(proxy_.now());
+
+  // Announcements and requests may have been lost while the node was away.
   if (change.state == node_state::alive) {
     query(change.node);
     resend_to(change.node, nullptr);
@@ -283,6 +334,7 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
   }
   // A silent node may only be paused or cut off, and can still reply.
   if (change.cause == status_cause::none || change.cause == status_cause::silence) return;
+  // The process is gone, so no reply will come.
   for (auto& each : slots_)
     if (each && each->sent && each->sent->instance.node == change.node)
       on_instance_lost(*each, each->to.name + " has not replied, and its node " +
@@ -291,11 +343,13 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
 
 void outgoing_calls::stop() {
   is_stopping_ = true;
+  // The sent calls stay, because their replies may still come.
   for (auto& each : slots_)
     if (each && !each->sent) fail(*each, message::Reason::STOPPING, "the node is shutting down");
 }
 
 void outgoing_calls::abandon() {
+  // The proxy is ending already, and must not be told to quit.
   on_idle_ = [] {};
   for (auto& each : slots_)
     if (each)
@@ -313,12 +367,14 @@ void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, boo
   switch (effect_of_answer(*pending.spread, outcome, has_started)) {
     case answer_effect::ends_call: break;
     case answer_effect::goes_on:
+      // The instance has refused the call without executing it, so another one may take it.
       pending.spread->refused_by.push_back(at);
       // If all instances are overloaded, the caller must learn of it now, and slow down.
       if (!has_time_for_attempt(pending, now) || !pool.has_candidate(*pending.spread, now)) break;
       pending.sent.reset();
       return try_send(pending, now);
     case answer_effect::repeats:
+      // The instance has ended, perhaps after executing the call.
       forget_instance(pending.to, at);
       if (may_repeat(pending, now)) return repeat(pending, now);
   }
@@ -354,6 +410,7 @@ void outgoing_calls::on_instance_lost(call& pending, const std::string& text) {
 
 // -- Outcomes
 
+/// Ends a call without an answer: as unknown if it has been sent, and otherwise as rejected.
 void outgoing_calls::fail(call& ended, message::Reason reason, const std::string& text) {
   finish(ended, {ended.sent ? outcome_kind::unknown : outcome_kind::rejected, reason, text});
 }
@@ -364,6 +421,7 @@ void outgoing_calls::refuse(call& waiting, const std::string& text) {
   if (waiting.request.order == 0) return fail(waiting, message::Reason::OVERLOADED, text);
   waiting.is_refused = true;
   proxy_.defer([this, slot = waiting.slot, position = waiting.position, text] {
+    // The call may have ended meanwhile, and another one may have its slot.
     if (slot < slots_.size() && slots_[slot] && slots_[slot]->position == position)
       fail(*slots_[slot], message::Reason::OVERLOADED, text);
   });
@@ -375,6 +433,9 @@ void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
     outcome.kind = outcome_kind::unknown;
     outcome.text += "; an earlier attempt may have been executed";
   }
+
+  // A failure stops the later calls of the same actor. Those that have been sent learn their
+  // outcome from the instance. The unsent ones form the end of the list, so find the first of them.
   call* unsent = nullptr;
   if (ended.next != nullptr && stops_later_calls(outcome)) {
     ended.next->follows_failure = true;
@@ -383,19 +444,29 @@ void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
       unsent = each;
   }
   release(ended, std::move(outcome));
-  while (unsent != nullptr)
-    release(*std::exchange(unsent, unsent->next),
+  while (unsent != nullptr) {
+    auto* const next = unsent->next;
+    release(*unsent,
             {outcome_kind::rejected, message::Reason::OUT_OF_ORDER, earlier_call_failed_text});
+    unsent = next;
+  }
 }
 
+/// Frees the slot of `ended`, and passes `outcome` to its caller.
 void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   record(ended, outcome);
+
+  // Unlink the call from the pending calls of its actor.
   if (ended.previous != nullptr) ended.previous->next = ended.next;
-  if (const auto order = ended.request.order; order != 0)
-    (ended.next != nullptr ? ended.next->previous : ended.queue->last_calls[order]) =
-        ended.previous;
+  if (ended.next != nullptr)
+    ended.next->previous = ended.previous;
+  else if (ended.request.order != 0)
+    ended.queue->last_calls[ended.request.order] = ended.previous;
+
+  // The callback may start another call, so it runs only after the slot is free.
   const auto callback = std::move(ended.request.callback);
-  if (--ended.queue->count == 0) --backlog_count_;
+  --ended.queue->count;
+  if (ended.queue->count == 0) --backlog_count_;
   ended.queue->bytes -= ended.bytes;
   memory_.remove(ended.bytes);
   free_slots_.push_back(ended.slot);
@@ -404,6 +475,7 @@ void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   if (size() == 0) on_idle_();
 }
 
+/// Counts `outcome` in the metrics and, for a singleton, in the failures that the status reports.
 void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   using message::Reason;
   auto& to = ended.to;
@@ -422,6 +494,8 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
         ->make_counter("understudy_singleton_unknown_total", "Requests of unknown outcome",
                        {{"singleton", to.name}})
         .add();
+  // Any answer, even a rejection, shows that the singleton runs. A call that was out of order has
+  // never been sent.
   const bool is_silent = outcome.reason == Reason::TIMED_OUT || outcome.reason == Reason::NO_LEADER;
   if (!is_silent && outcome.reason != Reason::OUT_OF_ORDER)
     node().observed->failures.record_response(to.name);
@@ -451,6 +525,8 @@ time_point outgoing_calls::deadline_of(const call& pending) const {
 bool outgoing_calls::has_moved_away(call& pending, time_point now) {
   auto& sent = *pending.sent;
   const auto* current = pending.to.instances.find(pending.node, now);
+  // The grace period starts when another node announces the singleton, and ends if the singleton
+  // returns.
   if (current != nullptr && current->node == sent.instance.node) sent.replaced_at.reset();
   if (current != nullptr && current->node != sent.instance.node && !sent.replaced_at)
     sent.replaced_at = now;
@@ -489,6 +565,8 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
   if (is_remote && !node().has_node(at))
     return on_instance_lost(pending,
                             describe_receiver(pending) + " is gone, because its node was removed");
+
+  // The announcement of the instance may have been lost, so ask for it.
   if (!pending.sent && !at.is_none() && pending.to.instances.find(at, now) == nullptr)
     wanted.insert(at);
   if (!pending.sent || !is_remote) return;
@@ -500,12 +578,15 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
   if (is_stranded && may_repeat(pending, now) &&
       pending.to.pool->has_candidate(*pending.spread, now))
     return repeat(pending, now);
+  // The request or its reply may have been lost.
   if (now >= pending.sent->resend_at) transmit(pending, now);
 }
 
 void outgoing_calls::tick() {
   const auto now = proxy_.now();
   wake_at_ = time_point::max();
+
+  // End or repeat the calls that are due, ask for missing instances, and send what can go now.
   std::set<node_id> wanted;
   for (auto& [name, each] : receivers_)
     if (each.pool) each.pool->tick(now, wanted);
@@ -513,14 +594,20 @@ void outgoing_calls::tick() {
     if (*slot) check(**slot, now, wanted);
   for (const auto each : wanted) query(each);
   send_waiting();
+
+  // Calls leave their empty entries behind, so that a steady caller does not allocate them each
+  // time.
   for (auto& [name, each] : receivers_)
     std::erase_if(each.backlogs, [](const auto& entry) { return entry.second.count == 0; });
   for (auto& [name, each] : receivers_)
     for (auto& [at, queue] : each.backlogs)
       std::erase_if(queue.last_calls, [](const auto& entry) { return entry.second == nullptr; });
+
+  // An idle proxy needs neither slots nor a timer.
   if (size() == 0) {
     slots_.clear();
-    return free_slots_.clear();
+    free_slots_.clear();
+    return;
   }
   auto due = now + node().timing.heartbeat;
   for (const auto& each : slots_)
@@ -530,10 +617,12 @@ void outgoing_calls::tick() {
   wake_by(std::max(due, end + std::min<duration>(9 * (end - now), node().timing.heartbeat)), end);
 }
 
+/// Makes tick() run at `due` at the latest.
 void outgoing_calls::wake_by(time_point due, time_point now) {
   if (due >= wake_at_) return;
   wake_at_ = due;
   proxy_.after(due - now, [this, due] {
+    // A timer cannot be cancelled, so one that an earlier timer has replaced does nothing.
     if (wake_at_ == due) tick();
   });
 }

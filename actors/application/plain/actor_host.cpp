@@ -13,6 +13,82 @@
 
 namespace understudy::detail {
 
+actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
+                       std::shared_ptr<understudy::actor> object, const singleton_context& start,
+                       call_transport* transport)
+    : node_actor(config, std::move(context)),
+      receiver_(std::move(receiver)),
+      object_(std::move(object)),
+      epoch_(start.epoch) {
+  // Slices would split the requests of one poll, and so cost more log entries.
+  if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
+  for (auto& each : receiver_.handlers)
+    each.label = intern_handler_label(each.name() + " to " + receiver_.name);
+
+  // Connect the object, whose constructor has run without a host.
+  object_->scope_ = &scope_;
+  object_->lifetime_ = &scope_.lifetime();
+  object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
+  object_->start_context_ = start;
+  replace_transport(*object_->transport_);
+  set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
+}
+
+// -- Messages
+
+caf::behavior actor_host::make_behavior() {
+  inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
+  // A singleton may have lost its lease between its spawn and this first message.
+  if (may_run()) {
+    register_as(plain_actor_key(receiver_.name));
+    start_object();
+    announce(true);
+  }
+  // A request that is dropped unread goes back to its caller's node, for the next instance.
+  return serve({}, {[this](const actor_delivery& delivery) {
+                 if (!is_object_stopped()) gate_->admit(delivery);
+               }});
+}
+
+// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
+  const handler_scope labeled{node().ports, own_work_};
+  const auto running = scope_.enter();
+  if (may_run())
+    handle_message();
+  else
+    queue_.clear();  // The message may be the scheduler's turn.
+  after_message();
+  // A busy CAF actor closes the gate too, but has started once it has answered.
+  if (is_starting_ && (is_ready() || has_answered)) announce(true);
+}
+
+// CAF handles a kill without this function.
+void actor_host::on_exit_request(caf::exit_msg& exit) {
+  if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
+  stop_object();
+}
+
+void actor_host::admit(const std::shared_ptr<actor_request>& request) {
+  const auto user = request->user();
+  // The gate paces the requests of a CAF actor, and their work does not run on the event loop.
+  if (receiver_.is_caf_actor || (user == 0 && queued_count_ == 0)) return handle_request(request);
+  const auto run = [this, request](const rejection* refusal) {
+    --queued_count_;
+    if (refusal != nullptr)
+      return request->finish(call_outcome{outcome_kind::rejected, refusal->reason, refusal->text});
+    if (may_run()) handle_request(request);  // One turn runs several handlers.
+  };
+  ++queued_count_;
+  // The calls of actors share one subflow, and are never refused, so they keep their order.
+  const subflow_id subflow{user, key().value ^ (user == 0 ? 0 : request->type())};
+  // Under overload, the scheduler rejects an outside client's request before that client gives up.
+  const auto deadline = user == 0 ? time_point::max() : request->wait_limit(now());
+  queue_.submit(*this, {run, subflow, deadline, request->frame_bytes()});
+}
+
+// -- Running a handler
+
 namespace {
 
 /// Returns the request limit, under which a reply fits into a frame. The limit also applies to a
@@ -67,6 +143,7 @@ class actor_host::handler_stack final : public coroutine_stack {
     host_.suspended_.add(charged_bytes_);
   }
   void run_step(kj::FunctionParam<void()> step) override {
+    // A nested step is part of the outer one, whose budget and handling of exceptions cover it.
     if (is_in_step_) return step();
     is_in_step_ = true;
     const auto leave = kj::defer([this] { is_in_step_ = false; });
@@ -87,6 +164,115 @@ class actor_host::handler_stack final : public coroutine_stack {
   bool is_in_step_ = false;
 };
 
+void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
+  const auto at = now();
+  // A call that is out of turn goes back undelivered, and its node sends it again.
+  if (!order_.take_turn(*request, at)) return request->finish(std::nullopt);
+  // Under overload, each handler would otherwise start just before its caller leaves.
+  if (at >= request->start_limit())
+    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                                        "request timed out while it waited for its turn at " +
+                                            receiver_.name + " on " + node().name});
+  const auto* handler = receiver_.find(request->type());
+  if (handler == nullptr)
+    return request->finish(
+        call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
+                     receiver_.name + " on " + node().name + " has no handler for the request"});
+  // Like the waiting calls, these requests leave half of the room to the services.
+  if (handler->is_coroutine && suspended_.bytes() > suspended_.limit() / 2)
+    return request->finish(
+        call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                     receiver_.name + " on " + node().name + " has too many suspended handlers"});
+
+  // From here on, the request may have been executed. Known poison is still rejected before its
+  // handler.
+  const bool stays_open = handler->has_responder || handler->is_coroutine;
+  const auto body = request->start(stays_open ? track_open(request) : nullptr);
+  const auto work = request->work(handler->label);
+  if (const auto parked = check_parked(node(), work))
+    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
+
+  // Run the handler. A crash or a stall counts against this request.
+  const handler_scope blamed{node().ports, work};
+  const request_scope on_behalf{request};
+  const auto invoke = [&](capnp::MessageBuilder& reply) {
+    invocation run{{}, 0, body.first, reply};
+    run.actor = object_.get();
+    if (handler->has_responder)
+      run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
+    require_known_fields(handler->request, body.first);
+    handler->run(run);
+    return std::move(run.handler);
+  };
+  if (handler->is_coroutine) {
+    // The request, its body and its reply must outlive this function, so they move to the heap.
+    const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
+    stack->run_step([&] { stack->start(*invoke(stack->reply())); });
+    if (!stack->has_root_ended()) stack->charge_memory();
+    return;
+  }
+  reply_buffer reply;
+  run_step(*request, body, *handler, reply, [&] {
+    invoke(reply.message);
+    return true;
+  });
+}
+
+/// Runs a handler, or a part of one if the handler is a coroutine. `step` returns true if the
+/// handler has ended. Ends the request if the handler throws, or has ended without a responder.
+void actor_host::run_step(actor_request& request, const request_body& body,
+                          const handler_info& handler, reply_buffer& reply,
+                          kj::FunctionParam<bool()> step) {
+  std::optional<request_budget> budget{
+      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
+  attempt_outcome outcome;
+  try {
+    bool has_ended = false;
+    budget->run([&] { has_ended = step(); });
+
+    // The outcome comes later, from the responder or from a further step, unless the request has
+    // ended already.
+    if (handler.has_responder || !has_ended || !request.is_open()) return;
+    reply.message.finish();
+    // After an awaitable of the application, a coroutine writes its reply outside any budget.
+    if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
+    outcome.emplace().reply = std::move(reply.bytes);
+    outcome->kind = outcome_kind::done;
+  } catch (...) {
+    const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
+    const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
+    // Unlike an entity, the object keeps what a stopped handler has changed.
+    request.finish(is_bug || budget->has_stopped()
+                       ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
+                       : call_outcome::rejected(cause.reason, cause.text, cause.code));
+    if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    has_answered = true;
+    return;
+  }
+  budget.reset();
+  has_answered = true;
+
+  // Inside another handler, the proxy must not run, so it gets the outcome by a message.
+  if (request_budget::current())
+    request.finish(std::move(outcome));
+  else
+    request.finish_on_loop(std::move(outcome));
+}
+
+/// Adds `request` to the open requests. Returns the function that removes it, on any thread.
+std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
+  open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
+  return [this, host = address(), number = last_open_request_] {
+    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
+           open_requests_.erase(number);
+           has_answered = true;
+           quit_if_drained();
+         }});
+  };
+}
+
+// -- The life of the object
+
 /// The coroutines of start() or stop().
 class actor_host::lifecycle_stack final : public coroutine_stack {
  public:
@@ -99,7 +285,9 @@ class actor_host::lifecycle_stack final : public coroutine_stack {
     const auto restore = kj::defer([&transport, outer = transport] { transport = outer; });
     if (host_.lifecycle_ == lifecycle::starting) transport = &*host_.gate_;
     step();
-    if (has_root_ended() && on_end_) std::exchange(on_end_, nullptr)();
+    if (!has_root_ended() || !on_end_) return;
+    const auto on_end = std::exchange(on_end_, nullptr);
+    on_end();
   }
 
  private:
@@ -107,53 +295,23 @@ class actor_host::lifecycle_stack final : public coroutine_stack {
   std::function<void()> on_end_;
 };
 
-actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
-                       std::shared_ptr<understudy::actor> object, const singleton_context& start,
-                       call_transport* transport)
-    : node_actor(config, std::move(context)),
-      receiver_(std::move(receiver)),
-      object_(std::move(object)),
-      epoch_(start.epoch) {
-  // Slices would split the requests of one poll, and so cost more log entries.
-  if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
-  for (auto& each : receiver_.handlers)
-    each.label = intern_handler_label(each.name() + " to " + receiver_.name);
-  object_->scope_ = &scope_;
-  object_->lifetime_ = &scope_.lifetime();
-  object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
-  object_->start_context_ = start;
-  replace_transport(*object_->transport_);
-  set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
-}
-
 call_transport& actor_host::replace_transport(call_transport& outer) {
   object_->gate_ = &gate_.emplace(scope_, outer, std::bind_front(&actor_host::admit, this));
   return *std::exchange(object_->transport_, &outer);
 }
 
-// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
-void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
-  const handler_scope labeled{node().ports, own_work_};
-  const auto running = scope_.enter();
-  if (may_run())
-    handle_message();
-  else
-    queue_.clear();  // The message may be the scheduler's turn.
-  after_message();
-  // A busy CAF actor closes the gate too, but has started once it has answered.
-  if (is_starting_ && (is_ready() || has_answered)) announce(true);
-}
-
-// CAF handles a kill without this function.
-void actor_host::on_exit_request(caf::exit_msg& exit) {
-  if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
-  stop_object();
+void actor_host::announce(bool is_live) {
+  // A singleton has no other instance to which its calls could go meanwhile.
+  is_starting_ = is_live && !receiver_.is_singleton && !is_ready() && !has_answered;
+  post(node().registry->find(actor_proxy_key()),
+       instance_changed{receiver_.name, epoch_, is_live, is_starting_});
 }
 
 void actor_host::start_object() {
   const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
   lifecycle_ = lifecycle::starting;
+  // A coroutine may still be loading the state, so requests wait until it has ended.
   shared_function<void()> release_requests = [] {};
   if (receiver_.start.make_coroutine != nullptr)
     release_requests = gate_->hold(message::Reason::UNREACHABLE,
@@ -167,6 +325,7 @@ void actor_host::start_object() {
 void actor_host::stop_object() {
   if (is_object_stopped()) return;
   const bool has_started = lifecycle_ == lifecycle::running;
+  // Take no more requests. Those that wait go back to their callers' nodes, for the next instance.
   announce(false);
   queue_.clear();
   gate_->clear();
@@ -183,10 +342,13 @@ void actor_host::stop_object() {
 
 /// Runs start() or stop(), and then `on_end`, unless the step throws.
 void actor_host::run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end) {
+  // A plain function ends at once. It still runs as a step, so that the gate sees its watches.
   if (step.run != nullptr) {
     lifecycle_stack{*this, nullptr}.run_step([&] { step.run(*object_); });
     return on_end();
   }
+
+  // A coroutine owns its stack. The weak pointer only tells on_exit() whether it has been cut off.
   const auto stack = std::make_shared<lifecycle_stack>(*this, std::move(on_end));
   lifecycle_stack_ = stack;
   stack->run_step([&] { stack->start(step.make_coroutine(*object_)); });
@@ -213,12 +375,17 @@ void actor_host::on_exit() {
       open->finish(call_outcome{outcome_kind::unknown, reason,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
+
+  // Destroy the callbacks and coroutines. Their destructors are the application's code, and may
+  // crash.
   if (!lifecycle_stack_.expired()) report_cut_off(is_stop_suspended() ? "stop" : "start");
   {
     const work_scope blamed{*node().ports.crash_recorder, own_work_};
     const auto running = scope_.enter();
     scope_.close();
   }
+
+  // A running job may still use the object, which therefore lives until the last job has returned.
   const auto jobs = scope_.take_job_owner();
   if (!jobs) return destroy_object();
   // The object refers to this host, so the handle keeps the host's memory too.
@@ -230,136 +397,6 @@ void actor_host::destroy_object() {
   const auto running = scope_.enter();
   object_.reset();
   transport_.reset();
-}
-
-caf::behavior actor_host::make_behavior() {
-  inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
-  if (may_run()) {
-    register_as(plain_actor_key(receiver_.name));
-    start_object();
-    announce(true);
-  }
-  // A request that is dropped unread goes back to its caller's node, for the next instance.
-  return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped()) gate_->admit(delivery);
-               }});
-}
-
-void actor_host::announce(bool is_live) {
-  // A singleton has no other instance to which its calls could go meanwhile.
-  is_starting_ = is_live && !receiver_.is_singleton && !is_ready() && !has_answered;
-  post(node().registry->find(actor_proxy_key()),
-       instance_changed{receiver_.name, epoch_, is_live, is_starting_});
-}
-
-void actor_host::admit(const std::shared_ptr<actor_request>& request) {
-  const auto user = request->user();
-  // The gate paces the requests of a CAF actor, and their work does not run on the event loop.
-  if (receiver_.is_caf_actor || (user == 0 && queued_count_ == 0)) return handle_request(request);
-  const auto run = [this, request](const rejection* refusal) {
-    --queued_count_;
-    if (refusal != nullptr)
-      return request->finish(call_outcome{outcome_kind::rejected, refusal->reason, refusal->text});
-    if (may_run()) handle_request(request);  // One turn runs several handlers.
-  };
-  ++queued_count_;
-  // The calls of actors share one subflow, and are never refused, so they keep their order.
-  const subflow_id subflow{user, key().value ^ (user == 0 ? 0 : request->type())};
-  const auto deadline = user == 0 ? time_point::max() : request->wait_limit(now());
-  queue_.submit(*this, {run, subflow, deadline, request->frame_bytes()});
-}
-
-void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
-  const auto at = now();
-  if (!order_.take_turn(*request, at)) return request->finish(std::nullopt);
-  // Under overload, each handler would otherwise start just before its caller leaves.
-  if (at >= request->start_limit())
-    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                                        "request timed out while it waited for its turn at " +
-                                            receiver_.name + " on " + node().name});
-  const auto* handler = receiver_.find(request->type());
-  if (handler == nullptr)
-    return request->finish(
-        call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
-                     receiver_.name + " on " + node().name + " has no handler for the request"});
-  // Like the waiting calls, these requests leave half of the room to the services.
-  if (handler->is_coroutine && suspended_.bytes() > suspended_.limit() / 2)
-    return request->finish(
-        call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                     receiver_.name + " on " + node().name + " has too many suspended handlers"});
-  const bool stays_open = handler->has_responder || handler->is_coroutine;
-  const auto body = request->start(stays_open ? track_open(request) : nullptr);
-  const auto work = request->work(handler->label);
-  if (const auto parked = check_parked(node(), work))
-    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
-  const handler_scope blamed{node().ports, work};
-  const request_scope on_behalf{request};
-  const auto invoke = [&](capnp::MessageBuilder& reply) {
-    invocation run{{}, 0, body.first, reply};
-    run.actor = object_.get();
-    if (handler->has_responder)
-      run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-    require_known_fields(handler->request, body.first);
-    handler->run(run);
-    return std::move(run.handler);
-  };
-  if (handler->is_coroutine) {
-    const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
-    stack->run_step([&] { stack->start(*invoke(stack->reply())); });
-    if (!stack->has_root_ended()) stack->charge_memory();
-    return;
-  }
-  reply_buffer reply;
-  run_step(*request, body, *handler, reply, [&] {
-    invoke(reply.message);
-    return true;
-  });
-}
-
-/// Runs a handler, or a part of one if the handler is a coroutine. `step` returns true if the
-/// handler has ended. Ends the request if the handler throws, or has ended without a responder.
-void actor_host::run_step(actor_request& request, const request_body& body,
-                          const handler_info& handler, reply_buffer& reply,
-                          kj::FunctionParam<bool()> step) {
-  std::optional<request_budget> budget{
-      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
-  attempt_outcome outcome;
-  try {
-    bool has_ended = false;
-    budget->run([&] { has_ended = step(); });
-    if (handler.has_responder || !has_ended || !request.is_open()) return;
-    reply.message.finish();
-    // After an awaitable of the application, a coroutine writes its reply outside any budget.
-    if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
-    outcome.emplace().reply = std::move(reply.bytes);
-    outcome->kind = outcome_kind::done;
-  } catch (...) {
-    const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
-    const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
-    // Unlike an entity, the object keeps what a stopped handler has changed.
-    request.finish(is_bug || budget->has_stopped()
-                       ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
-                       : call_outcome::rejected(cause.reason, cause.text, cause.code));
-    if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
-    has_answered = true;
-    return;
-  }
-  budget.reset();
-  has_answered = true;
-  if (request_budget::current()) return request.finish(std::move(outcome));  // In another handler.
-  request.finish_on_loop(std::move(outcome));
-}
-
-/// Adds `request` to the open requests. Returns the function that removes it, on any thread.
-std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
-  open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
-  return [this, host = address(), number = last_open_request_] {
-    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
-           open_requests_.erase(number);
-           has_answered = true;
-           quit_if_drained();
-         }});
-  };
 }
 
 // The transport sends some calls of stop() from a deferred task, which is already in the mailbox.

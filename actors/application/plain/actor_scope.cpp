@@ -16,6 +16,7 @@ shared_function<void()> actor_scope::after(any_duration delay, task work) {
   timers_.emplace(key, std::move(work));
   request_wake_up();
   return [this, stop = stop_.get_token(), key] {
+    // The handle may outlive this scope, so check the token before using `this`.
     if (stop.stop_requested()) return;
     if (running_actor != &stop_) throw std::logic_error{"only its own actor can cancel() a timer"};
     (void)timers_.extract(key);  // Unlike erase(), lets the captures' destructors cancel timers.
@@ -38,8 +39,12 @@ void actor_scope::request_wake_up() {
   wake_ups_.insert(due);
   host_.after(due - now, [this, due] {
     wake_ups_.erase(due);
-    if (!timers_.empty() && timers_.begin()->first.first <= due)
-      timers_.extract(timers_.begin()).mapped()();
+    const bool is_due = !timers_.empty() && timers_.begin()->first.first <= due;
+    if (is_due) {
+      // The timer leaves the map first, because its callback may add and cancel timers.
+      const auto timer = timers_.extract(timers_.begin());
+      timer.mapped()();
+    }
     request_wake_up();
   });
 }
@@ -47,16 +52,24 @@ void actor_scope::request_wake_up() {
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                           job_callback on_end) {
   if (is_closed()) return;
+  // The job and its callback belong to the current request, for crashes and for the turns of users.
   on_end = continue_current_work(node().ports, std::move(on_end));
   const auto request = request_scope::current();
   const auto user = request ? request->user() : default_user;
   auto& own_count = job_counts_[user];
+
   // A full queue still admits a user below an equal share, so that a flood keeps nobody out.
-  if (jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max &&
-      own_count * job_counts_.size() >= receiver_.queued_jobs_max)
-    return host_.defer([this, on_end = std::move(on_end)]() mutable {
+  const bool is_queue_full =
+      jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max;
+  const bool has_used_share = own_count * job_counts_.size() >= receiver_.queued_jobs_max;
+  if (is_queue_full && has_used_share) {
+    host_.defer([this, on_end = std::move(on_end)]() mutable {
       on_end(overloaded("its queue of jobs is full"));
     });
+    return;
+  }
+
+  // The callback stays here, so that it ends with the object. The runner gets only the work.
   const auto runner = host_.node().registry->find(job_runner_key());
   if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
   const auto id = ++last_id_;
@@ -74,7 +87,10 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
 void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended) {
   auto finished = jobs_.extract(id);  // Makes room for a job that the callback starts.
   if (!finished) return;
-  if (--job_counts_[user] == 0) job_counts_.erase(user);
+  --job_counts_[user];
+  if (job_counts_[user] == 0) job_counts_.erase(user);
+
+  // An exception of a job fails its actor, like an exception of a handler.
   if (ended.thrown) std::rethrow_exception(ended.thrown);
   if (ended.is_dropped)
     return finished.mapped()(overloaded("the job could not start in time for its caller"));
@@ -123,6 +139,8 @@ void actor_scope::drop_callbacks() {
 }
 
 void actor_scope::close() {
+  // request_stop() returns false if the scope is closed already. It also stops the token of each
+  // job.
   if (!stop_.request_stop()) return;
   if (!jobs_.empty())
     post(host_.node().registry->find(job_runner_key()),

@@ -37,6 +37,7 @@ class actor_subscription final : public subscription {
 
   /// The watch of a state shows the last known state while it is stale.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
+    // The hub offers the newest value again when hold_watches() resumes the watch.
     if (const auto all = all_.lock(); all && all->is_held) {
       all->refused.push_back(weak_from_this());
       return false;
@@ -163,6 +164,7 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
   const late_reply late{host.node(), service, call, resumed};
   call.callback = [&host, late, caller, callback = std::move(call.callback),
                    deadline = host.now() + timeout](call_outcome first) {
+    // The entity has replied at once, or has rejected the request.
     auto result = late.unwrap(std::move(first));
     if (result.kind != outcome_kind::accepted) return callback(std::move(result));
     // The timer ends the wait even if the hub or the gateway has stopped.
@@ -173,6 +175,8 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
     const auto on_end = [finish, waiter = host.address()](const call_outcome& last) {
       post(caf::actor_cast<caf::actor>(waiter), task{[finish, last] { finish(last); }});
     };
+
+    // The hub delivers the late reply, and stops looking for it once nobody waits.
     post_when_running(
         host, watch_hub_key(),
         late.wait(result.id, on_end, [clock = host.node().ports.clock, deadline, caller] {
@@ -197,6 +201,7 @@ actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>();
+  // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
       host_.node().ports, [state](call_outcome&& result) { state->complete(std::move(result)); });
   callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
@@ -211,9 +216,11 @@ void actor_transport::submit(detail::call_request&& request, outcome_handler cal
     keep_until_outcome(room, callback);
     reject_later(sequence, std::move(callback), {outcome_kind::rejected, reason, text});
   };
+  // The calls of all connections of a port share one bound.
   if (port_ && !room)
     return reject(sequence_of(request), Reason::OVERLOADED,
                   "too many calls of this port's connections wait for an outcome");
+  // An earlier call to the same receiver was invalid, and its callback has not run yet.
   const auto sequence = failed_sequences_.empty() ? 0 : sequence_of(request);
   if (sequence != 0 && failed_sequences_.contains(sequence))
     return reject(0, Reason::OUT_OF_ORDER, earlier_call_failed_text);
@@ -257,6 +264,7 @@ std::uint64_t actor_transport::sequence_of(const detail::call_request& request) 
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 
+/// Passes `request` to the gateway of its service, or to the actor proxy.
 void actor_transport::route(detail::call_request& request, outcome_handler& callback,
                             const ticket& room) {
   const auto type = request.type_id;
@@ -266,6 +274,8 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
+
+  // A record-level request goes to the gateway of its service as it is.
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
@@ -273,6 +283,8 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     keep_until_outcome(room, call.callback);
     return gateways_->submit(request.to.key, std::move(call));
   }
+
+  // A call to a plain actor goes to the actor proxy.
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
@@ -291,6 +303,8 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
       return start_actor_call(proxy, to.info->name, std::move(call));
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
   }
+
+  // A request to an entity is wrapped in an Invoke, which names the entity and the end user.
   if (request.resume) detail::check_request_id(*request.resume);
   const auto sequence = sequence_of(request);
   const auto caller = take_caller(request.options);

@@ -19,6 +19,7 @@ void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf:
                    caf_host::on_response f) {
   const auto sender = make_callback_actor(system, [f](caf_mail mail) {
     if (mail.id.is_response()) f(mail.content);
+    // The ping and the request are sent as requests, so anything else is not for `f`.
   });
   send_mail(caf::actor_cast<caf::strong_actor_ptr>(child),
             {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});
@@ -33,6 +34,8 @@ caf_call::~caf_call() {
 
 void caf_call::reply(caf::message content) {
   const auto sender = std::exchange(mail_.sender, nullptr);
+  // A message that was not sent as a request gets a reply only if there is one, and no empty
+  // message.
   if (mail_.id.is_request() || !content.empty())
     send_mail(sender, {mail_.receiver, mail_.id.response_id(), std::move(content)});
 }
@@ -62,21 +65,28 @@ void caf_host::start() {
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
   child_ = child.address();
+  // The CAF actor ends with its host.
   // CAF 0.17 sets a kill aside during await(), and a response brings back only its own priority.
   host.attach_functor([child] {
     kill_now(child);
     caf::anon_send_exit(child, caf::exit_reason::kill);
   });
+
+  // The host fails with its CAF actor, so that the supervisor replaces both. An actor without
+  // requests may simply finish.
   child->attach_functor([link = link_, may_quit = !takes_requests_](const caf::error& reason) {
     const bool has_quit = !reason || reason == caf::exit_reason::normal;
     if (has_quit && may_quit) return;
     const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
     post(caf::actor_cast<caf::actor>(link.host), task{[text] { throw std::runtime_error{text}; }});
   });
+
+  // Requests wait until the actor has initialized itself, which its response to a ping shows.
   ask_caf_actor(*link_.system, child_, make_ping(), hold_requests());
 }
 
 void caf_host::forward(caf::message request, on_response on_reply) {
+  // A response ends the request: as a reply, or with the outcome that its error stands for.
   const auto open = request_scope::current();
   const auto on_result = in_host([this, on_reply, open](const caf::message& response) {
     if (!response.match_elements<caf::error>() || !response.get_as<caf::error>(0))
@@ -86,6 +96,9 @@ void caf_host::forward(caf::message request, on_response on_reply) {
     ended.code = checked_error_code(std::move(ended.code));
     open->finish(std::move(ended));
   });
+
+  // The ping behind the request tells when the handler has returned. That ends the blame, and
+  // admits the next request.
   const auto work =
       std::make_shared<unscoped_work>(context_of(node()).ports.crash_recorder, current_work());
   const auto on_idle = [work, release = hold_requests()](const caf::message& response) {

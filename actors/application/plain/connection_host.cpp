@@ -64,6 +64,7 @@ class connection_host final : public actor_host, private call_transport {
         jobs_max_(receiver.concurrency),
         port_(std::move(port)) {
     client_.peer_ = peer_of_connection(node(), *socket_);
+    // The port bounds the calls of all its connections together.
     if (auto* cluster = cluster_transport()) cluster->count_calls_in(port_, address_);
     // The calls and the jobs of different connections take turns. The turns of jobs go by rising
     // number, so a round would never end if new connections got higher numbers.
@@ -72,6 +73,7 @@ class connection_host final : public actor_host, private call_transport {
     set_own_work(work_of_connection(receiver, *socket_));
     set_exception_handler([this](std::exception_ptr& thrown) {
       phase_ = phase::ended;
+      // The calls that the handler made before it threw still go out.
       send_queued_calls();
       return exit_reason_of(thrown);
     });
@@ -79,6 +81,7 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void on_exit() override {
+    // The actor has started, but ends before its stop() could run.
     if (phase_ != phase::starting && phase_ < phase::stopping) count_loss("stop");
     flush();
     socket_->close();
@@ -130,6 +133,7 @@ class connection_host final : public actor_host, private call_transport {
 
   // -- The phases
 
+  /// Advances the phases. One message may pass through several of them, so these are no `else if`.
   void after_message() override {
     if (phase_ == phase::starting) try_start();
     if (phase_ == phase::serving) serve_input();
@@ -143,6 +147,8 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void try_start() {
+    // The client has left, or the node stops, before the actor had room to start. It gets no stop()
+    // either.
     if (is_stopping() || socket_->is_closed()) {
       discard_input();
       return end();
@@ -157,8 +163,11 @@ class connection_host final : public actor_host, private call_transport {
     const bool is_input_complete = socket_->has_input_ended() && input_.empty();
     if (is_input_complete || is_stopping()) phase_ = phase::draining;
     // The client may have left, and the actor may go on for ever.
-    if ((is_input_complete || socket_->is_output_broken()) && !std::exchange(has_deadline_, true))
+    const bool may_have_left = is_input_complete || socket_->is_output_broken();
+    if (may_have_left && !has_deadline_) {
+      has_deadline_ = true;
       expire_after(call_timeout_max);
+    }
   }
 
   bool must_close() {
@@ -180,6 +189,7 @@ class connection_host final : public actor_host, private call_transport {
   void try_stop() {
     if (!take_room()) return;
     if (stops_in_steps()) {
+      // A stop() that is a coroutine needs further messages, and gets a time limit of its own.
       drop_callbacks();
       has_expired_ = false;
       expire_after(actor_stop_timeout);
@@ -222,6 +232,7 @@ class connection_host final : public actor_host, private call_transport {
   std::shared_ptr<call_state> start_call(call_request request) override {
     const auto bytes = call_bytes + body_bytes_of(request);
     auto state = next_.start_call(std::move(request));
+    // A pending call holds back the input, and keeps a draining connection open.
     pending_bytes_ += bytes;
     state->add_callback([this, bytes, place = calls_.insert(calls_.end(), state)] {
       pending_bytes_ -= bytes;
@@ -243,11 +254,16 @@ class connection_host final : public actor_host, private call_transport {
   /// message in its turn.
   bool take_room() {
     if (awaits_turn()) return false;
-    if (std::exchange(turn_, nullptr) || port_->has_room(address_)) return true;
+    // A granted turn is used up by this step.
+    const bool had_turn = turn_ != nullptr;
+    turn_.reset();
+    if (had_turn || port_->has_room(address_)) return true;
+
     turn_ = std::make_shared<awaited_turn>();
     port_->await_turn(address_, [this, awaited = std::weak_ptr{turn_}](port_calls::ticket turn) {
       if (awaited.expired()) return;
       turn_->granted = std::move(turn);
+      // Any message makes after_message() use the turn.
       defer([] {});
     });
     return false;
@@ -264,20 +280,26 @@ class connection_host final : public actor_host, private call_transport {
 
   bool has_input() const { return !input_.empty() || socket_->is_readable(); }
 
+  /// Returns true if the actor wants input, and holds little enough memory to get more.
   bool takes_input() {
-    return !client_.is_paused_ && !client_.is_closing_ && !is_stopping() && is_ready() &&
-           !is_suspected_ && socket_->unsent_bytes() <= tolerated_backlog_ &&
-           client_.output_.size() < read_bytes_max && pending_bytes_ < pending_bytes_max &&
-           scope().job_count() <= jobs_max_;
+    const bool wants_input = !client_.is_paused_ && !client_.is_closing_;
+    if (!wants_input || is_stopping() || !is_ready() || is_suspected_) return false;
+    const bool is_output_flowing =
+        socket_->unsent_bytes() <= tolerated_backlog_ && client_.output_.size() < read_bytes_max;
+    const bool has_little_work =
+        pending_bytes_ < pending_bytes_max && scope().job_count() <= jobs_max_;
+    return is_output_flowing && has_little_work;
   }
 
   void deliver_input() {
     if (!has_input() || !takes_input() || !take_room() || !is_client_admitted()) return;
+    // Input that the actor has not taken last time comes first.
     const auto kept = std::exchange(input_, {});
     std::string_view rest = kept;
     // A turn is for one piece. More input would only wait in this node's memory.
     if (rest.empty())
       rest = socket_->read(port_->has_room(address_) ? read_bytes_max : piece_bytes_max);
+    // Each piece may start calls or fill the output, so check the limits again between the pieces.
     while (!rest.empty()) {
       const auto piece = rest.substr(0, piece_bytes_max);
       rest.remove_prefix(piece.size());
@@ -313,8 +335,10 @@ class connection_host final : public actor_host, private call_transport {
     // One page of a watch can reach all connections at once, and only the socket counts its memory.
     if (client_.output_.size() >= read_bytes_max) flush();
     track_backlog();
+    // Come back for the rest of the output, or for input that has no event of its own any more.
     if (!client_.output_.empty() || (has_input() && takes_input() && !awaits_turn())) wake();
     if (auto* cluster = cluster_transport()) cluster->hold_watches(socket_->unsent_bytes() > 0);
+    // The socket charges what this connection holds to the node's memory account.
     socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
   }
 
@@ -324,7 +348,8 @@ class connection_host final : public actor_host, private call_transport {
     const auto unsent = socket_->unsent_bytes();
     if (unsent == 0) tolerated_backlog_ = 0;
     if (unsent <= tolerated_backlog_ || !may_tolerate_backlog()) return;
-    if (std::exchange(has_backlog_timer_, true)) return;
+    if (has_backlog_timer_) return;
+    has_backlog_timer_ = true;
     scope().after(slow_reader_time, task{[this] {
                     has_backlog_timer_ = false;
                     if (may_tolerate_backlog())
@@ -342,7 +367,8 @@ class connection_host final : public actor_host, private call_transport {
 
   /// The messages in the mailbox run first, so that their writes share a system call.
   void wake() {
-    if (std::exchange(is_awake_, true)) return;
+    if (is_awake_) return;
+    is_awake_ = true;
     defer([this] {
       is_awake_ = false;
       flush();
@@ -412,6 +438,7 @@ class connection_listener final : public node_actor {
 
   caf::behavior make_behavior() override {
     inspect_backlog("actors of connections", [this] { return hosts_.size(); });
+    // The room of ended calls returns in a task of this actor. See port_calls.hpp.
     port_calls_ = std::make_shared<port_calls>(
         actor_key_of(definition_.name).value, [this, listener = address()] {
           post(caf::actor_cast<caf::actor>(listener), task{[this] { port_calls_->grant_turns(); }});
@@ -435,6 +462,8 @@ class connection_listener final : public node_actor {
  private:
   void accept(const std::shared_ptr<accepted_socket>& socket) try {
     if (is_stopping()) return socket->close();
+    // Refuse a client whose connections have crashed nodes. If it only seems to block another node,
+    // try again later.
     const auto work = work_of_connection(*definition_.connection, *socket);
     if (const auto parked = check_parked(node(), work)) {
       if (parked->reason == message::Reason::PARKED) return socket->abort(parked->text);
@@ -448,6 +477,7 @@ class connection_listener final : public node_actor {
     monitor(host);
     hosts_.emplace(host.id(), host);
   } catch (...) {
+    // A constructor that throws fails this one connection.
     socket->close();
     report_failure(exit_reason_of(std::current_exception()));
   }
@@ -460,6 +490,7 @@ class connection_listener final : public node_actor {
     if (logged_.should_log(log_limiter::without_digits(cause), now()))
       node().ports.log->write(severity::error, "actor_failed",
                               {{"actor", key}, {"reason", cause}, {"kind", "exception"}});
+    // No connection is restarted, but failures in quick succession are reported like a crash loop.
     const auto count = failures_.record_failure({}, std::exchange(last_failure_, now()), now());
     if (supervision::is_crash_loop(count))
       supervision::report_crash_loop(

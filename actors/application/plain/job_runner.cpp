@@ -46,6 +46,7 @@ class job_runner final : public node_actor {
   void on_exit() override {
     node_actor::on_exit();
     pools_.clear();
+    // The thread of an abandoned job may still use its actor's object.
     for (const auto& [number, job] : std::exchange(running_, {}))
       if (job.body->is_running) job.object->leak_object();
   }
@@ -82,13 +83,16 @@ class job_runner final : public node_actor {
       pool.waiting.emplace(job.user, job);
       return schedule_sweep(pool);
     }
+    // A free slot is not spent on a caller that has left.
     if (job.request && job.request->is_open() && now() >= job.request->deadline()) return drop(job);
     start(pool, job);
   }
 
+  /// Returns true if `job` can still end in time for its request, or if no request waits for it.
   static bool may_wait(job_pool& pool, const submit_job& job, time_point now) {
     const auto& request = job.request;
     if (!request || request->is_done()) return true;
+    // Only a job that has ended during this wait tells how long such jobs take now.
     const auto& last = pool.last_jobs[request->type()];
     const auto length = last.at > job.submitted_at ? last.length : duration{};
     return request->is_open() && now + length < request->wait_limit(job.submitted_at);
@@ -101,7 +105,8 @@ class job_runner final : public node_actor {
 
   /// Drops jobs while no slot becomes free, so that their callers get a rejection and no timeout.
   void schedule_sweep(job_pool& pool) {
-    if (pool.waiting.empty() || std::exchange(pool.is_sweep_scheduled, true)) return;
+    if (pool.waiting.empty() || pool.is_sweep_scheduled) return;
+    pool.is_sweep_scheduled = true;
     after(node().timing.heartbeat, [this, &pool] {
       pool.is_sweep_scheduled = false;
       std::erase_if(pool.waiting, [&, time = now()](const auto& each) {
@@ -117,15 +122,21 @@ class job_runner final : public node_actor {
       auto next = pool.waiting.upper_bound(pool.last_user);  // Round robin.
       if (next == pool.waiting.end()) next = pool.waiting.begin();
       const auto job = std::move(pool.waiting.extract(next).mapped());
-      may_wait(pool, job, now()) ? start(pool, job) : drop(job);
+      if (may_wait(pool, job, now()))
+        start(pool, job);
+      else
+        drop(job);
     }
   }
 
   void start(job_pool& pool, const submit_job& job) {
+    // The owner may have ended, or lost its lease, while the job waited.
     if (is_stopped(job) || !job.may_start()) return drop(job);
     ++pool.running;
     pool.last_user = job.user;
     running_.emplace(++start_count_, running_job{job.body, job.object.lock()});
+
+    // The task runs in this actor once the job's thread has returned, and passes the slot on.
     node().ports.executor->run_job(
         {.work = [body = job.body] { run_job_body(*body); },
          .actor = job.actor,

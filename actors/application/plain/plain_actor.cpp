@@ -23,6 +23,8 @@ std::string to_string(start_reason reason) {
 
 app_actor detail::place_actor(receiver_info receiver,
                               std::function<std::shared_ptr<actor>()> make_object) {
+  // A singleton's actor is spawned by its lease group. Any other is spawned by the node's
+  // supervisor.
   if (receiver.is_singleton) return {receiver.name, {}, receiver, std::move(make_object)};
   const auto start = [receiver, make_object](caf::actor_system& system, const node_ptr& node) {
     return spawn_plain_actor(system, node, receiver, make_object());
@@ -38,6 +40,7 @@ void detail::require_job_result(const call_state& job) {
 
 detail::actor_scope& actor::scope(const char* member) const {
   if (scope_ != nullptr && detail::running_actor == lifetime_) return *scope_;
+  // A scope exists from start() on, but only the event loop may use it, while it runs this actor.
   throw std::logic_error{
       std::string{member} +
       (scope_ == nullptr ? " is available from start() on, and not in the constructor"

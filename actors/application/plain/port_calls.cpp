@@ -27,6 +27,7 @@ void port_calls::await_turn(const std::string& address, std::function<void(ticke
 }
 
 void port_calls::grant_turns() {
+  // Free the room of the tickets that have been destroyed since the last time.
   for (const auto& [address, calls] : std::exchange(released_, {}))
     set_held(address, held_by(address) - calls);
   // An address without room keeps its place, and so goes first once it has room again.
@@ -36,6 +37,7 @@ void port_calls::grant_turns() {
       ++next;
       continue;
     }
+    // The address gets one turn, and goes to the back if more of its connections wait.
     order_.erase(order_.begin() + static_cast<std::ptrdiff_t>(next));
     auto& queue = waiting_[address];
     queue.front()(occupy(address, turn_calls));
@@ -63,6 +65,8 @@ void port_calls::set_held(const std::string& address, std::size_t calls) {
 
 port_calls::ticket port_calls::occupy(const std::string& address, std::size_t calls) {
   set_held(address, held_by(address) + calls);
+  // The ticket's deleter only notes the release. The first one since grant_turns() schedules the
+  // next run.
   const auto release = [weak = weak_from_this(), address, calls](void*) {
     const auto port = weak.lock();
     if (!port) return;

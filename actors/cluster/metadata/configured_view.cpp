@@ -17,6 +17,7 @@ void add_placement(cluster_view& view, std::string_view name, cluster_view::plac
   view.placements[std::string{name}] = std::move(group);
 }
 
+/// Returns true if a node with `config` runs the group `name`. Every node runs the metadata group.
 bool runs_group(const cluster_config& config, const std::string& name) {
   const auto has_name = [&name](const service_config& each) {
     return each.name == name || (each.addresses && leader_address_name(each.name) == name);
@@ -34,12 +35,17 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
   base.file_hash = hash_settings(config.shared_settings);
+
+  // The first view assumes that all nodes have the same file.
   for (auto& each : base.nodes) {
     if (const auto* settings = config.find_node(each.name)) each = configured_peer(*settings);
     each.file_hash = base.file_hash;
   }
   for (const auto& each : config.nodes)
     if (each.priority != default_priority) base.priorities[node_id_of(each.name)] = each.priority;
+
+  // The nodes are complete now, so the groups can be placed on them. The virtual addresses of a
+  // service are a lease group of their own, which follows the service's leader.
   add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
     add_placement(base, each.name, {traits_of(each.replication).moves, each.replicas},

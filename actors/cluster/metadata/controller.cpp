@@ -34,6 +34,7 @@ constexpr duration step_delay = std::chrono::milliseconds{20};
 constexpr std::size_t controller_commands_max = 256;
 /// The interval between two requests for a node's room, and the longest wait for the first reply.
 constexpr duration room_poll_interval = std::chrono::seconds{1};
+/// The maximum number of stuck moves that the status reports.
 constexpr std::size_t noticed_moves_max = 3;
 
 capnp::Data::Reader as_capnp_data(std::string_view bytes) {
@@ -47,11 +48,11 @@ void add_missing_replicas(const cluster_view& view, std::vector<finding>& notice
   for (const auto& [name, group] : view.placements) {
     const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
       const auto count = std::ranges::count_if(row.replicas, is_member);
-      return std::cmp_less(count, wanted) &&
-             (row.recoveries > 0 || count < std::ssize(row.replicas));
+      const bool has_lost_replicas = row.recoveries > 0 || count < std::ssize(row.replicas);
+      return std::cmp_less(count, wanted) && has_lost_replicas;
     };
-    if (!group.is_lease() && !view.is_dropped(name) &&
-        std::ranges::any_of(group.partitions, is_short))
+    if (group.is_lease() || view.is_dropped(name)) continue;
+    if (std::ranges::any_of(group.partitions, is_short))
       notices.push_back(findings::replicas_missing(name, group.replication_factor));
   }
 }
@@ -77,6 +78,8 @@ void add_zone_with_majority(const cluster_view& view, std::vector<finding>& noti
       std::map<std::string_view, std::size_t> counts;
       for (const auto each : row.replicas)
         if (const auto* node = view.find(each)) ++counts[node->zone];
+
+      // The loss of a zone with half of the replicas leaves no majority. One warning is enough.
       for (const auto& [zone, count] : counts) {
         if (count <= 1 || 2 * count < row.replicas.size()) continue;
         const auto holders = zone.empty() ? "the nodes without a zone hold "
@@ -106,22 +109,20 @@ class controller final : public node_actor {
   caf::behavior make_behavior() override {
     inspect_backlog("commands and reports of the controller",
                     [this] { return waiting_.size() + reports_.size(); });
-    using from_type = const understudy::sender&;
     // Each controller has a key of its own, so that it gets no replies of its predecessor.
     register_as(actor_key_of("controller " + std::to_string(node().ports.random->next())));
     post(node().registry->find(monitor_key()), watch_nodes{handle()});
-    client_ = service_client::make(shared_node(), handle(), key(),
-                                   {.service = std::string{metadata_group_name}},
-                                   [this](request_sequence, const outcome& result) {
-                                     std::exchange(on_outcome_, nullptr)(result);
-                                   });
+    client_ = service_client::make(
+        shared_node(), handle(), key(), {.service = std::string{metadata_group_name}},
+        [this](request_sequence, const outcome& result) { on_metadata_outcome(result); });
+
     dispatch_table table{client_->handlers()};
     table.add(
         on_frame<message::ControllerRequest>(std::bind_front(&controller::add_command, this)));
-    table.add(on<message::MoveReports>(
-        [this](auto batch, from_type from) { record_reports(batch, from.node); }));
+    table.add(on<message::MoveReports>(std::bind_front(&controller::record_reports, this)));
+
     tick();
-    request_room(node().id, true);
+    request_room(node().id, /*is_first=*/true);
     poll_rooms();
     return serve(std::move(table),
                  {[this](const node_status_changed& change) { on_node_status(change); }});
@@ -150,38 +151,48 @@ class controller final : public node_actor {
   // -- Input
 
   void on_node_status(const node_status_changed& change) {
+    // A node that returns may have other limits, so its room is requested again.
     room_.nodes->erase(change.node);
-    if (change.state != node_state::alive) return (void)alive_.erase(change.node);
+    if (change.state != node_state::alive) {
+      alive_.erase(change.node);
+      return;
+    }
     alive_.insert(change.node);
     absent_since_.erase(change.node);
-    request_room(change.node, true);
+    request_room(change.node, /*is_first=*/true);
   }
 
   /// The steps wait for a node's first reply, because the planner would pass over the node.
   void request_room(node_id of, bool is_first) {
-    awaited_rooms_ += is_first;
+    if (is_first) ++awaited_rooms_;
     ask<message::RoomRequest, message::NodeRoom>(
         {of, view_agent_key()}, room_poll_interval, [](auto) {},
         [this, of, is_first](const auto& reply) {
           if (reply) (*room_.nodes)[of] = read_room((*reply).body);
-          if (is_first && --awaited_rooms_ == 0) schedule_step();
+          if (!is_first) return;
+          // A timeout also ends the wait, so that a silent node cannot stop the steps.
+          --awaited_rooms_;
+          if (awaited_rooms_ == 0) schedule_step();
         });
   }
 
   void poll_rooms() {
     after(room_poll_interval, [this] {
       if (state_) loss_warning_ = loss_warning(state_->view, absent_nodes(state_->view), room_);
-      request_room(node().id, false);
-      for (const auto each : alive_) request_room(each, false);
+      request_room(node().id, /*is_first=*/false);
+      for (const auto each : alive_) request_room(each, /*is_first=*/false);
       poll_rooms();
     });
   }
 
   void add_command(const frame& request, const understudy::sender& from) {
+    // A sender repeats its command until it has a reply. A repeat must not be applied again.
     const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
     if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
       return reply(*known);
     if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
+
+    // A command that is dropped here arrives again with the next repeat.
     if (waiting_.size() >= controller_commands_max) return;
     auto& added = waiting_.emplace_back();
     added.from = from.reply_address();
@@ -189,12 +200,16 @@ class controller final : public node_actor {
     schedule_step();
   }
 
-  void record_reports(message::MoveReports::Reader batch, node_id from) {
+  void record_reports(message::MoveReports::Reader batch, const understudy::sender& reporter) {
+    const auto from = reporter.node;
     for (const auto each : batch.getReports()) {
       auto report = read_report(each);
       report.node = from;
+      // Only reports about known nodes and partitions are kept, which bounds `reports_`.
       if (!state_ || state_->view.find(from) == nullptr) return;
       if (state_->view.find_assignment(report.group, report.partition) == nullptr) continue;
+
+      // A late report must not replace one about a newer assignment.
       auto& known = reports_[{report.group, report.partition, from}];
       if (report.assignment_version < known.assignment_version) continue;
       if (report.is_done && !known.is_done) schedule_step();
@@ -208,6 +223,7 @@ class controller final : public node_actor {
     absences absent;
     for (const auto& each : view.nodes) {
       if (each.id == node().id || alive_.contains(each.id)) continue;
+      // An absence counts from the moment at which this controller first notices it.
       const auto length = now() - absent_since_.try_emplace(each.id, now()).first->second;
       absent[each.id] = static_cast<std::uint64_t>(length / std::chrono::milliseconds{1});
     }
@@ -219,13 +235,19 @@ class controller final : public node_actor {
   void step() {
     if (on_outcome_) return;  // The outcome of the pending request starts the next step.
     if (!state_) return load();
+
+    // The local view is ahead of the metadata group after `init` and after a forced recovery.
     if (const auto local = node().view(); local->version > state_->view.version)
       return commit({*local, state_->authority, state_->join_attempts});
     if (awaited_rooms_ > 0) return;
+
+    // The rules stamp what they change with the view's version, so the version advances first.
     auto next = *state_;
     ++next.view.version;
     applied_ = std::exchange(waiting_, {});
     for (auto& each : applied_) apply(each, next);
+
+    // Advance the moves in progress, and start those that the planner proposes.
     std::vector<move_report> reports;
     for (const auto& each : reports_) reports.push_back(each.second);
     const auto stuck = watchdog_.update(next.view, reports, room_, move_rate_.get(), now());
@@ -234,6 +256,8 @@ class controller final : public node_actor {
     const auto absent = absent_nodes(next.view);
     publish_notices(reconcile(next.view, reports, absent, room_), stuck);
     for (const auto& each : absent) log_abandoned_hand_overs(each.first, next.view);
+
+    // Compare without the new version: a step that changes nothing commits nothing.
     --next.view.version;
     if (next == *state_) return finish_step();
     ++next.view.version;
@@ -241,6 +265,7 @@ class controller final : public node_actor {
   }
 
   void apply(command& pending, cluster_metadata& state) {
+    // A rule may reject a command after it has changed the state, so it works on a copy.
     auto changed = state;
     try {
       opened_frame opened{pending.request};
@@ -256,12 +281,15 @@ class controller final : public node_actor {
   }
 
   void finish_step() {
+    // Forget the reports that no longer describe a current assignment.
     std::erase_if(reports_, [this](const auto& each) {
       const auto& report = each.second;
       const auto* row = state_->view.find_assignment(report.group, report.partition);
       return row == nullptr || row->version != report.assignment_version ||
              !row->involves(report.node) || state_->view.is_dropped(report.group);
     });
+
+    // The commands have taken effect. Keep their results, in case a reply is lost.
     for (auto& each : std::exchange(applied_, {})) {
       reply(each);
       finished_.push_back(std::move(each));
@@ -280,21 +308,32 @@ class controller final : public node_actor {
     });
   }
 
+  void on_metadata_outcome(const outcome& result) {
+    // Taking the callback marks the request as finished, so that the next step can run.
+    const auto callback = std::exchange(on_outcome_, nullptr);
+    callback(result);
+  }
+
   void load() {
     submit<message::ReadMetadata>([](auto) {}, std::bind_front(&controller::on_loaded, this));
   }
 
   void on_loaded(const outcome& read) {
+    // After a failed read, the next step reads again.
     if (read.kind != outcome_kind::done) return;
     capnp::FlatArrayMessageReader reader{as_words(read.reply)};
     const auto stored = reader.getRoot<message::ClusterMetadata>();
     const auto bytes = stored.getView().asChars();
+    // Version 0 means that the group has no view yet.
     auto view = stored.getViewVersion() == 0 ? cluster_view{.version = 0}
                                              : decode_view({bytes.begin(), bytes.size()});
-    if (!view)
-      return node().ports.log->write(severity::error, "view_rejected",
-                                     {{"reason", view.error().text}});
+    if (!view) {
+      node().ports.log->write(severity::error, "view_rejected", {{"reason", view.error().text}});
+      return;
+    }
     state_ = {std::move(*view), stored.getAuthority()};
+
+    // The list alternates between the id of a node and the id of its attempt.
     const auto attempts = stored.getJoinAttempts();
     for (unsigned i = 0; i + 1 < attempts.size(); i += 2)
       state_->join_attempts[{attempts[i]}] = attempts[i + 1];
@@ -307,6 +346,7 @@ class controller final : public node_actor {
 
   void commit(cluster_metadata next) {
     const auto fill = [&](message::WriteMetadata::Builder request) {
+      // Compare-and-set: the write is rejected if another controller has changed the view.
       request.setExpectedVersion(state_->view.version);
       auto metadata = request.initMetadata();
       metadata.setViewVersion(next.view.version);
@@ -339,17 +379,17 @@ class controller final : public node_actor {
   /// Warns of each service in which `next` gives up the writes that only the node `absent` has. The
   /// warning precedes the commit, whose outcome this controller may never learn.
   void log_abandoned_hand_overs(node_id absent, const cluster_view& next) const {
-    if (const auto* entry = next.find(absent);
-        entry && entry->membership != node_membership::leaving)
-      return;
+    const auto* entry = next.find(absent);
+    if (entry && entry->membership != node_membership::leaving) return;
     for (const auto& [service, group] : state_->view.placements) {
       if (!group.has_several_writers()) continue;
       for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
         const auto& before = group.partitions[i];
         const auto* row = next.find_assignment(service, i);
-        if (row == nullptr || row->involves(absent) ||
-            (!before.has_replica(absent) && std::ranges::count(before.retiring, absent) == 0))
-          continue;
+        const bool had_writes =
+            before.has_replica(absent) || std::ranges::count(before.retiring, absent) > 0;
+        const bool is_given_up = row != nullptr && !row->involves(absent);
+        if (!had_writes || !is_given_up) continue;
         node().ports.log->write(severity::warning, "hand_over_abandoned",
                                 {{"service", service}, {"peer", node().name_of(absent)}});
         break;
@@ -370,6 +410,7 @@ class controller final : public node_actor {
     add_blocked_departure(state_->view, notices);
     add_zone_with_majority(state_->view, notices);
     if (state_->view.are_moves_paused) notices.push_back(findings::moves_paused());
+    // An actual shortage is reported above, and makes the warning of a future one redundant.
     if (!loss_warning_.empty() && planned.shortage.empty())
       notices.push_back(findings::no_spare_room(loss_warning_, more_room_advice));
     node().notices->replace(name(), std::move(notices));
@@ -400,8 +441,9 @@ class controller final : public node_actor {
     const auto absent = absent_nodes(state_->view);
     auto unreachable = out.initUnreachable(static_cast<unsigned>(absent.size()));
     for (unsigned i = 0; const auto& [absent_node, length_ms] : absent) {
-      unreachable[i].setNode(absent_node.value);
-      unreachable[i++].setMillis(length_ms);
+      auto entry = unreachable[i++];
+      entry.setNode(absent_node.value);
+      entry.setMillis(length_ms);
     }
   }
 

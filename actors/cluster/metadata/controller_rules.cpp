@@ -15,12 +15,16 @@ namespace understudy::metadata {
 namespace {
 
 void advance_moves(cluster_view& view, const std::vector<move_report>& reports) {
+  // Group the reports by partition. A report about an older assignment says nothing about the
+  // current step of the move.
   std::map<std::pair<std::string, std::uint32_t>, std::vector<move_report>> current_reports;
   for (const auto& each : reports) {
     const auto* row = view.find_assignment(each.group, each.partition);
     if (row && row->version == each.assignment_version)
       current_reports[{each.group, each.partition}].push_back(each);
   }
+
+  // The reports may complete the step, which yields the partition's next assignment.
   for (const auto& [key, found] : current_reports) {
     auto& group = view.placements.at(key.first);
     auto& row = group.partitions[key.second];
@@ -37,6 +41,7 @@ std::optional<assignment> with_preferred(assignment row, node_id first, std::uin
   return row;
 }
 
+/// Returns the assignment that results from `move`, or nullopt if `row` does not allow the move.
 std::optional<assignment> apply_move(const planned_move& move, move_protocol protocol,
                                      const assignment& row, std::uint64_t version) {
   using action = planned_move::action;
@@ -54,18 +59,23 @@ void start_move(cluster_view& view, const planned_move& move) {
   auto& group = view.placements.at(move.group);
   auto& row = group.partitions.at(move.partition);
   const auto next = apply_move(move, group.protocol, row, view.version);
-  if (next) row = *next;
-  if (next && !move.add.is_none() && move.what == planned_move::action::move)
+  if (!next) return;
+  row = *next;
+  // Later plans reserve this memory on the joining node while the replica is copied.
+  if (move.what == planned_move::action::move && !move.add.is_none())
     row.joining_memory = move.memory;
 }
 
 /// Pauses or resumes all moves. With `cancels`, also gives up the copies in progress.
 status set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
   view.are_moves_paused = is_paused;
-  for (auto& [name, group] : view.placements)
+  if (!cancels) return done{};
+  for (auto& [name, group] : view.placements) {
+    if (name == metadata_group_name) continue;
     for (auto& row : group.partitions)
-      if (cancels && name != metadata_group_name && is_still_copying(group.protocol, row))
+      if (is_still_copying(group.protocol, row))
         row = cancel_move(group.protocol, row, view.version).value_or(row);
+  }
   return done{};
 }
 
@@ -74,6 +84,8 @@ status store_schemas(cluster_view& view, message::ClusterCommand::AddSchemas::Re
   const auto sent = decode_catalog_update({bytes.begin(), bytes.size()});
   if (!sent || (*sent).versions.empty())
     return failure{errc::invalid_input, "the command does not contain the schemas of a program"};
+
+  // The schemas come either from a program that has started, or from a backup.
   auto next = (*sent).restored_services.empty() ? add_versions(view.schemas.get(), (*sent).versions,
                                                                command.getAcceptedChange().cStr())
                                                 : adopt_restored_catalog(view.schemas.get(), *sent);
@@ -138,6 +150,7 @@ result<command_reply> apply_command(cluster_metadata& state,
 
 plan reconcile(cluster_view& view, const std::vector<move_report>& reports, const absences& absent,
                const cluster_room& room) {
+  // Moves that end here make room for those that the planner proposes next.
   advance_moves(view, reports);
   auto planned = plan_moves(view, absent, room);
   for (const auto& each : planned.moves) start_move(view, each);

@@ -69,11 +69,12 @@ class founder final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
+    // The arrival of the first view ends the wait.
     if (is_waiting()) post(node().registry->find(partition_manager_key()), watch_view{handle()});
     tick();
     dispatch_table table{{
         on<message::InitRequest>(std::bind_front(&founder::on_init_request, this)),
-        on<message::InitReply>([this](auto reply, auto&) { obstacle_ = reply.getObstacle(); }),
+        on<message::InitReply>(std::bind_front(&founder::on_init_reply, this)),
         on<message::FoundingRequest>(std::bind_front(&founder::vote, this)),
         on<message::FoundingReply>(std::bind_front(&founder::count_vote, this)),
     }};
@@ -92,7 +93,10 @@ class founder final : public node_actor {
   }
 
   void tick() {
+    // The ticks end with the first view.
     if (!is_waiting()) return finish_waiting();
+
+    // Any message may be lost, so each tick repeats those of the current phase.
     if (is_founding())
       poll();
     else
@@ -106,8 +110,11 @@ class founder final : public node_actor {
     if (!is_waiting()) return node().notices->replace(name(), {});
     const auto waiting = findings::not_initialized({node().name}, find_obstacle());
     node().notices->replace(name(), {waiting});
-    if (now() >= logs_from_ && std::exchange(logged_, waiting.reason) != waiting.reason)
-      node().ports.log->write(severity::event, waiting.reason + "; " + waiting.next_step);
+
+    // Log each reason once, and not with every tick.
+    if (now() < logs_from_ || logged_ == waiting.reason) return;
+    logged_ = waiting.reason;
+    node().ports.log->write(severity::event, waiting.reason + "; " + waiting.next_step);
   }
 
   // -- The node that has received the command
@@ -118,14 +125,27 @@ class founder final : public node_actor {
     repeat_commands();
   }
 
+  void on_init_reply(message::InitReply::Reader reply, from_type) {
+    obstacle_ = reply.getObstacle();
+  }
+
   void repeat_commands() {
+    // Fail the commands whose time is up. The initiator may still commit, so the outcome is
+    // unknown.
     const auto obstacle = obstacle_.empty() ? describe_silence({names_.front()}) : obstacle_;
-    for (; !commands_.empty() && now() >= commands_.front().deadline; commands_.pop_front())
+    while (!commands_.empty() && now() >= commands_.front().deadline) {
       commands_.front().on_done(failure{
           errc::unreachable,
           "it is unknown whether the cluster has been created, and the command can be repeated: " +
               obstacle});
-    if (commands_.empty()) return obstacle_.clear();
+      commands_.pop_front();
+    }
+    if (commands_.empty()) {
+      obstacle_.clear();
+      return;
+    }
+
+    // Ask the initiator to keep trying for as long as the newest command waits.
     const auto left = commands_.back().deadline - now();
     (void)send_frame<message::InitRequest>({node_id_of(names_.front()), key()}, {}, [&](auto out) {
       out.setMillis(static_cast<std::uint32_t>(left / std::chrono::milliseconds{1}));
@@ -135,7 +155,10 @@ class founder final : public node_actor {
   void finish_waiting() {
     if (is_waiting()) return;
     report_waiting();
-    if (!std::exchange(attempt_, {}).id.is_none()) {
+
+    // The initiator has now stored the first view, and passes it on to the other nodes.
+    const auto ended_attempt = std::exchange(attempt_, {});
+    if (!ended_attempt.id.is_none()) {
       const auto update = make_view_update(node(), encode_view(*node().view()));
       for (const auto& each : names_) (void)node().send(node_id_of(each), update);
     }
@@ -166,14 +189,21 @@ class founder final : public node_actor {
         std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
     requested_until_ = std::max(requested_until_, now() + left);
     if (!was_requested && is_founding()) return poll();
-    const auto obstacle = !is_waiting()    ? describe_member()
-                          : is_initiator() ? find_obstacle()
-                                           : describe_other_file(node().name_of(from.node));
+
+    // Tell the sender why its command still waits.
+    std::string obstacle;
+    if (!is_waiting())
+      obstacle = describe_member();
+    else if (is_initiator())
+      obstacle = find_obstacle();
+    else
+      obstacle = describe_other_file(node().name_of(from.node));
     (void)send_frame<message::InitReply>(from.reply_address(), {},
                                          [&](auto reply) { reply.setObstacle(obstacle); });
   }
 
   void poll() {
+    // The round tells the votes for this attempt from those for an earlier one. It is never 0.
     if (attempt_.round == 0) attempt_.round = node().ports.random->next() | 1;
     for (const auto& each : names_)
       (void)send_frame<message::FoundingRequest>({node_id_of(each), key()}, {}, [this](auto out) {
@@ -191,10 +221,14 @@ class founder final : public node_actor {
     attempt_.votes[from.node] = {
         reply.getRefusal(), {reply.getClusterId()}, {reply.getProposedId()}};
     if (!find_obstacle().empty()) return;
+
+    // All nodes have agreed to the poll: choose the id, and ask them to prepare.
     if (attempt_.id.is_none()) {
       attempt_.id = choose_cluster_id(attempt_.votes, {node().ports.random->next() | 1});
       return poll();
     }
+
+    // All nodes have prepared: commit, by handing the first view to the local view agent.
     auto first = *node().view();
     first.version = first_view_version(1);
     (void)node().send(node().id, make_view_update(node(), encode_view(first), attempt_.id));
@@ -208,7 +242,8 @@ class founder final : public node_actor {
       const auto vote = attempt_.votes.find(node_id_of(each));
       const bool has_voted = vote != attempt_.votes.end();
       if (has_voted && !vote->second.refusal.empty()) return vote->second.refusal;
-      if (!has_voted || (!attempt_.id.is_none() && vote->second.proposed_id != attempt_.id))
+      const bool is_preparing = !attempt_.id.is_none();
+      if (!has_voted || (is_preparing && vote->second.proposed_id != attempt_.id))
         silent.push_back(each);
     }
     return silent.empty() ? "" : describe_silence(silent);
@@ -217,6 +252,7 @@ class founder final : public node_actor {
   // -- Every node
 
   void vote(message::FoundingRequest::Reader request, from_type from) {
+    // A stored proposal counts only for the list of nodes for which it was made.
     const auto origin = node().identity->origin();
     const auto proposed_id = origin.proposed_nodes == names_ ? origin.proposed_id : cluster_id{};
     const cluster_id wanted{request.getProposedId()};
@@ -230,9 +266,15 @@ class founder final : public node_actor {
         out.setProposedId(prepared.value);
       });
     };
+
+    // A refusal, a poll and a repeated prepare request need no write to the disk.
     if (!allowed) return reply(allowed, proposed_id);
     if (wanted.is_none() || wanted == proposed_id) return reply(understudy::done{}, proposed_id);
-    if (std::exchange(is_storing_, true)) return;
+
+    // A new proposal must be durable before the vote. The initiator repeats its request, so one
+    // that arrives during the write can be ignored.
+    if (is_storing_) return;
+    is_storing_ = true;
     // The view agent stores the first view in the same lane, and so reads the final proposal.
     run_on_lane(
         lane::sync,
@@ -254,9 +296,11 @@ class founder final : public node_actor {
     const bool is_storing_view = own != first_id_ && !is_initiator();
     // A member that has lost only its view needs the command if no other node has a view.
     const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
-    if (!is_waiting() || is_storing_view || was_member ||
-        (!own.is_none() && !wanted.is_none() && own != wanted))
+    const bool has_other_id = !own.is_none() && !wanted.is_none() && own != wanted;
+    if (!is_waiting() || is_storing_view || was_member || has_other_id)
       return failure{errc::invalid_config, describe_member()};
+
+    // The cluster takes the initiator's files, so the nodes, settings and users must be the same.
     if (read_names(request.getNodes()) != names_ || initiator != names_.front())
       return failure{errc::invalid_config, describe_other_file(initiator)};
     if (const auto differences =
@@ -271,6 +315,8 @@ class founder final : public node_actor {
                      "the users files of " + initiator + " and " + node().name + " differ in " +
                          describe_first_difference(request.getUsers(), users) +
                          "; copy the right file to the other node, and restart that node"};
+
+    // A proposal binds this node to the initiator that has made it, which may still commit.
     if (const auto& bound = origin.proposed_nodes;
         !bound.empty() && bound.front() != initiator && bound.front() != node().name)
       return failure{errc::invalid_config,

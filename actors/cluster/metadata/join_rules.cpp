@@ -25,6 +25,10 @@ constexpr std::size_t join_tokens_max = 64;
 constexpr std::size_t file_keys_max = 16;
 constexpr std::size_t node_text_bytes_max = 260;
 constexpr std::int64_t issued_certificate_seconds = 90 * 86'400;
+/// A new certificate is valid from an hour ago, so that a peer with a slow clock accepts it.
+constexpr std::int64_t certificate_backdating_seconds = 3600;
+constexpr unsigned announced_weight_max = 1000;
+constexpr unsigned announced_priority_max = 100;
 
 failure join_rejection(std::string text) {
   return {errc::invalid_config, std::move(text)};
@@ -38,15 +42,19 @@ bool has_loopback_address(const peer& node) {
 /// Checks the values that a node reports about itself.
 status check_description(const peer& node, unsigned priority) {
   const auto is_short = [](const std::string& text) { return text.size() <= node_text_bytes_max; };
-  if (is_valid_node_name(node.name) && node.weight <= 1000 && priority <= 100 &&
-      (node.address.empty() || parse_endpoint(node.address)) &&
-      std::ranges::all_of(node.file_keys, is_short) &&
-      std::ranges::all_of(
-          node.frontends,
-          [&](const auto& each) { return is_short(each.first) && is_short(each.second); }) &&
-      std::ranges::all_of(
-          std::array{node.address, node.admin, node.zone, node.host, node.certificate_name},
-          is_short))
+  const auto is_short_pair = [&](const auto& each) {
+    return is_short(each.first) && is_short(each.second);
+  };
+  const bool has_valid_numbers =
+      node.weight <= announced_weight_max && priority <= announced_priority_max;
+  const bool has_valid_address = node.address.empty() || parse_endpoint(node.address);
+  // Every node stores the whole view, so no node may inflate it.
+  const bool has_short_texts = std::ranges::all_of(node.file_keys, is_short) &&
+                               std::ranges::all_of(node.frontends, is_short_pair) &&
+                               std::ranges::all_of(std::array{node.address, node.admin, node.zone,
+                                                              node.host, node.certificate_name},
+                                                   is_short);
+  if (is_valid_node_name(node.name) && has_valid_numbers && has_valid_address && has_short_texts)
     return done{};
   return join_rejection(
       "the node's description is invalid; use at most 260 characters for zone and host, and run "
@@ -58,9 +66,11 @@ status check_beside_other_nodes(const cluster_view& view, const peer& node,
                                 const absences& absent) {
   for (const auto& other : view.nodes) {
     if (other.name == node.name) continue;
+    // An id is a hash of the name, so two names can collide.
     if (other.id == node.id)
       return join_rejection("the name " + node.name + " has the same id as " + other.name +
                             "; choose another name");
+    // The address of an unreachable node may have passed to a new machine.
     if (node.address.empty() || absent.contains(other.id)) continue;
     if (other.address == node.address)
       return join_rejection("the address " + node.address + " belongs to node " + other.name +
@@ -97,6 +107,8 @@ status check_witnesses(const cluster_view& view, const peer& node) {
     return join_rejection("a witness needs a machine of its own; omit --host");
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed)
     return join_rejection(allowed.error().text);
+
+  // At most half of the machines may be witnesses, so that each majority has the records.
   auto active = view.nodes;
   std::erase_if(active,
                 [](const peer& each) { return each.membership != node_membership::active; });
@@ -117,7 +129,8 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
 }
 
 std::string lower_case_host(std::string host) {
-  for (auto& c : host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  for (auto& c : host)
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   return without_final_dot(host);
 }
 
@@ -147,17 +160,20 @@ result<std::string> issue_node_certificate(const cluster_metadata& state, const 
   certificate_request request{
       certificate_kind::node,
       {node_certificate_name(context.cluster, node.name), pinned_key_marker},
-      {now - 3600, now + issued_certificate_seconds}};
+      {now - certificate_backdating_seconds, now + issued_certificate_seconds}};
+  const auto could_identify_another = [&](const std::string& host) {
+    return host.ends_with(node_certificate_name(context.cluster, "")) ||
+           host.ends_with(user_certificate_name(context.cluster, "")) ||
+           host.find('*') != std::string::npos ||
+           std::ranges::count(state.view.nodes, host, &peer::certificate_name) > 0;
+  };
   const auto permitted = permitted_hosts(state.view, node);
   hosts.insert(hosts.end(), node.certified_hosts.begin(), node.certified_hosts.end());
   for (const auto& each : hosts) {
     const auto host = lower_case_host(each);
-    if (std::ranges::count(permitted, host) > 0 && std::ranges::count(request.names, host) == 0 &&
-        !host.ends_with(node_certificate_name(context.cluster, "")) &&
-        !host.ends_with(user_certificate_name(context.cluster, "")) &&
-        host.find('*') == std::string::npos &&
-        std::ranges::count(state.view.nodes, host, &peer::certificate_name) == 0)
-      request.names.push_back(host);
+    const bool is_permitted = std::ranges::count(permitted, host) > 0;
+    const bool is_listed = std::ranges::count(request.names, host) > 0;
+    if (is_permitted && !is_listed && !could_identify_another(host)) request.names.push_back(host);
   }
   return sign_request(state.authority, signing_request, request);
 }
@@ -167,8 +183,11 @@ result<std::string> issue_node_certificate(const cluster_metadata& state, const 
 result<bool> admit_credentials(cluster_view& view, peer& node,
                                message::ClusterCommand::Join::Reader command,
                                const command_context& context) {
+  // Only the controller sets these fields, whatever the node has sent.
   node.key_hash.clear();
   node.certified_hosts.clear();
+
+  // Without a signing request, the node has a certificate of its own.
   if (command.getSigningRequest().size() == 0) {
     for (const auto& key : node.file_keys)
       if (!view.accepts_key(key, false)) return join_rejection(revoked_key_text(node.name));
@@ -178,18 +197,23 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
                             "join with a token from `nodes token --replace " + node.name + "`");
     return command.getReplaces();
   }
+
+  // Otherwise, the node needs a token that admits its name and its key.
   const auto key_hash = requested_key_hash(command.getSigningRequest());
   const auto found = key_hash ? find_join_token(view, text_of(command.getTokenSecret()), node.name,
                                                 *key_hash, context.time_ms)
                               : key_hash.error();
   if (!found) return found.error();
   // A token counts keys, so one key must not serve several nodes.
-  if (!view.accepts_key(*key_hash, false) || std::ranges::any_of(view.nodes, [&](const peer& each) {
-        return each.key_hash == *key_hash && each.id != node.id;
-      }))
+  const bool is_key_taken = std::ranges::any_of(view.nodes, [&](const peer& each) {
+    return each.key_hash == *key_hash && each.id != node.id;
+  });
+  if (!view.accepts_key(*key_hash, false) || is_key_taken)
     return join_rejection(
         "the key of node " + node.name +
         " is revoked or belongs to another node; join with an empty data directory");
+
+  // From now on, the view pins the node to this key.
   auto& token = *std::ranges::find(view.tokens, *found);
   if (std::ranges::count(token.admitted_keys, *key_hash) == 0)
     token.admitted_keys.push_back(*key_hash);
@@ -219,11 +243,15 @@ result<command_reply> join_node(cluster_metadata& state,
   if (!may_replace) return may_replace.error();
   const bool uses_token = !node.key_hash.empty();
 
+  // A replacement inherits the membership and the directory of its predecessor.
   const auto* known = state.view.find(node.id);
   node.membership = known != nullptr ? known->membership : node_membership::active;
   node.joined_at = state.view.version;
   node.directory_id = known != nullptr ? known->directory_id : 0;
   node.file_hash = 0;  // The file of a new machine may be older than that of its predecessor.
+
+  // The name is taken. Either the node repeats its join because the reply was lost, or it replaces
+  // the node of that name.
   if (known != nullptr && known->name == node.name) {
     const auto attempt = state.join_attempts.find(node.id);
     const bool is_repeated = attempt != state.join_attempts.end() &&
@@ -240,18 +268,26 @@ result<command_reply> join_node(cluster_metadata& state,
   }
   if (const auto fits = check_beside_other_nodes(state.view, node, context.absent); !fits)
     return fits.error();
+
+  // Enter the node, and revoke the keys with which its predecessor could return.
   const auto replaced = known != nullptr ? *known : peer{};
   put_node(state.view, node, priority);
   if (!replaced.name.empty() && replaced.joined_at != node.joined_at)
     revoke_unannounced_keys(state.view, replaced, context);
   if (replaced.key_hash != node.key_hash || !uses_token) revoke_keys_of(state.view, replaced);
+
+  // These checks need the view with the new node. After a rejection, the caller discards `state`.
   if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
-  if (command.hasRoom() && node.joined_at == state.view.version)
-    if (const auto fits =
-            check_room_for_join(state.view, context.room, node.id, read_room(command.getRoom()));
-        !fits)
+  const bool is_first_attempt = node.joined_at == state.view.version;
+  if (command.hasRoom() && is_first_attempt) {
+    const auto fits =
+        check_room_for_join(state.view, context.room, node.id, read_room(command.getRoom()));
+    if (!fits)
       return join_rejection("node " + node.name + " is too small: " + fits.error().text +
                             "; give it more memory or a larger disk");
+  }
+
+  // Remember the attempt, in order to recognize a repeat.
   std::erase_if(state.join_attempts,
                 [&](const auto& each) { return !state.view.find(each.first); });
   state.join_attempts[node.id] = command.getAttemptId();
@@ -271,6 +307,8 @@ status update_node(cluster_metadata& state, message::ClusterNode::Reader node,
     return join_rejection("only node " + next.name +
                           " can change its own entry in the cluster view");
   // Two nodes may have swapped their addresses, so the address of another node is no conflict.
+
+  // This command cannot change what the controller has recorded about the node.
   next.membership = known->membership;
   next.key_hash = known->key_hash;
   next.missing_groups = known->missing_groups;
@@ -284,6 +322,7 @@ status update_node(cluster_metadata& state, message::ClusterNode::Reader node,
   const auto sent_keys = std::exchange(next.file_keys, known->file_keys);
   if (!sent_keys.empty() && std::ranges::count(next.file_keys, sent_keys.back()) == 0)
     next.file_keys.push_back(sent_keys.back());
+  // The list is bounded. The oldest key leaves it, and is revoked.
   peer dropped;
   if (next.file_keys.size() > file_keys_max) {
     dropped.file_keys = {next.file_keys.front()};
@@ -307,10 +346,13 @@ result<std::string> add_token(cluster_metadata& state,
     return root_hash(state.authority);
   // The sender has checked the creator against its own users, which may be older.
   if (auto users = user_table::parse(state.view.users.text, "the users");
-      users && !token.creator.empty())
-    if (const auto* creator = users->find({token.creator});
-        creator == nullptr || creator->role != user_role::operate)
+      users && !token.creator.empty()) {
+    const auto* creator = users->find({token.creator});
+    if (creator == nullptr || creator->role != user_role::operate)
       return join_rejection(token.creator + " no longer has the role operate");
+  }
+
+  // The command may bring a new intermediate authority.
   if (const std::string next = command.getAuthority(); !next.empty()) {
     const auto root = root_hash(next);
     if (!root) return root;
@@ -340,7 +382,8 @@ status revoke_token(cluster_view& view, const std::string& id) {
   if (!id.empty() && std::ranges::count(view.tokens, id, &join_token::id) == 0)
     return join_rejection("the cluster has no token " + id +
                           "; `nodes token --list` shows the ids");
-  for (auto& each : view.tokens) each.is_revoked |= id.empty() || each.id() == id;
+  for (auto& each : view.tokens)
+    if (id.empty() || each.id() == id) each.is_revoked = true;
   return done{};
 }
 

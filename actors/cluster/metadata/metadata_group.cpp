@@ -21,6 +21,7 @@ void read_metadata(metadata_record& stored, message::ReadMetadata::Reader,
 
 void write_metadata(metadata_record& stored, message::WriteMetadata::Reader request,
                     message::ClusterMetadata::Builder reply) {
+  // Compare-and-set keeps a deposed controller from overwriting the view of its successor.
   if (stored.read().getViewVersion() != request.getExpectedVersion())
     throw rejected{"another controller has changed the cluster view"};
   const auto from = request.getMetadata();
@@ -45,16 +46,21 @@ service make_service() {
 status publish_first_view(const node_context& node, const cluster_config& config,
                           const shared_bytes& schemas) {
   auto stored = load_view(*node.ports.disk);
-  // An earlier read of the file, for the node's links, may have failed.
-  if (stored && node.access.settings) node.access.settings->follow(*stored);
-  if (stored) node.views->publish(std::move(*stored));
-  if (!stored && stored.error().code == errc::corrupted)
+  if (stored) {
+    // An earlier read of the file, for the node's links, may have failed.
+    if (node.access.settings) node.access.settings->follow(*stored);
+    node.views->publish(std::move(*stored));
+  } else if (stored.error().code == errc::corrupted) {
     return failure{errc::corrupted,
                    node.ports.disk->real_path("") + ": " + stored.error().text +
                        "; if the cluster has other nodes, copy this file from one "
                        "of them, and otherwise delete it, start the node, and run `init`"};
-  if (!stored && stored.error().code != errc::not_found) return stored.error();
+  } else if (stored.error().code != errc::not_found) {
+    return stored.error();
+  }
   if (node.view()->generation() > 0) return done{};
+
+  // The node has no committed view, and uses a provisional one until it has found its cluster.
   auto first = configured_view(*node.view(), config);
   first.schemas = schemas;
   node.views->publish(std::move(first));

@@ -68,15 +68,20 @@ class node_announcer final : public node_actor {
   void check() {
     const auto view = node().view();
     const auto* known = view->find(node().id);
+    // Only a member of an existing cluster has something to announce.
     if (view->is_provisional || known == nullptr) return;
     // A node that a test has configured without a file has only its groups to announce.
     if (!node().access.settings) return add_groups(*view);
+
+    // Only one command is pending at a time, so the order of these steps is their priority.
     announce_node(*view, *known);
     submit_repair(*view);
     auto& settings = *node().access.settings;
     if (settings.file_to_apply) apply_file(settings, *view, *known);
-    if (!settings.is_file_pending && !std::exchange(has_compared_files_, true))
+    if (!settings.is_file_pending && !has_compared_files_) {
+      has_compared_files_ = true;
       report_file_differences();
+    }
     add_groups(*view);
     if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
@@ -85,19 +90,26 @@ class node_announcer final : public node_actor {
   /// with the same `topic`. Without a controller, the next check() tries again.
   void send(const std::string& topic, const command_writer& fill, const reply_handler& on_reply) {
     std::erase_if(answered_, [this](const auto& each) { return now() >= each.second; });
-    if (answered_.contains(topic) || std::exchange(is_sending_, true)) return;
-    send_cluster_command(node(), fill,
-                         [this, self = handle(), topic,
-                          on_reply](result<message::ClusterCommandReply::Reader> reply) {
-                           const auto text =
-                               reply ? result<std::string>{reply->getText()} : reply.error();
-                           post(self, task{[this, topic, on_reply, text] {
-                                  is_sending_ = false;
-                                  if (!text && !is_command_rejection(text.error())) return;
-                                  answered_[topic] = now() + announcement_pause;
-                                  on_reply(text);
-                                }});
-                         });
+    if (answered_.contains(topic) || is_sending_) return;
+    is_sending_ = true;
+
+    // The callback runs outside this actor, so it copies the text and posts it here.
+    send_cluster_command(
+        node(), fill,
+        [this, self = handle(), topic,
+         on_reply](result<message::ClusterCommandReply::Reader> reply) {
+          const auto text = reply ? result<std::string>{reply->getText()} : reply.error();
+          post(self, task{[this, topic, on_reply, text] { finish_send(topic, on_reply, text); }});
+        });
+  }
+
+  void finish_send(const std::string& topic, const reply_handler& on_reply,
+                   const result<std::string>& text) {
+    is_sending_ = false;
+    const bool is_answered = text || is_command_rejection(text.error());
+    if (!is_answered) return;
+    answered_[topic] = now() + announcement_pause;
+    on_reply(text);
   }
 
   void report(const std::string& text) const {
@@ -127,6 +139,7 @@ class node_announcer final : public node_actor {
   }
 
   void announce_node(const cluster_view& view, const peer& known) {
+    // Take over the fields that the cluster maintains, so that only those of the file can differ.
     auto own = configured_peer(local_);
     own.membership = known.membership;
     own.key_hash = known.key_hash;
@@ -139,6 +152,8 @@ class node_announcer final : public node_actor {
     own.file_hash = known.file_hash;
     if (own.is_witness) own.host.clear();
     const bool has_moved = own != known || local_.priority != priority_of(own.id, view.priorities);
+
+    // A node with a certificate of its own announces the key, so that the cluster can revoke it.
     const auto key = node().access.uses_tls() && known.key_hash.empty()
                          ? node().access.certificates->current()->key_hash()
                          : "";
@@ -148,8 +163,10 @@ class node_announcer final : public node_actor {
         "node " + key,
         [&](auto command) { write_node(own, local_.priority, command.initUpdateNode()); },
         [this, has_moved](const result<std::string>& reply) {
-          if (!reply) report("cannot update its entry in the cluster view: " + reply.error().text);
-          if (reply && has_moved) report("has updated its entry in the cluster view");
+          if (!reply)
+            report("cannot update its entry in the cluster view: " + reply.error().text);
+          else if (has_moved)
+            report("has updated its entry in the cluster view");
         });
   }
 
@@ -166,8 +183,10 @@ class node_announcer final : public node_actor {
         is_users ? "repair users" : "repair settings",
         [&](message::ClusterCommand::Builder command) {
           auto shared = command.initUpdateShared();
-          if (is_users) return write_text(pending.users, shared.initUsers());
-          write_text(pending.settings, shared.initSettings());
+          if (is_users)
+            write_text(pending.users, shared.initUsers());
+          else
+            write_text(pending.settings, shared.initSettings());
         },
         [this](const result<std::string>& reply) {
           // After a concurrent change, the next view ends the repair.
@@ -181,13 +200,15 @@ class node_announcer final : public node_actor {
   void audit_repair(std::string& action, const versioned_text& own, const versioned_text& current,
                     decltype(describe_users_change)* describe) const {
     if (own.text.empty()) return;
-    if (own.text == current.text)
-      return audit(std::exchange(action, {}), audit_record::outcome::ok);
-    if (own.version != current.version)
-      return audit(std::exchange(action, {}), audit_record::outcome::failed);
-    if (!action.empty()) return;
-    action = "repair " + describe(current.text, own.text);
-    audit(action, audit_record::outcome::unknown);
+    if (own.text == current.text) {
+      audit(std::exchange(action, {}), audit_record::outcome::ok);
+    } else if (own.version != current.version) {
+      // Another change has replaced the text on which the repair is based.
+      audit(std::exchange(action, {}), audit_record::outcome::failed);
+    } else if (action.empty()) {
+      action = "repair " + describe(current.text, own.text);
+      audit(action, audit_record::outcome::unknown);
+    }
   }
 
   void audit(const std::string& action, audit_record::outcome outcome) const {
@@ -234,8 +255,12 @@ class node_announcer final : public node_actor {
     const auto step = next_file_step(facts);
     if (step == file_step::commit || step == file_step::record)
       return submit_file(settings, view, step);
+
+    // The view has recorded the file.
     const bool was_unready = std::exchange(settings.is_file_pending, false);
     audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
+
+    // A node that was not ready serves nobody, so it need not wait for its turn to restart.
     if (step != file_step::restart)
       restart_wanted_since_.reset();
     else if (was_unready || has_turn_to_restart(view))
@@ -288,11 +313,13 @@ class node_announcer final : public node_actor {
   }
 
   void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
+    // The node stays unready until the cluster has accepted the file.
     settings.is_file_pending = true;
     if (file_refused_in_ == view.version) return;
     stay_unready(not_added("settings", "the metadata group has not confirmed them yet",
                            "wait, or start a majority of the nodes"));
     if (is_sending_) return;
+    // Both texts carry the version that they replace.
     versioned_text next{{}, view.settings.version};  // Without a text, only the hash is recorded.
     versioned_text first_users{{}, view.users.version};
     file_action_.clear();
@@ -306,6 +333,7 @@ class node_announcer final : public node_actor {
         basis.users = first_users;
         file_action_ += " " + describe_users_change({}, first_users.text);
       }
+      // Check locally first, so that the cluster never sees a file that this node could not run.
       const auto valid = settings.check(basis, next, /*allows_new_tables=*/false);
       if (!valid) return refuse_file(valid.error().text);
     }
@@ -326,7 +354,10 @@ class node_announcer final : public node_actor {
     const auto problem =
         not_added("settings", reason, "correct the file, and restart " + node().name);
     stay_unready(problem);
-    if (std::exchange(file_refusal_, reason) == reason) return;
+
+    // Log and audit each reason only once.
+    if (file_refusal_ == reason) return;
+    file_refusal_ = reason;
     node().ports.log->write(severity::event, problem.reason + "; " + problem.next_step);
     audit(std::exchange(file_action_, {}), audit_record::outcome::failed);
   }
@@ -351,6 +382,8 @@ class node_announcer final : public node_actor {
   void add_groups(const cluster_view& view) {
     if (node().access.settings && node().access.settings->current()->needs_new_start) return;
     if (groups_checked_in_ == view.version) return;
+
+    // Find the groups that this node runs and the view lacks, and add their tables to the settings.
     if (wanted_.placements.empty()) wanted_ = configured_view({.nodes = view.nodes}, *cluster_);
     std::vector<std::string> services, groups;
     for (const auto& [name, group] : wanted_.placements)
@@ -365,6 +398,8 @@ class node_announcer final : public node_actor {
       node().notices->replace(name(), {});
       return;
     }
+
+    // Send the new settings together with the groups' initial placements.
     const auto fill = [&](message::ClusterCommand::Builder command) {
       auto shared = command.initUpdateShared();
       write_text({text, view.settings.version}, shared.initSettings());
@@ -373,6 +408,7 @@ class node_announcer final : public node_actor {
         write_placement(groups[i], wanted_.placements.at(groups[i]), placements[i]);
     };
     send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
+      // After a conflict, the next view causes another attempt.
       if (reply || reply.error().code == errc::conflict) return;
       const auto problem =
           not_added("services", reply.error().text, "the services then start by themselves");
@@ -385,9 +421,13 @@ class node_announcer final : public node_actor {
     const auto current = node().access.certificates->current();
     const auto [not_before, not_after] = current->validity();
     const auto age = node().cluster_time_ms() / 1000 - not_before;
+    // The certificate is old after a third of its lifetime.
     const bool is_old = age < 0 || 3 * age >= not_after - not_before;
     const auto basis = view.authority_id + " " + std::to_string(view.settings.version);
-    if (basis == certificate_basis_ && !(is_old && now() >= next_renewal_at_)) return;
+
+    // A new authority or new settings call for a renewal at once.
+    const bool is_due = is_old && now() >= next_renewal_at_;
+    if (basis == certificate_basis_ && !is_due) return;
     if (!signing_request_) return load_signing_request();
     const auto hosts = node_certificate_names(node().access.settings->current()->parsed, local_);
     const auto fill = [&](message::ClusterCommand::Builder command) {
@@ -422,6 +462,7 @@ class node_announcer final : public node_actor {
 
   /// The certificate monitor loads the new files, and reports the success.
   void install_certificate(const std::string& text, std::vector<std::string> hosts) {
+    // The controller omits the hosts that it may not sign. Tell the operator which are missing.
     if (const auto issued = parse_certificates({"the new certificate", text}))
       for (const auto& name : alternative_names((*issued).front().get())) std::erase(hosts, name);
     if (!hosts.empty())
@@ -434,6 +475,7 @@ class node_announcer final : public node_actor {
         [directory = local_.tls, text] { return install_renewed_certificate(directory, text); },
         [this](const status& written) {
           if (written) return;
+          // Forgetting the basis causes another renewal.
           certificate_basis_.clear();
           report("cannot renew its certificate: " + written.error().text);
         });

@@ -20,6 +20,8 @@ failure unknown_node(const std::string& name) {
           "the cluster has no node \"" + name + "\"; `nodes list` shows the names"};
 }
 
+/// Revokes the certificates for `name` that were issued until `time_ms`. If the list is full, it
+/// forgets the oldest revocation.
 void revoke_name(cluster_view& view, const std::string& name, std::int64_t time_ms) {
   auto& revoked = view.revoked_names;
   revoked[name] = std::max(revoked[name], time_ms);
@@ -56,6 +58,7 @@ std::optional<missing_successor> successor_problem(const cluster_view& view,
   const auto count = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
     if (view.is_dropped(name)) continue;
+    // Each replica of a partition needs a host of its own.
     if (count.hosts < group.replication_factor)
       return missing_successor{describe_factor(name, group.replication_factor) + ", but only " +
                                    describe_hosts(count) + " would remain",
@@ -64,6 +67,7 @@ std::optional<missing_successor> successor_problem(const cluster_view& view,
       return missing_successor{
           "no other node can hold the virtual addresses of \"" + group.follows + "\"",
           "join a node with an `interface` first"};
+    // A witness stores no records, so the witnesses of a service must stay a minority.
     if (!group.has_total_order() || name == metadata_group_name) continue;
     if (2 * std::ranges::count_if(remaining, &peer::is_witness) >= std::ptrdiff_t(count.hosts))
       return missing_successor{
@@ -78,14 +82,16 @@ status check_departure(const cluster_view& view, const peer& node, const command
   const auto remaining = active_nodes_without(view, node.id);
   if (const auto problem = successor_problem(view, remaining))
     return failure{errc::invalid_config, problem->cause + "; " + problem->next_step};
+
+  // The departure must not leave a service with fewer zones than its replicas require.
   const auto before = count_failure_domains(active_nodes_without(view, {}));
   const auto after = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
     const auto replicas = group.replication_factor;
     // The zone of an unreachable node is lost already, and the operator must be able to go on.
-    if (!view.is_dropped(name) && after.zones < before.zones &&
-        after.zones < zones_required(replicas) && before.zones >= zones_required(replicas) &&
-        !context.absent.contains(node.id))
+    const bool loses_required_zone =
+        before.zones >= zones_required(replicas) && after.zones < zones_required(replicas);
+    if (loses_required_zone && !view.is_dropped(name) && !context.absent.contains(node.id))
       return failure{
           errc::invalid_config,
           describe_factor(name, replicas) + ", which requires " +
@@ -108,7 +114,9 @@ void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& 
   for (auto& [name, group] : view.placements) {
     if (!group.has_several_writers()) continue;
     for (auto& each : group.partitions) {
-      if (each.is_moving() || std::erase_if(each.retiring, is_gone) == 0) continue;
+      if (each.is_moving()) continue;
+      const auto abandoned = std::erase_if(each.retiring, is_gone);
+      if (abandoned == 0) continue;
       std::erase_if(each.added_at, [&](const auto& added) { return !each.involves(added.first); });
       each.version = view.version;
     }
@@ -138,6 +146,7 @@ status set_membership(cluster_view& view, const std::string& name, node_membersh
                       const command_context& context) {
   const auto node = std::ranges::find(view.nodes, name, &peer::name);
   if (node == view.nodes.end()) {
+    // A repeated removal succeeds, although the node has left by now.
     if (next == node_membership::leaving && std::ranges::count(view.removed_nodes, name) > 0)
       return done{};
     return unknown_node(name);
@@ -149,12 +158,14 @@ status set_membership(cluster_view& view, const std::string& name, node_membersh
           (next == node_membership::leaving ? "cannot remove node " : "cannot drain node ") + name +
               ": " + allowed.error().text};
   // A removal includes the drain, so a late drain must not undo the removal.
-  if (next != node_membership::draining || node->membership != node_membership::leaving)
-    node->membership = next;
+  const bool is_late_drain =
+      next == node_membership::draining && node->membership == node_membership::leaving;
+  if (!is_late_drain) node->membership = next;
+  if (next != node_membership::leaving) return done{};
+
   // A node that runs needs its key to hand over its replicas. A silent node may be in other hands.
-  if (next == node_membership::leaving && context.absent.contains(node->id))
-    return revoke_node(view, name, context);
-  if (next == node_membership::leaving) revoke_unannounced_keys(view, *node, context);
+  if (context.absent.contains(node->id)) return revoke_node(view, name, context);
+  revoke_unannounced_keys(view, *node, context);
   return done{};
 }
 
@@ -170,8 +181,10 @@ status set_replication_factor(const cluster_view& view, const std::string& name,
 }
 
 void revoke_keys_of(cluster_view& view, const peer& node) {
+  // Whoever has the node may also have its token, and could join again with a new key.
   for (auto& token : view.tokens)
-    token.is_revoked |= std::ranges::count(token.admitted_keys, node.key_hash) > 0;
+    if (std::ranges::count(token.admitted_keys, node.key_hash) > 0) token.is_revoked = true;
+
   auto keys = node.file_keys;
   if (!node.key_hash.empty()) keys.push_back(node.key_hash);
   for (const auto& key : keys) {
@@ -180,6 +193,7 @@ void revoke_keys_of(cluster_view& view, const peer& node) {
     });
     if (!is_in_use && view.accepts_key(key, false)) view.revoked_keys.push_back(key);
   }
+  // The list is bounded, and forgets the oldest keys.
   while (view.revoked_keys.size() > revoked_keys_max)
     view.revoked_keys.erase(view.revoked_keys.begin());
 }
@@ -196,6 +210,7 @@ status revoke_node(cluster_view& view, const std::string& name, const command_co
   if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return unknown_node(name);
   const auto revoked = is_member ? *node : peer{node_id_of(name), name};
   revoke_unannounced_keys(view, revoked, context);
+  // revoke_keys_of() spares the keys that a node of the view uses, so the entry gives them up.
   if (is_member) node->file_keys.clear();
   revoke_keys_of(view, revoked);
   return done{};
@@ -225,9 +240,12 @@ void remove_departed_nodes(cluster_view& view, const absences& absent, const clu
       std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
   abandon_hand_overs(view, [&](node_id id) {
     const auto* node = view.find(id);
-    return node == nullptr || (node->membership == node_membership::leaving &&
-                               absent.contains(id) && absent.at(id) >= absence_ms_max);
+    if (node == nullptr) return true;
+    const bool is_long_absent = absent.contains(id) && absent.at(id) >= absence_ms_max;
+    return node->membership == node_membership::leaving && is_long_absent;
   });
+
+  // The loop runs over a copy, because erase_node() changes the list.
   for (const auto& node : std::vector{view.nodes}) {
     const auto needs_node = [&view, &node](const auto& group) {
       return !view.is_dropped(group.first) &&
@@ -244,6 +262,7 @@ void remove_departed_nodes(cluster_view& view, const absences& absent, const clu
 }
 
 void erase_node(cluster_view& view, peer node) {
+  // The view remembers the most recently removed names, so that it can reject these nodes.
   std::erase(view.removed_nodes, node.name);
   view.removed_nodes.push_back(node.name);
   if (view.removed_nodes.size() > cluster_nodes_max)

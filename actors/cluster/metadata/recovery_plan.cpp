@@ -18,6 +18,7 @@ using replica_status = message::ServiceStatus::Reader;
 using surviving_replicas = std::map<std::string, replica_status>;
 using replicas_by_partition = std::map<std::pair<std::string, std::uint32_t>, surviving_replicas>;
 
+/// Sorts the reported replicas by partition. Skips those that the view does not assign.
 replicas_by_partition collect_replicas(const cluster_view& view, const node_statuses& statuses) {
   replicas_by_partition all;
   for (const auto& [node, reported] : statuses) {
@@ -36,6 +37,7 @@ replicas_by_partition collect_replicas(const cluster_view& view, const node_stat
   return all;
 }
 
+/// Returns a value by which logs compare as in a Raft election: by epoch, and then by length.
 std::pair<std::uint64_t, std::uint64_t> log_end_of(replica_status replica) {
   return {replica.getLastEpoch(), replica.getLastIndex()};
 }
@@ -50,17 +52,20 @@ bool counts_for_majority(replica_status replica) {
 bool can_lead(const std::string& node, const surviving_replicas& replicas, const assignment& row) {
   const auto own = replicas.at(node);
   const bool is_leader = own.getRole() == message::Role::LEADER;
-  if (!counts_for_majority(own) || own.getRole() == message::Role::WITNESS || own.getQuorumLost() ||
-      own.getIncomplete() || (row.surviving_disk != 0 && !is_leader))
-    return false;
+  const bool is_candidate = counts_for_majority(own) && own.getRole() != message::Role::WITNESS &&
+                            !own.getQuorumLost() && !own.getIncomplete();
+  const bool awaits_earlier_recovery = row.surviving_disk != 0 && !is_leader;
+  if (!is_candidate || awaits_earlier_recovery) return false;
+
+  // Count the votes as an election would: a voter refuses a candidate with an older log.
   std::size_t voters = 0;
   std::size_t votes = 0;
   for (const auto member : own.getMembers()) {
     if (member.getKind().startsWith("learner")) continue;
     ++voters;
     const auto other = replicas.find(member.getName());
-    votes += other != replicas.end() && counts_for_majority(other->second) &&
-             (is_leader || log_end_of(other->second) <= log_end_of(own));
+    if (other == replicas.end() || !counts_for_majority(other->second)) continue;
+    if (is_leader || log_end_of(other->second) <= log_end_of(own)) ++votes;
   }
   return 2 * votes > voters;
 }
@@ -107,12 +112,18 @@ class recovery_planner {
     if (const auto resolved = resolve_names(lost); !resolved) return resolved.error();
     if (const auto present = check_survivors(); !present) return present.error();
     plan_.order.view_version = view_.version;
-    for (const auto& [name, group] : view_.placements)
-      for (std::uint32_t i = 0; i < group.partitions.size() && !view_.is_dropped(name); ++i)
-        if (const auto planned =
-                group.has_total_order() ? plan_by_logs(name, i) : plan_by_assignment(name, i);
-            !planned)
-          return planned.error();
+
+    // Raft groups are judged by their logs, and all other groups by their assignments.
+    for (const auto& [name, group] : view_.placements) {
+      if (view_.is_dropped(name)) continue;
+      for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+        const auto planned =
+            group.has_total_order() ? plan_by_logs(name, i) : plan_by_assignment(name, i);
+        if (!planned) return planned.error();
+      }
+    }
+
+    // Without a controller, the recovered view is built on this one, so all survivors must have it.
     for (const auto& [name, reported] : statuses_)
       if (plan_.order.includes_metadata_group() && reported.getViewVersion() != view_.version)
         return refused_recovery(
@@ -131,6 +142,7 @@ class recovery_planner {
   }
 
   status resolve_names(const std::vector<std::string>& lost) {
+    // Each name is a node, a host, or a node that has been removed already.
     std::set<std::string> hosts;
     for (const auto& name : lost) {
       const auto* node = view_.find(node_id_of(name));
@@ -140,6 +152,8 @@ class recovery_planner {
                                 "\"; `status` shows the names");
       hosts.insert(node != nullptr && !node->host.empty() ? node->host : name);
     }
+
+    // The silent nodes on the host of a lost node are lost with it.
     for (const auto& each : view_.nodes)
       if (std::ranges::count(lost, each.name) > 0 ||
           (hosts.contains(each.host) && !statuses_.contains(each.name)))
@@ -148,12 +162,15 @@ class recovery_planner {
   }
 
   status check_survivors() const {
+    // A node runs if it has responded, or if any survivor hears it.
     std::set<std::string> heard;
     for (const auto& [name, reported] : statuses_) {
       heard.insert(name);
       for (const auto other : reported.getNodes())
         if (other.getState() == "alive") heard.insert(other.getName());
     }
+
+    // Every node must be either lost and silent, or a survivor that has responded.
     std::vector<std::string> silent;
     for (const auto& each : view_.nodes) {
       if (is_lost(each.name) && heard.contains(each.name))
@@ -224,15 +241,19 @@ class recovery_planner {
     std::vector<std::string> names;
     for (const auto each : row.involved_nodes())
       if (survives(each)) names.push_back(view_.find(each)->name);
-    add_group(name, index, names.empty(),
-              view_.placements.at(name).is_lease()
-                  ? "continues on the surviving nodes. The lost nodes must stay off, or two nodes "
-                    "may hold the lease."
-              : names.empty()
-                  ? "has no surviving replica. ALL RECORDS ARE LOST."
-                  : fmt::format("continues with the records of {}. ALL WRITES THAT HAVE NOT "
-                                "ARRIVED THERE ARE LOST, even if they were acknowledged.",
-                                fmt::join(names, ", ")));
+    std::string outcome;
+    if (view_.placements.at(name).is_lease())
+      outcome =
+          "continues on the surviving nodes. The lost nodes must stay off, or two nodes may hold "
+          "the lease.";
+    else if (names.empty())
+      outcome = "has no surviving replica. ALL RECORDS ARE LOST.";
+    else
+      outcome = fmt::format(
+          "continues with the records of {}. ALL WRITES THAT HAVE NOT ARRIVED THERE ARE LOST, even "
+          "if they were acknowledged.",
+          fmt::join(names, ", "));
+    add_group(name, index, names.empty(), outcome);
     return done{};
   }
 
@@ -244,12 +265,16 @@ class recovery_planner {
       plan_.postponed.emplace(name, *node);
       return done{};
     }
+
+    // Find the survivor with the newest log. A witness has the records only of the metadata group.
     const bool is_metadata = name == metadata_group_name;
     const surviving_replicas::value_type* best = nullptr;
     bool has_lost_node = false;
     for (const auto id : row.involved_nodes()) {
-      has_lost_node |= !survives(id);
-      if (!survives(id)) continue;
+      if (!survives(id)) {
+        has_lost_node = true;
+        continue;
+      }
       const auto& node = *view_.find(id);
       const auto found = replicas.find(node.name);
       if (found == replicas.end() || found->second.getRole() == message::Role::PROXY)
@@ -257,23 +282,33 @@ class recovery_planner {
       if ((node.is_witness && !is_metadata) || found->second.getIncomplete()) continue;
       if (best == nullptr || log_end_of(found->second) > log_end_of(best->second)) best = &*found;
     }
+
+    // An earlier recovery has frozen the group, and will finish by itself.
     if (row.step == move_step::frozen && !has_lost_node && best != nullptr) return done{};
-    const bool has_log = best != nullptr && best->second.getLastIndex() > 0;
-    add_group(name, index, best == nullptr,
-              is_metadata
-                  ? fmt::format("continues from the survivors' cluster view. Later joins, drains, "
-                                "settings and users are undone{}.",
-                                has_log ? "" : ", and the cluster's certificate authority is lost")
-              : !has_log ? "has no surviving replica. ALL RECORDS ARE LOST."
-                         : fmt::format("continues with the log of {} up to entry {}. ALL LATER "
-                                       "WRITES ARE LOST, even if they were acknowledged.{}",
-                                       best->first, best->second.getLastIndex(),
-                                       best->second.getCommitIndex() < best->second.getLastIndex()
-                                           ? fmt::format(" The entries after {} take effect, even "
-                                                         "if they were not acknowledged.",
-                                                         best->second.getCommitIndex())
-                                           : ""));
+    add_group(name, index, best == nullptr, describe_kept_log(is_metadata, best));
     return done{};
+  }
+
+  /// Tells the operator what a Raft group loses if it continues from `best`, which may be null.
+  static std::string describe_kept_log(bool is_metadata,
+                                       const surviving_replicas::value_type* best) {
+    const bool has_log = best != nullptr && best->second.getLastIndex() > 0;
+    if (is_metadata)
+      return fmt::format(
+          "continues from the survivors' cluster view. Later joins, drains, settings and users are "
+          "undone{}.",
+          has_log ? "" : ", and the cluster's certificate authority is lost");
+    if (!has_log) return "has no surviving replica. ALL RECORDS ARE LOST.";
+
+    const auto& [node, replica] = *best;
+    auto text = fmt::format(
+        "continues with the log of {} up to entry {}. ALL LATER WRITES ARE LOST, even if they were "
+        "acknowledged.",
+        node, replica.getLastIndex());
+    if (replica.getCommitIndex() < replica.getLastIndex())
+      text += fmt::format(" The entries after {} take effect, even if they were not acknowledged.",
+                          replica.getCommitIndex());
+    return text;
   }
 
   const cluster_view& view_;
@@ -299,13 +334,17 @@ result<recovery_plan> plan_recovery(const cluster_view& view, const std::vector<
 
 bool is_recovery_pending(const cluster_view& view, const node_statuses& statuses) {
   auto replicas = collect_replicas(view, statuses);
-  for (const auto& [name, group] : view.placements)
-    for (std::uint32_t i = 0; i < group.partitions.size() && !view.is_dropped(name); ++i)
-      if (const auto& row = group.partitions[i];
-          (row.step == move_step::frozen ||
-           (row.surviving_disk != 0 && !has_leader_or_majority(replicas[{name, i}], row))) &&
-          !find_node_without(name, row, statuses))
-        return true;
+  for (const auto& [name, group] : view.placements) {
+    if (view.is_dropped(name)) continue;
+    for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+      const auto& row = group.partitions[i];
+      const bool is_frozen = row.step == move_step::frozen;
+      const bool awaits_leader =
+          row.surviving_disk != 0 && !has_leader_or_majority(replicas[{name, i}], row);
+      // A group whose service a survivor lacks cannot finish, so nobody should wait for it.
+      if ((is_frozen || awaits_leader) && !find_node_without(name, row, statuses)) return true;
+    }
+  }
   return false;
 }
 

@@ -34,6 +34,7 @@ assignment forced_assignment(const assignment& current, std::vector<node_id> rep
                     .replicas = std::move(replicas),
                     .retiring = std::move(retiring),
                     .recoveries = current.recoveries + 1};
+  // With a newer version, a node would conclude that it was added again, and delete its files.
   for (const auto node : forced.involved_nodes())
     if (current.since(node) > 1) forced.added_at[node] = current.since(node);
   return forced;
@@ -65,6 +66,7 @@ assignment surviving_assignment(const cluster_view& view, move_protocol protocol
   auto replicas =
       survivors_among(view, current.previous.empty() ? current.replicas : current.previous);
   if (replicas.empty()) replicas = others.empty() ? std::vector{empty_replica} : others;
+  // The other survivors retire, and hand over their entries. A lease group has no entries.
   std::erase_if(others, [&](node_id node) {
     return protocol == move_protocol::lease || std::ranges::count(replicas, node) > 0;
   });
@@ -112,6 +114,7 @@ node_id recovery_driver(const cluster_view& view, const recovery_order& order) {
 
 status apply_recovery(cluster_view& view, const recovery_order& order,
                       const command_context& context) {
+  // Remove the lost nodes. A node that the view lacks is already gone.
   for (const auto& name : order.lost) {
     const auto* node = view.find(node_id_of(name));
     if (node == nullptr) continue;
@@ -120,11 +123,15 @@ status apply_recovery(cluster_view& view, const recovery_order& order,
     revoke_unannounced_keys(view, *node, context);
     erase_node(view, *node);
   }
+
   // The survivors may have been draining toward the lost nodes.
-  if (std::ranges::none_of(view.nodes, [](const peer& each) {
-        return each.membership == node_membership::active && !each.is_witness;
-      }))
+  const bool has_active_node = std::ranges::any_of(view.nodes, [](const peer& each) {
+    return each.membership == node_membership::active && !each.is_witness;
+  });
+  if (!has_active_node)
     for (auto& each : view.nodes) each.membership = node_membership::active;
+
+  // Give each group to its survivors, provided that it is still as the operator has seen it.
   for (const auto& each : order.groups) {
     const auto* current = view.find_assignment(each.name, each.partition);
     if (current == nullptr || current->version != each.assignment_version)

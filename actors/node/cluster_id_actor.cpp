@@ -24,24 +24,42 @@ class cluster_id_actor final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     register_as(cluster_id_actor_key());
-    if (known_id().is_none()) query_peers();
-    // Store the id again, because the data directory may have been deleted since the node started.
-    else if (!node().view()->is_provisional)
+    if (known_id().is_none()) {
+      query_peers();
+    } else if (!node().view()->is_provisional) {
+      // Store the id again, because the data directory may have been deleted since the node
+      // started.
       persist(known_id());
+    }
     return serve(dispatch_table{{
-        on<message::ClusterIdQuery>([this](auto query, const understudy::sender& from) {
-          (void)send_frame<message::ClusterIdReply>(from.reply_address(), {}, [&](auto reply) {
-            reply.setRound(query.getRound());
-            reply.setId(known_id().value);
-          });
-        }),
-        on<message::ClusterIdReply>([this](auto reply, const understudy::sender& from) {
-          on_reply(from.node, {reply.getId()}, reply.getRound());
-        }),
+        on<message::ClusterIdQuery>(std::bind_front(&cluster_id_actor::on_query, this)),
+        on<message::ClusterIdReply>(std::bind_front(&cluster_id_actor::on_reply, this)),
     }});
   }
 
  private:
+  void on_query(message::ClusterIdQuery::Reader query, const understudy::sender& from) {
+    (void)send_frame<message::ClusterIdReply>(from.reply_address(), {}, [&](auto reply) {
+      reply.setRound(query.getRound());
+      reply.setId(known_id().value);
+    });
+  }
+
+  void on_reply(message::ClusterIdReply::Reader reply, const understudy::sender& from) {
+    if (!known_id().is_none()) return;
+
+    // A cluster has at most one id, so an id is valid whichever round has brought it.
+    if (const cluster_id id{reply.getId()}; !id.is_none()) {
+      persist(id);
+      return;
+    }
+
+    // A reply of an earlier round is no proof, because the peer may have got an id since.
+    if (reply.getRound() == round_ && node().has_node(from.node))
+      peers_without_id_.insert(from.node);
+    maybe_generate_id();
+  }
+
   cluster_id known_id() const { return node().identity->id(); }
   std::size_t peer_count() const { return node().nodes().size() - 1; }
   bool is_first_node() const { return node().nodes().front().id == node().id; }
@@ -49,6 +67,7 @@ class cluster_id_actor final : public node_actor {
   void query_peers() {
     if (!known_id().is_none()) return;
     after(node().timing.heartbeat_timeout / 4, [this] { query_peers(); });
+    // A node that waits for its first view gets the id with that view.
     if (node().view()->is_provisional) return;
     ++round_;
     peers_without_id_.clear();
@@ -56,17 +75,12 @@ class cluster_id_actor final : public node_actor {
       if (other.id != node().id)
         (void)send_frame<message::ClusterIdQuery>({other.id, key()}, {},
                                                   [this](auto query) { query.setRound(round_); });
-    maybe_generate_id();
-  }
-
-  void on_reply(node_id from, cluster_id id, std::uint64_t round) {
-    if (!known_id().is_none()) return;
-    if (!id.is_none()) return persist(id);
-    if (round == round_ && node().has_node(from)) peers_without_id_.insert(from);
+    // A cluster of one node gets no replies.
     maybe_generate_id();
   }
 
   void maybe_generate_id() {
+    // Only one node may generate the id. The lowest bit keeps it from being 0, which means none.
     if (is_first_node() && peers_without_id_.size() == peer_count())
       persist({node().ports.random->next() | 1});
   }
@@ -74,7 +88,8 @@ class cluster_id_actor final : public node_actor {
   /// Stores `id` on disk and only then publishes the id. Otherwise a crash could make this node
   /// generate a second id after other nodes have adopted the first id.
   void persist(cluster_id id) {
-    if (std::exchange(storing_, true)) return;
+    if (storing_) return;
+    storing_ = true;
     run_on_lane(
         lane::bulk,
         [id, disk = node().ports.disk] {

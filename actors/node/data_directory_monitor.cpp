@@ -70,10 +70,11 @@ bool has_replaced_old_directory(const node_snapshot& status) {
   if (status.metadata) replicas[std::string{metadata_group_name}].emplace(0, *status.metadata);
   for (const auto& [name, group] : status.cluster->placements) {
     if (group.is_lease() || std::ranges::count(own->missing_groups, name) > 0) continue;
-    for (std::uint32_t i = 0; i < group.partitions.size(); ++i)
-      if (is_settled_replica(group.partitions[i], status.node) &&
-          (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))))
-        return false;
+    for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+      if (!is_settled_replica(group.partitions[i], status.node)) continue;
+      // A replica that has not reported yet counts as waiting.
+      if (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))) return false;
+    }
   }
   return true;
 }
@@ -86,7 +87,8 @@ std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t 
   // A Raft replica on an interim directory only lacks entries, which costs no value.
   const bool has_several_writers = std::ranges::any_of(
       view->placements, [](const auto& each) { return each.second.has_several_writers(); });
-  if (!has_several_writers || id == 0 || own == nullptr || own->directory_id != id) return id;
+  const bool is_named = id != 0 && own != nullptr && own->directory_id == id;
+  if (!has_several_writers || !is_named) return id;
   // A node with a full disk must still start.
   const auto advanced = renew_directory_id(*node.ports.disk, id, id);
   return advanced ? *advanced : id;
@@ -102,6 +104,8 @@ class data_directory_monitor final : public node_actor {
     schedule_check();
     // A simulated_cluster has no operator who could empty a directory that is refused.
     if (node().access.settings) create_id();
+
+    // Report the last copies that an earlier run has set aside.
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk] {
@@ -109,13 +113,15 @@ class data_directory_monitor final : public node_actor {
         },
         [this](const last_copies& found) { report(found); });
     return serve({}, {[this](const membership_ended& ended) { stop_node(ended.what); },
-                      [this](const last_copy_found& found) {
-                        last_copies_.try_emplace(found.directory);
-                        check_last_copies();
-                      }});
+                      [this](const last_copy_found& found) { on_last_copy_found(found); }});
   }
 
  private:
+  void on_last_copy_found(const last_copy_found& found) {
+    last_copies_.try_emplace(found.directory);
+    check_last_copies();
+  }
+
   /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
   void stop_node(exclusion what) {
     const auto text = former_member_text(node().name, what);
@@ -131,9 +137,17 @@ class data_directory_monitor final : public node_actor {
     const auto repeat = [this] { after(node().timing.heartbeat, [this] { create_id(); }); };
     const auto view = node().view();
     const auto* own = view->find(node().id);
+
+    // The id depends on the one that a committed view names.
     if (view->generation() == 0 || own == nullptr) return repeat();
+
+    // The view names the stored id, which is now final.
     if (id_ != 0 && own->directory_id == id_) return node().identity->set_directory_id(id_);
+
+    // The stored id is ahead, and waits for announce_id().
     if (directory_generation(id_) > directory_generation(own->directory_id)) return repeat();
+
+    // Otherwise, store an id of a later generation than the named one.
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, named = own->directory_id,
@@ -150,6 +164,7 @@ class data_directory_monitor final : public node_actor {
     const auto* own = view->find(node().id);
     if (own == nullptr || node().identity->directory_id() == 0 || own->directory_id == id_) return;
     const bool is_ahead = directory_generation(id_) > directory_generation(own->directory_id);
+    // An id that is ahead waits for its announcement. A directory that was replaced stays refused.
     if (is_ahead || names_newer_directory(*view, node().id, id_)) return;
     run_on_lane(
         lane::bulk,
@@ -166,9 +181,11 @@ class data_directory_monitor final : public node_actor {
   void announce_id() {
     const auto view = node().view();
     const auto* own = view->find(node().id);
-    if (own == nullptr || directory_generation(id_) <= directory_generation(own->directory_id) ||
-        view->generation() == 0 || now() < next_announcement_at_)
-      return;
+    if (own == nullptr || view->generation() == 0) return;
+    const bool is_ahead = directory_generation(id_) > directory_generation(own->directory_id);
+    if (!is_ahead || now() < next_announcement_at_) return;
+
+    // The announcement outdates the previous directory, so it waits until the replicas have data.
     const auto announce = [this] {
       next_announcement_at_ = now() + node().timing.request_timeout;
       send_cluster_command(
@@ -199,6 +216,7 @@ class data_directory_monitor final : public node_actor {
   }
 
   void report(const last_copies& found) {
+    // A directory that could not be read is not in `found`, and keeps its notices.
     for (const auto& [directory, patterns] : found)
       if (patterns.empty())
         last_copies_.erase(directory);
@@ -213,14 +231,15 @@ class data_directory_monitor final : public node_actor {
 
   void on_checked(bool in_place) {
     check_last_copies();
-    if (in_place) {
-      catch_up_id();
-      announce_id();
-      return schedule_check();
+    if (!in_place) {
+      quit(permanent_failure("the data directory of " + node().name +
+                             " was deleted or replaced while the node was running; start the node "
+                             "again, which then uses the present directory"));
+      return;
     }
-    quit(permanent_failure("the data directory of " + node().name +
-                           " was deleted or replaced while the node was running; start the node "
-                           "again, which then uses the present directory"));
+    catch_up_id();
+    announce_id();
+    schedule_check();
   }
 
   std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
@@ -235,6 +254,8 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
   node->identity->set_origin(load_origin(disk));
   const auto id = open_directory_id(disk, *node->ports.random);
   node->identity->set_directory_id(id);
+
+  // Refuse a directory that another has replaced, and mark it so that it stays refused.
   if (names_newer_directory(*node->view(), node->id, id)) {
     const auto text = former_member_text(node->name, exclusion::directory);
     (void)mark_former_member(disk, text);

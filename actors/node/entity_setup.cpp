@@ -26,17 +26,18 @@ std::vector<detail::receiver_info> plain_actors_of(const app& application) {
 
 /// Returns the feature of `entity` that needs a single writer, with the reason, or null.
 const char* single_writer_feature(const detail::receiver_info& entity) {
-  return !entity.tables.empty()  ? "tables, whose rows would not be atomic with each other"
-         : !entity.steps.empty() ? "steps, which two replicas could both run"
-         : std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder)
-             ? "a handler with a responder, to which two replicas could reply differently"
-             : nullptr;
+  if (!entity.tables.empty()) return "tables, whose rows would not be atomic with each other";
+  if (!entity.steps.empty()) return "steps, which two replicas could both run";
+  if (std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder))
+    return "a handler with a responder, to which two replicas could reply differently";
+  return nullptr;
 }
 
 bool needs_exactly_once(const detail::receiver_info& entity) {
   return entity.uses_messages && !entity.tolerates_repeats;
 }
 
+/// Throws if the service has several writers, and `entity` needs a single one.
 void validate_entity_pattern(const std::string& service, const detail::receiver_info& entity,
                              const service_config& settings) {
   const char* feature = single_writer_feature(entity);
@@ -109,15 +110,19 @@ void observe_commit(const commit_event& event) {
   const auto* owner = node.entity_host->find_service(event.service);
   if (owner == nullptr || !owner->has_entities()) return;
   const auto partition = event.partition.index;
+
+  // A reset has replaced all records of the partition, so its work index is built again.
   if (event.is_reset) {
     owner->index.reset(partition);
     try {
       owner->index.continue_scan(partition, event.records);  // The relay scans the further chunks.
     } catch (...) {
-      (void)rejection_from_exception();  // A merge function has failed. The relay retries and
-                                         // reports.
+      // A merge function has failed. The relay retries and reports.
+      (void)rejection_from_exception();
     }
   }
+
+  // Update the index by each change, and collect the changes that a watch may read.
   bool has_work = event.is_reset;
   const bool is_watched = owner->is_watched;
   std::vector<std::uint64_t> changed;
@@ -135,8 +140,13 @@ void observe_commit(const commit_event& event) {
     if (!is_watched) continue;
     if (const auto hash = watched_hash(change.key, hidden)) changed.push_back(*hash);
   }
-  if (has_work && !owner->is_relay_waking.exchange(true))
-    post(node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
+
+  // Wake the relay, unless an earlier message is still on its way.
+  if (has_work) {
+    const bool was_waking = owner->is_relay_waking.exchange(true);
+    if (!was_waking)
+      post(node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
+  }
   if (is_watched && (event.is_reset || !changed.empty()))
     post(node.registry->find(watch_hub_key()),
          entities::entities_changed{owner->name(), std::move(changed)});
@@ -158,6 +168,8 @@ void validate_entities(const app& application, const cluster_config& config) {
     if (each.connection) named.push_back(*each.connection);
   if (const auto valid = detail::validate_receivers(named); !valid)
     throw std::invalid_argument{valid.error().text};
+
+  // Each entity must suit the replication pattern of its service.
   for (const auto& each : application.services)
     for (const auto& receiver : each.receivers()) {
       if (each.name().find('/') != std::string::npos)
@@ -167,12 +179,16 @@ void validate_entities(const app& application, const cluster_config& config) {
         validate_entity_pattern(each.name(), receiver, settings_of(config, each.name()));
       all.push_back(receiver);
     }
+
+  // A ref finds its receiver by the class, so each class may occur only once.
   std::set<std::string> classes;
   for (const auto& each : all)
     if (!classes.insert(each.class_id).second)
       throw std::invalid_argument{
           "the class " + detail::class_name(each.class_id) +
           " is registered twice, so a ref to it would be ambiguous: derive a second class"};
+
+  // With all classes known, check what each of them uses.
   for (const auto& each : all) {
     validate_send_targets(each, classes);
     validate_lists(each, all, classes);
@@ -198,10 +214,12 @@ app attach_entities(const app& application, const cluster_config& config, node_c
   }
   node.entity_host = std::make_shared<entities::entity_host>(std::move(settings));
 
+  // Replace the services by those that run their entities on this host.
   auto attached = application;
   attached.services.clear();
   for (const auto& each : node.entity_host->services())
     attached.services.push_back(bind_service(node.entity_host, each));
+  // The runtime observes each commit before the program's own hook does.
   if (std::ranges::any_of(node.entity_host->services(), &entities::hosted_service::has_entities))
     attached.on_commit = [own_hook = application.on_commit](const commit_event& event) {
       observe_commit(event);

@@ -83,6 +83,7 @@ child_spec address_child(const node_ptr& node, const plan_ptr& plan,
 
 child_spec gateway_child(const node_ptr& node, const service& definition,
                          const service_config& settings, const app& application) {
+  // The gateway must have room for the pending calls of each port.
   const std::size_t ports = std::ranges::count_if(
       application.actors, [](const app_actor& each) { return each.connection.has_value(); });
   const auto& name = definition.name();
@@ -103,6 +104,7 @@ std::vector<proxied_actor> proxied_actors(const node_context& node, const node_p
   for (const auto& each : plan.application.actors) {
     if (each.receiver)
       actors.push_back({.name = each.name, .idempotent_types = each.receiver->idempotent_types});
+    // A singleton always has a receiver, so it is the last entry.
     if (each.is_singleton()) actors.back().singleton = singleton_settings(node, plan, each.name);
   }
   return actors;
@@ -187,8 +189,12 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   spec.name = "serving";
   const auto& application = plan->application;
   const auto& config = *plan->config;
+
+  // The virtual addresses that follow the leader of a service.
   for (const auto& service : config.services)
     if (service.addresses) spec.children.push_back(address_child(node, plan, service));
+
+  // The gateways and relays, through which all later actors reach the services.
   for (const auto& service : application.services) {
     const auto settings = settings_of(config, service.name());
     spec.children.push_back(gateway_child(node, service, settings, application));
@@ -201,6 +207,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   spec.children.push_back(
       {.name = "backup agent",
        .start = start_with(backup::spawn_agent, node, plan->config, plan->versions)});
+
+  // The program's own actors.
   for (const auto& singleton : singletons_of(application))
     spec.children.push_back(singleton_child(node, plan, singleton));
   if (const auto* local = config.find_node(node->name))
@@ -213,6 +221,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated,
                                .drain_timeout = drain_timeout_of(actor, application)});
+
   // The connections stop before the actors that they call.
   for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
   spec.children.push_back(
@@ -233,22 +242,6 @@ duration drain_timeout_of(const node_plan& plan) {
   for (const auto& each : plan.config->singletons)
     longest = std::max<duration>(longest, each.drain_timeout + seconds{8});
   return longest;
-}
-
-/// Returns the actors that the program's entities and plain actors need. These
-/// actors start before the heartbeat monitor, so they are running once a peer sees this node alive.
-std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& plan) {
-  const auto& services = node->entity_host->services();
-  const bool has_entities = std::ranges::any_of(services, &entities::hosted_service::has_entities);
-  std::vector<child_spec> children;
-  if (!plan->application.actors.empty())
-    children.push_back(
-        {.name = "job runner",
-         .start = start_with(detail::spawn_job_runner, node, entities::effects_drain_timeout),
-         .drain_timeout = entities::effects_drain_timeout + seconds{1}});
-  if (has_entities)
-    children.push_back({.name = "watch hub", .start = start_with(entities::spawn_watch_hub, node)});
-  return children;
 }
 
 /// Returns the environment of the replicas of the application's services and of the metadata group.
@@ -278,7 +271,8 @@ cluster_config with_all_groups(cluster_config config, const app& application,
   return config;
 }
 
-// Children stop in reverse start order, so frontends and gateways stop before the replicas.
+/// Returns the root of the supervision tree, which docs/architecture.md draws. The children start
+/// in this order and stop in reverse, so frontends and gateways stop before the replicas.
 supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   supervisor_spec spec;
   spec.name = "node " + node->name;
@@ -287,42 +281,53 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   // must be longer. Otherwise a slow node with a failed disk would restart forever instead of
   // exiting with the error.
   spec.policy.window = std::chrono::minutes{2};
+
+  const auto& application = plan->application;
+  const auto& complete = plan->complete_config;
+  const auto add = [&spec](child_spec child) { spec.children.push_back(std::move(child)); };
+
+  // Refuses the directory of a former member before any other actor uses it.
+  add({.name = "data directory",
+       .start = start_with(spawn_data_directory_monitor, node),
+       .drain_timeout = seconds{1}});
+
+  // Stops after all actors that report spans.
+  if (const auto& url = plan->config->tracing.endpoint; !url.empty())
+    add({.name = "span exporter",
+         .start = start_with(spawn_span_exporter, node,
+                             exporter_settings{url, application.name, application.version}),
+         .drain_timeout = 2 * span_drain_timeout});
+
+  // These two start before the heartbeat monitor, so they run once a peer sees this node alive.
+  if (!application.actors.empty())
+    add({.name = "job runner",
+         .start = start_with(detail::spawn_job_runner, node, entities::effects_drain_timeout),
+         .drain_timeout = entities::effects_drain_timeout + seconds{1}});
+  if (std::ranges::any_of(node->entity_host->services(), &entities::hosted_service::has_entities))
+    add({.name = "watch hub", .start = start_with(entities::spawn_watch_hub, node)});
+
+  // The node's part in the cluster: failure detection, the replicas, and the view.
+  add({.name = "heartbeat monitor",
+       .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
+       .drain_timeout = seconds{1}});
+  add({.name = "crash reporter", .start = start_with(spawn_crash_reporter, node)});
+  add({.name = "partitions",
+       .start = start_with(spawn_partition_manager, node, replicas_of_plan(*node, *plan)),
+       .drain_timeout = seconds{8}});
+  add({.name = "view agent",
+       .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table,
+                           plan->versions)});
+  add({.name = "founder", .start = start_with(metadata::spawn_founder, node, complete->auto_init)});
+
+  // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
+  if (const auto actors = proxied_actors(*node, *plan); !actors.empty())
+    add({.name = "actor proxy", .start = start_with(spawn_actor_proxy, node, actors)});
+
   const auto start_serving = [node, plan](caf::actor_system& system) {
     return spawn_supervisor(system, node, serving_spec(node, plan)).root;
   };
-  const auto& complete = plan->complete_config;
-  spec.children = {
-      {.name = "data directory",
-       .start = start_with(spawn_data_directory_monitor, node),
-       .drain_timeout = seconds{1}},
-      {.name = "heartbeat monitor",
-       .start = start_with(spawn_heartbeat_monitor, node, plan->node_table),
-       .drain_timeout = seconds{1}},
-      {.name = "crash reporter", .start = start_with(spawn_crash_reporter, node)},
-      {.name = "partitions",
-       .start = start_with(spawn_partition_manager, node, replicas_of_plan(*node, *plan)),
-       .drain_timeout = seconds{8}},
-      {.name = "view agent",
-       .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table,
-                           plan->versions)},
-      {.name = "founder", .start = start_with(metadata::spawn_founder, node, complete->auto_init)},
-      {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
-      {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
-  // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
-  if (const auto actors = proxied_actors(*node, *plan); !actors.empty())
-    spec.children.insert(
-        std::ranges::find(spec.children, "serving", &child_spec::name),
-        {.name = "actor proxy", .start = start_with(spawn_actor_proxy, node, actors)});
-  const auto early = entity_children(node, plan);
-  spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
-  // Stops after all actors that report spans.
-  if (const auto& url = plan->config->tracing.endpoint; !url.empty())
-    spec.children.insert(spec.children.begin() + 1,
-                         {.name = "span exporter",
-                          .start = start_with(spawn_span_exporter, node,
-                                              exporter_settings{url, plan->application.name,
-                                                                plan->application.version}),
-                          .drain_timeout = 2 * span_drain_timeout});
+  add({.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)});
+  add({.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)});
   return spec;
 }
 
@@ -347,11 +352,13 @@ std::shared_ptr<tracer> make_tracer(const node_context& node, const tracing_conf
 /// name.
 void validate_unique_names(const std::vector<service>& services) {
   std::set<std::string> names;
-  for (const auto& each : services)
+  for (const auto& each : services) {
     if (each.name() == metadata_group_name)
       throw std::invalid_argument{"the name " + each.name() + " is reserved; rename the service"};
-    else if (!names.insert(each.name()).second)
+    const bool is_new = names.insert(each.name()).second;
+    if (!is_new)
       throw std::invalid_argument{"two services or plain actors are named " + each.name()};
+  }
 }
 
 /// Returns one RocksDB engine for all services of the node, which thus share the block cache. The
@@ -378,6 +385,34 @@ bool is_plain_path(std::string_view path) {
   constexpr auto none = std::string_view::npos;
   return path.starts_with('/') && !path.ends_with('/') && path.find_first_not_of(allowed) == none &&
          path.find("//") == none && path.find("/.") == none;
+}
+
+/// Starts the actors of one node, and returns their root supervisor. `shared` is the part of the
+/// plan that all nodes of the program have in common.
+caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
+                             const starting_node_ptr& node) {
+  // Load what the actors need from the disk. The view shows whether this version may start.
+  const auto complete = with_all_groups(*shared.config, shared.application, *node);
+  auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
+  if (!versions && versions.error().code == errc::invalid_config)
+    throw config_error{versions.error().text};
+  if (!versions) throw std::runtime_error{versions.error().text};
+  node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
+                                                  disk_limit::log_reserve_of(complete));
+  load_crashes(*node);
+
+  // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
+  auto plan = std::make_shared<node_plan>(shared);
+  plan->complete_config = std::make_shared<const cluster_config>(complete);
+  plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
+  const auto spans = make_tracer(*node, shared.config->tracing, shared.application.on_span);
+  plan->application = attach_entities(shared.application, *shared.config, *node, spans);
+  describe_program(*node, plan->application.name, plan->application.version,
+                   callable_services(plan->application));
+  plan->rocks = rocks_engine_if_used(*shared.config, *node);
+  plan->node_table = std::make_shared<node_status_table>();
+  plan->root_children = std::make_shared<child_registry>();
+  return spawn_supervisor(system, node, root_spec(node, plan), plan->root_children).root;
 }
 
 }  // namespace
@@ -461,15 +496,19 @@ std::vector<service> reported_services(const app& application, const cluster_con
 node_program make_program(const app& application, const cluster_config& config,
                           const vip_manager_factory& make_vip_manager,
                           const limits_adjuster& adjust_limits) {
+  // Find the mistakes in the program here, before any node starts.
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_unique_names(callable_services(application));
   validate_services(application);
   validate_pages(application);
   validate_entities(application, config);
-  if (reported.size() > reported_services(application, {}).size() && !make_vip_manager)
+  const bool has_addresses = reported.size() > reported_services(application, {}).size();
+  if (has_addresses && !make_vip_manager)
     throw std::invalid_argument{
         "a service has virtual addresses, but this program has no vip_manager_factory"};
+
+  // A service with several partitions must be able to route each of its requests.
   std::vector<reported_service> names;
   for (const auto& each : reported) {
     names.push_back({each.name(), settings_of(config, each.name()).partitions});
@@ -488,25 +527,7 @@ node_program make_program(const app& application, const cluster_config& config,
                          std::make_shared<const program_schemas>(
                              describe_stored_types(application.services, application.version))};
   return [shared](caf::actor_system& system, const starting_node_ptr& node) {
-    const auto complete = with_all_groups(*shared.config, shared.application, *node);
-    auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
-    if (!versions && versions.error().code == errc::invalid_config)
-      throw config_error{versions.error().text};
-    if (!versions) throw std::runtime_error{versions.error().text};
-    node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
-                                                    disk_limit::log_reserve_of(complete));
-    load_crashes(*node);
-    auto plan = std::make_shared<node_plan>(shared);
-    plan->complete_config = std::make_shared<const cluster_config>(complete);
-    plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
-    const auto spans = make_tracer(*node, shared.config->tracing, shared.application.on_span);
-    plan->application = attach_entities(shared.application, *shared.config, *node, spans);
-    describe_program(*node, plan->application.name, plan->application.version,
-                     callable_services(plan->application));
-    plan->rocks = rocks_engine_if_used(*shared.config, *node);
-    plan->node_table = std::make_shared<node_status_table>();
-    plan->root_children = std::make_shared<child_registry>();
-    return spawn_supervisor(system, node, root_spec(node, plan), plan->root_children).root;
+    return start_node_actors(shared, system, node);
   };
 }
 

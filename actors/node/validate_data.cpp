@@ -14,8 +14,11 @@ status forget_unused_partition_count(disk& data, const std::string& directory) {
   const auto partitions = parent_of(parent_of(log_directory_of(directory, {0, 2})));
   auto names = data.list(partitions);
   if (!names) return names.error();
-  if (names->size() != 1 || partitions + "/" + names->front() != manifest_path(partitions))
-    return done{};
+
+  // The count is unused if its manifest is the only file.
+  const bool has_only_manifest =
+      names->size() == 1 && partitions + "/" + names->front() == manifest_path(partitions);
+  if (!has_only_manifest) return done{};
   if (auto removed = data.remove(manifest_path(partitions)); !removed) return removed;
   return data.sync_directory(partitions);
 }
@@ -27,13 +30,17 @@ status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
     const auto directory = other.directory(service.name);
     auto partitions = stored_partition_count(data, directory);
-    if (partitions && *partitions > 1 &&
+
+    // A recorded count that contradicts the configuration does no harm if no partition has used it.
+    const bool is_partitioned = partitions && *partitions > 1;
+    if (is_partitioned &&
         (other.pattern != service.replication || *partitions != service.partitions)) {
       if (auto forgotten = forget_unused_partition_count(data, directory); !forgotten)
         return forgotten;
       partitions = stored_partition_count(data, directory);
     }
     if (!partitions) return partitions.error();
+    // A count of 0 means that the directory of this pattern is unused.
     if (*partitions == 0 || other.pattern == service.replication) continue;
     return failure{errc::invalid_config,
                    "the data directory holds " + service.name + " of replication = \"" +
@@ -49,6 +56,7 @@ status validate_data_directory(const cluster_config& config, disk& data) {
   if (auto usable = check_membership(data); !usable) return usable;
   for (const auto& service : config.services) {
     const auto valid = validate_service_data(service, data);
+    // A damaged file is a fault of the directory. Any other error is one of the configuration.
     if (!valid && valid.error().code == errc::corrupted)
       return failure{errc::corrupted,
                      data.real_path("") + ": " + valid.error().text +

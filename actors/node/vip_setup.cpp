@@ -16,6 +16,7 @@ result<std::shared_ptr<vip_manager>> open_vip_manager(const node_context& node, 
   std::vector<ip_prefix> leftovers;
   auto opened = addresses->open_manager(std::move(setup), leftovers);
   if (!opened) return opened.error();
+  // A process that has crashed could not release its addresses.
   for (const auto& address : leftovers)
     node.ports.log->write(severity::event, "removed " + to_string(address) + " from " + interface +
                                                ", left behind by a previous process");

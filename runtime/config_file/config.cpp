@@ -21,6 +21,17 @@ namespace {
 
 using std::chrono::milliseconds;
 
+/// The bounds of the settings that are sizes or rates in bytes.
+constexpr std::int64_t byte_setting_min = std::int64_t{1} << 16;
+constexpr std::int64_t byte_setting_max = std::int64_t{1} << 40;
+
+/// Returns the length of the prefix "http://" or "https://" of `url`, or 0 if it has neither.
+std::size_t http_scheme_length(std::string_view url) {
+  for (const std::string_view scheme : {"http://", "https://"})
+    if (url.starts_with(scheme)) return scheme.size();
+  return 0;
+}
+
 void read_duration(const toml_reader& from, const char* key, milliseconds& out) {
   out = milliseconds{from.integer_or(key, 1, hour_ms, out.count())};
 }
@@ -43,6 +54,8 @@ void read_timing(const toml_reader& from, timing& out) {
     from.fail("stall_timeout_ms", "must be more than request_timeout_ms (" +
                                       std::to_string(out.request_timeout.count()) + "), is " +
                                       std::to_string(out.stall_timeout.count()));
+
+  // One lost heartbeat must cause neither a suspicion nor an election.
   if (out.heartbeat_timeout < 2 * out.heartbeat)
     from.fail("heartbeat_timeout_ms", "must be at least twice heartbeat_ms (" +
                                           std::to_string(out.heartbeat.count()) + "), is " +
@@ -73,6 +86,8 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   for (const auto& each : all_patterns()) names.emplace_back(each.name);
   const auto chosen = from.choice_or("replication", names, "leader-follower");
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
+
+  // Refuse the keys that the pattern does not support. An empty value stands for any value.
   for (const auto& each : pattern.rejected_keys)
     if (from.has(each.key) && (each.value.empty() || from.string(each.key) == each.value))
       from.fail(each.key, std::string{each.reason});
@@ -83,6 +98,8 @@ const pattern_traits& read_pattern(const toml_reader& from) {
 read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern,
                              acknowledgement acknowledge, bool is_stored) {
   const bool is_async = acknowledge == acknowledgement::async;
+
+  // Without a read policy, the key only has to fit the other settings.
   if (!pattern.has_read_policy) {
     const auto level = from.string_or("reads", "local");
     // read_pattern() has refused those of the three levels that the pattern lacks.
@@ -138,6 +155,7 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
   if (count == 1) return 1;
   if (passive)
     from.fail("partitions",
+              // A service can have partitions only if each of its requests can be routed to one.
               "virtual addresses follow a single leader, but each partition has its own leader; "
               "remove this key or use failover = \"active-active\"");
   if (const auto it = schema.unpartitionable.find(name); it != schema.unpartitionable.end())
@@ -159,6 +177,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
                             const config_schema& schema, bool is_stored) {
   auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
   const bool passive = failover == "active-passive";
+  // Reject unknown keys first, so that a typing error is reported as such.
   std::vector<std::string> known{
       "failover",        "replication",      "acknowledge", "in_sync_lag_ms",
       "durability",      "sync_interval_ms", "state",       "read_lease",
@@ -173,6 +192,8 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   else if (from.has("addresses"))
     from.fail("addresses", "addresses follow the leader only with failover = \"active-passive\"");
   from.allow_only(known);
+
+  // The pattern determines the defaults and the allowed values of the other keys.
   const auto& pattern = read_pattern(from);
   service_config service{.name = name,
                          .replication = pattern.pattern,
@@ -189,6 +210,8 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service.partitions = read_partitions(name, from, passive, schema);
   read_idempotency(from, timing, service);
   if (passive) service.failover = failover_pattern::active_passive;
+
+  // A follower answers once per heartbeat, so a shorter lag would take it out of sync for nothing.
   service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
   read_duration(from, "in_sync_lag_ms", service.in_sync_lag);
   if (service.in_sync_lag < 2 * timing.leader_heartbeat)
@@ -207,6 +230,8 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
     }
     out.services.push_back(read_service(name, from, out.timing, schema, out.is_received));
   }
+
+  // The file and the program must have the same services.
   for (const auto& name : schema.services)
     if (out.find_service(name) == nullptr)
       file.fail("service." + name, "missing; add a table [service." + name + "]");
@@ -214,6 +239,7 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
 
 void read_singletons(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   const auto& known = schema.singletons;
+  // Unlike a service, a singleton needs no table.
   for (const auto& name : known) out.singletons.push_back(default_singleton(name, out.timing));
   for (const auto& [name, from] : file.tables_of("singleton")) {
     const auto it = std::find(known.begin(), known.end(), name);
@@ -249,11 +275,13 @@ std::string read_domain(const toml_reader& from, const char* key) {
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
   auto keys = node_key_names({node_key_scope::cluster});
+  // A node that takes its settings from the cluster may get virtual addresses later.
   if (out.is_received || uses_virtual_addresses(out))
     for (auto& name : node_key_names({node_key_scope::addresses})) keys.push_back(std::move(name));
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
+    // A priority of 0 gets an error of its own, which says what to write instead.
     if (from.integer_or("priority", INT64_MIN, INT64_MAX, node.priority) == 0)
       from.fail("priority",
                 "must be from 1 to 100, because every node with records can lead; write 1, and "
@@ -310,6 +338,7 @@ void check_failure_domains(const toml_reader& file, const cluster_config& config
 
 /// Marks the nodes that the key `witnesses` names. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
+  // A node that has joined learns from the view who is a witness.
   if (out.is_received || out.nodes.empty()) return;
   std::set<std::string> names;
   for (const auto& [service, from] : file.tables_of("service")) {
@@ -329,6 +358,8 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
                     std::to_string(listed.size()) + " of " + std::to_string(out.nodes.size()));
     names.merge(listed);
   }
+
+  // `names` now has the witnesses of all services, and each service must list them all.
   for (const auto& [service, from] : file.tables_of("service"))
     if (from.strings_or("witnesses", {}).size() < names.size())
       from.fail("",
@@ -340,13 +371,15 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
 /// would take the address from each other.
 void check_addresses_unique(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<service_config>& others) {
-  for (const auto& other : others)
-    for (const auto& address : addresses)
-      if (other.addresses && std::ranges::any_of(other.addresses->addresses, [&](const auto& each) {
-            return is_same_address(each, address);
-          }))
+  for (const auto& other : others) {
+    if (!other.addresses) continue;
+    for (const auto& address : addresses) {
+      const auto is_same = [&](const auto& each) { return is_same_address(each, address); };
+      if (std::ranges::any_of(other.addresses->addresses, is_same))
         from.fail("addresses",
                   address_text(address) + " is an address of " + other.name + " already");
+    }
+  }
 }
 
 /// Reads the virtual addresses of each active-passive service. Requires that the nodes have been
@@ -359,6 +392,8 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
     check_not_node_address(from, group.addresses, out.nodes);
     check_addresses_unique(from, group.addresses, out.services);
     it->addresses = std::move(group);
+
+    // A node without an interface of its own takes that of the service.
     const auto default_interface = from.string_or("interface", "");
     for (auto& node : out.nodes) {
       if (node.interface.empty()) node.interface = default_interface;
@@ -376,15 +411,16 @@ void read_log(const toml_reader& from, log_config& out) {
                    "snapshot_transfers_max", "segment_bytes", "loss_journal_bytes"});
   const auto bytes = [&from](const char* key, std::int64_t low, std::uint64_t& value) {
     value = static_cast<std::uint64_t>(
-        from.integer_or(key, low, std::int64_t{1} << 40, static_cast<std::int64_t>(value)));
+        from.integer_or(key, low, byte_setting_max, static_cast<std::int64_t>(value)));
   };
   bytes("retain_bytes", 0, out.retain_bytes);
-  bytes("segment_bytes", 1 << 16, out.segment_bytes);
-  bytes("snapshot_bytes", 1 << 16, out.snapshot_bytes);
-  bytes("loss_journal_bytes", 1 << 16, out.loss_journal_bytes);
-  bytes("snapshot_bytes_per_second", 1 << 16, out.snapshot_rate);
+  bytes("segment_bytes", byte_setting_min, out.segment_bytes);
+  bytes("snapshot_bytes", byte_setting_min, out.snapshot_bytes);
+  bytes("loss_journal_bytes", byte_setting_min, out.loss_journal_bytes);
+  bytes("snapshot_bytes_per_second", byte_setting_min, out.snapshot_rate);
+  constexpr std::int64_t decade_seconds = 10 * 366 * 86'400;
   out.retain_for = std::chrono::seconds{
-      from.integer_or("retain_seconds", 0, 10 * 366 * 86'400, out.retain_for.count())};
+      from.integer_or("retain_seconds", 0, decade_seconds, out.retain_for.count())};
   out.snapshot_transfers_max = static_cast<std::uint64_t>(from.integer_or(
       "snapshot_transfers_max", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
 }
@@ -394,20 +430,20 @@ void read_moves(const toml_reader& from, move_config& out) {
   from.allow_only({"rebuild_after_seconds", "bytes_per_second"});
   out.rebuild_after = std::chrono::seconds{
       from.integer_or("rebuild_after_seconds", 1, month_seconds, out.rebuild_after.count() / 1000)};
-  out.bytes_per_second =
-      static_cast<std::uint64_t>(from.integer_or("bytes_per_second", 1 << 16, std::int64_t{1} << 40,
-                                                 static_cast<std::int64_t>(out.bytes_per_second)));
+  out.bytes_per_second = static_cast<std::uint64_t>(
+      from.integer_or("bytes_per_second", byte_setting_min, byte_setting_max,
+                      static_cast<std::int64_t>(out.bytes_per_second)));
 }
 
 tracing_config read_tracing(const toml_reader& from) {
   from.allow_only({"endpoint", "sample"});
   tracing_config tracing{from.string_or("endpoint", "")};
   const std::string_view url = tracing.endpoint;
-  const std::size_t host = url.starts_with("http://") ? 7 : url.starts_with("https://") ? 8 : 0;
+  const auto host = http_scheme_length(url);
   const auto path = url.find('/', host);
-  if (from.has("endpoint") &&
-      (host == 0 || path == host || path == url.npos ||
-       !std::ranges::all_of(url, [](char c) { return c > ' ' && c <= '~'; })))
+  const bool has_all_parts = host != 0 && path != host && path != url.npos;
+  const bool is_printable = std::ranges::all_of(url, [](char c) { return c > ' ' && c <= '~'; });
+  if (from.has("endpoint") && !(has_all_parts && is_printable))
     from.fail("endpoint",
               "must be the full URL of a collector's OTLP/HTTP receiver, such as "
               "\"http://127.0.0.1:4318/v1/traces\"");
@@ -423,11 +459,12 @@ tracing_config read_tracing(const toml_reader& from) {
 std::vector<std::string> read_http_origins(const toml_reader& from) {
   const auto origins = from.strings_or("http_origins", {});
   for (const auto& each : origins) {
-    const bool has_tls = each.starts_with("https://");
-    const std::size_t host = has_tls ? 8 : 7;
-    if ((!has_tls && !each.starts_with("http://")) || each.size() == host ||
-        each.ends_with(has_tls ? ":443" : ":80") ||
-        each.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]", host) != each.npos)
+    const auto host = http_scheme_length(each);
+    const bool has_host = host != 0 && host < each.size();
+    const bool has_default_port = each.ends_with(each.starts_with("https://") ? ":443" : ":80");
+    const bool has_other_characters =
+        each.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]", host) != each.npos;
+    if (!has_host || has_default_port || has_other_characters)
       from.fail("http_origins",
                 "\"" + each +
                     "\" is not an origin; list each one as a browser sends it, such as "
@@ -439,6 +476,7 @@ std::vector<std::string> read_http_origins(const toml_reader& from) {
 std::vector<std::string> read_http_hosts(const toml_reader& from) {
   std::vector<std::string> hosts;
   for (const auto& each : from.strings_or("http_hosts", {})) {
+    // With any port appended, the parser of endpoints checks the name.
     const auto parsed = parse_endpoint(each + ":80");
     if (!parsed)
       from.fail("http_hosts", "\"" + each +
@@ -454,6 +492,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
                          const config_schema& schema, const local_nodes& local = {},
                          file_purpose purpose = file_purpose::founding,
                          const std::vector<node_config>* other_nodes = nullptr) {
+  // Received settings come from other nodes, and must not expand this node's environment.
   const auto from = other_nodes == nullptr ? root.with_variables() : root;
   std::vector<std::string> known{"cluster", "timing",  "link",      "log", "moves",
                                  "tracing", "service", "singleton", "node"};
@@ -463,6 +502,8 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   config.file = file;
   config.file_settings = config.shared_settings = shared_settings_of(from);
   config.is_received = other_nodes != nullptr;
+
+  // The table [cluster] comes first, because its profile gives the defaults of the others.
   std::vector<std::string> cluster_keys{"name",  "profile",   "insecure",   "auto_init",
                                         "users", "anonymous", "http_hosts", "http_origins"};
   if (const auto cluster = from.table("cluster"); cluster && cluster->has("existing")) {
@@ -475,22 +516,27 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   if (auto link = from.table("link")) {
     link->allow_only({"max_inflight"});
     config.link.max_inflight = static_cast<std::uint64_t>(
-        link->integer_or("max_inflight", 1 << 20, std::int64_t{1} << 40,
+        link->integer_or("max_inflight", 1 << 20, byte_setting_max,
                          static_cast<std::int64_t>(config.link.max_inflight)));
   }
   if (auto log = from.table("log")) read_log(*log, config.log);
   if (auto moves = from.table("moves")) read_moves(*moves, config.moves);
   if (auto tracing = from.table("tracing")) config.tracing = read_tracing(*tracing);
+
+  // The services decide which keys a node may have.
   read_services(from, schema, config);
   read_nodes(from, schema, local, config);
   const bool is_founding = purpose == file_purpose::founding;
   if (config.nodes.empty() && purpose != file_purpose::settings)
     from.fail("node", "missing; add a table [[node]] for each node");
+
+  // The remaining keys and checks need both the services and the nodes.
   check_anonymous_access(from, config, schema.public_frontend_keys);
   if (is_founding) check_failure_domains(from, config);
   read_replicas(from, config);
   read_witnesses(from, config);
   read_service_addresses(from, config);
+  // The other nodes of the view are added late, because the checks above apply only to a file.
   if (other_nodes != nullptr)
     config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());
   read_singletons(from, schema, config);
@@ -528,6 +574,7 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   out.profile = from->choice_or("profile", profiles, out.profile);
   out.timing = *timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
+  // Only a cluster on loopback creates itself by default.
   out.auto_init =
       !out.is_received && from->boolean_or("auto_init", default_profile_of(file) == "local");
   out.users = resolve_path(from->string_or("users", ""));
@@ -544,6 +591,8 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
   if (config.anonymous == "none" && config.users.empty())
     from.fail("anonymous", "\"none\" would lock out every client; set users as well");
   if (!config.users.empty() || !config.anonymous.empty() || config.insecure) return;
+
+  // Without any of these keys, everybody may do anything, which is safe only on loopback.
   for (const auto& node : config.nodes) {
     auto ports = node.frontends;
     if (node.admin.port != 0) ports["admin"] = node.admin;
@@ -569,12 +618,15 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
     from.fail("name", "\"any\" stands for any node in a call to an actor; choose another name");
   node.address = read_endpoint(from.location("address"), from.string("address"));
   if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
+
+  // Only the node itself uses these keys, so another node may lack their variables.
   const auto private_string = [&](const char* key) {
     return (local.contains(node.name) ? from : from.tolerating_unset_variables(key))
         .string_or(key, "");
   };
-  if (const auto listen = private_string("listen");
-      from.has("listen") && (local.contains(node.name) || listen.find("${") == listen.npos))
+  const auto listen = private_string("listen");
+  const bool has_unset_variable = !local.contains(node.name) && listen.find("${") != listen.npos;
+  if (from.has("listen") && !has_unset_variable)
     node.listen = read_endpoint(from.location("listen"), listen);
   if (!from.has("data")) from.fail("data", "missing");
   node.data = resolve_path(private_string("data"));

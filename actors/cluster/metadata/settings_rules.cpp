@@ -17,6 +17,7 @@ constexpr std::size_t shared_text_bytes_max = 1u << 20;
 /// Makes `next` the text of `current`. Returns false if that changes nothing.
 result<bool> compare_and_set(versioned_text& current, const versioned_text& next,
                              std::uint64_t view_version) {
+  // A repeated command finds its own text, and succeeds before the versions are compared.
   if (next.text.empty() || next.text == current.text) return false;
   if (next.text.size() > shared_text_bytes_max)
     return failure{errc::invalid_config, "the settings and the users may have at most 1 MiB each"};
@@ -28,13 +29,16 @@ result<bool> compare_and_set(versioned_text& current, const versioned_text& next
 
 status update_users(cluster_view& view, const versioned_text& next) {
   const auto changed = compare_and_set(view.users, next, view.version);
-  if (!changed || !*changed) return changed ? status{done{}} : changed.error();
+  if (!changed) return changed.error();
+  if (!*changed) return done{};
   const auto users = user_table::parse(next.text, "the users");
   if (!users) return users.error();
+
+  // A join token must not outlast the rights of the user who has created it.
   for (auto& token : view.tokens) {
+    if (token.creator.empty()) continue;
     const auto* creator = (*users).find({token.creator});
-    token.is_revoked |=
-        !token.creator.empty() && (creator == nullptr || creator->role != user_role::operate);
+    if (creator == nullptr || creator->role != user_role::operate) token.is_revoked = true;
   }
   return done{};
 }
@@ -52,17 +56,47 @@ bool drops_needed_profile(const cluster_view& view, const std::string& previous)
          });
 }
 
+/// Fails if the change from the settings `previous` to `config` would open the cluster by an
+/// omission, or lock out every operator.
+status check_access_change(const cluster_view& view, const std::string& previous,
+                           const cluster_config& config) {
+  auto before = parse_shared_settings(previous);
+  if (!before) return done{};
+  const bool was_open = anonymous_role_of(*before) == user_role::operate;
+
+  // A file that newly says `insecure`, as in a rollback to the time before TLS, omits nothing.
+  const bool becomes_insecure = !before->insecure && config.insecure;
+  const bool omits_access_keys = config.anonymous.empty() && config.users.empty();
+  if (!was_open && !becomes_insecure && omits_access_keys)
+    return failure{errc::invalid_config,
+                   "without the key users or anonymous, everybody could operate the cluster; check "
+                   "the file, or set anonymous = \"operate\""};
+
+  auto users = user_table::parse(view.users.text, "the users");
+  const bool has_operator = users && users->has_operator();
+  if (was_open && anonymous_role_of(config) != user_role::operate && !has_operator)
+    return failure{errc::invalid_config,
+                   "no client could operate the cluster with these settings; first run `users add "
+                   "NAME --role operate`"};
+  return done{};
+}
+
 status update_settings(cluster_view& view, versioned_text next) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
-  if (!changed || !*changed) return changed ? status{done{}} : changed.error();
+  if (!changed) return changed.error();
+  if (!*changed) return done{};
+
+  // The view has the new text already. After a rejection, the caller discards the view.
   auto config = check_settings_change(previous, next.text);
   if (!config) return config.error();
   if (drops_needed_profile(view, previous))
     return failure{errc::invalid_config,
                    "cluster.profile is missing, but the nodes are not on loopback; set the profile "
                    "that `settings show` prints"};
+
+  // The planner reads these two settings from the view.
   view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
   for (const auto& each : config->services) {
     const auto group = view.placements.find(each.name);
@@ -71,24 +105,10 @@ status update_settings(cluster_view& view, versioned_text next) {
     if (auto set = set_replication_factor(view, each.name, group->second, each.replicas); !set)
       return set;
   }
-  // A change must neither open the cluster by an omission, nor lock out every operator.
-  auto before = parse_shared_settings(previous);
-  // A file that newly says `insecure`, as in a rollback to the time before TLS, omits nothing.
-  const bool becomes_insecure = before && !before->insecure && config->insecure;
-  if (before && !becomes_insecure && anonymous_role_of(*before) != user_role::operate &&
-      config->anonymous.empty() && config->users.empty())
-    return failure{errc::invalid_config,
-                   "without the key users or anonymous, everybody could operate the cluster; check "
-                   "the file, or set anonymous = \"operate\""};
-  auto users = user_table::parse(view.users.text, "the users");
-  if (before && anonymous_role_of(*before) == user_role::operate &&
-      anonymous_role_of(*config) != user_role::operate && !(users && users->has_operator()))
-    return failure{errc::invalid_config,
-                   "no client could operate the cluster with these settings; first run `users add "
-                   "NAME --role operate`"};
-  return done{};
+  return check_access_change(view, previous, *config);
 }
 
+/// Places those of the `wanted` groups that the view lacks.
 status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placement>::Reader wanted) {
   std::vector<std::pair<std::string, cluster_view::placement>> groups;
   for (const auto each : wanted) groups.emplace_back(each.getGroup(), read_placement(each));
@@ -97,10 +117,15 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
                            [](const auto& each) { return !each.second.follows.empty(); });
   for (auto& [name, group] : groups) {
     if (view.placements.contains(name)) continue;
-    const auto count = static_cast<std::uint32_t>(std::exchange(group.partitions, {}).size());
+
+    // The sender's view may be old, so only its number of partitions is kept.
+    const auto count = static_cast<std::uint32_t>(group.partitions.size());
+    group.partitions.clear();
     if (auto set = set_replication_factor(view, name, group, group.replication_factor); !set)
       return set;
     group.partitions = initial_assignments(view, name, group, count);
+
+    // Each partition needs a replica that is not a witness.
     const auto can_store = [&](node_id node) {
       return !group.has_total_order() || !view.find(node)->is_witness;
     };
@@ -118,11 +143,14 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      node_id sender) {
+  // The users come first, because the new settings may require an operator among them.
   auto updated = update_users(view, read_text(command.getUsers()));
   if (updated) updated = update_settings(view, read_text(command.getSettings()));
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
+
+  // Record whose file this is. A command without a text changes only the sender's own hash.
   if (const auto hash = command.getFileHash(); hash != 0) {
     if (command.getSettings().getText().size() > 0) view.file_hash = hash;
     for (auto& each : view.nodes)
@@ -133,6 +161,7 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
 
 status check_shared(cluster_view view, const versioned_text& settings,
                     const versioned_text& users) {
+  // Apply the command to a copy of the view, so that the two functions cannot disagree.
   capnp::MallocMessageBuilder arena;
   auto command = arena.initRoot<message::ClusterCommand::Shared>();
   write_text(settings, command.initSettings());

@@ -33,7 +33,9 @@ namespace {
 
 /// The maximum number of commands that wait for a reply on one node.
 constexpr std::size_t agent_commands_max = 256;
+/// The longest wait until the other nodes have a view, and the interval between two checks.
 constexpr duration view_wait_max = std::chrono::seconds{2};
+constexpr duration view_poll_interval = std::chrono::milliseconds{10};
 
 /// The file has the format of a view, for the sake of its checksum.
 constexpr auto pending_versions_file = "pending-versions";
@@ -84,6 +86,7 @@ class view_agent final : public node_actor {
   caf::behavior make_behavior() override {
     using from_type = const understudy::sender&;
     register_as(view_agent_key());
+    // A crash of the controller ends the agent too, and the supervisor restarts the agent.
     set_down_handler([this](const caf::down_msg& down) {
       if (controller_ && down.source == controller_.address()) quit(down.reason);
     });
@@ -117,6 +120,8 @@ class view_agent final : public node_actor {
     announce_missing_groups();
     announce_schemas();
     set_memory_aside(node());
+
+    // A node that gives notice may have clients until a notice period after its removal began.
     const auto view = node().view();
     const auto* own = view->find(node().id);
     auto& departure = *node().departure;
@@ -143,6 +148,7 @@ class view_agent final : public node_actor {
   // -- Views
 
   void request_view(node_id from) {
+    // Every heartbeat of every peer may announce the newer view, and one request is enough.
     if (now() < next_request_at_) return;
     next_request_at_ = now() + interval();
     (void)send_frame<message::ViewRequest>({from, key()}, {}, [this](auto request) {
@@ -159,12 +165,18 @@ class view_agent final : public node_actor {
   void on_view_update(message::ViewUpdate::Reader update) {
     const auto bytes = update.getView().asChars();
     auto view = decode_view({bytes.begin(), bytes.size()});
-    if (!view)
-      return node().ports.log->write(severity::error, "view_rejected",
-                                     {{"reason", view.error().text}});
-    const cluster_id id{update.getClusterId()}, own = node().identity->id();
-    // The link may be older than the id of either node.
-    if (view->generation() == 0 || (!id.is_none() && !own.is_none() && id != own)) return;
+    if (!view) {
+      node().ports.log->write(severity::error, "view_rejected", {{"reason", view.error().text}});
+      return;
+    }
+
+    // The link may be older than the id of either node, so the ids are compared again here.
+    const cluster_id id{update.getClusterId()};
+    const cluster_id own = node().identity->id();
+    const bool is_of_other_cluster = !id.is_none() && !own.is_none() && id != own;
+    if (view->generation() == 0 || is_of_other_cluster) return;
+
+    // A node with an empty directory takes the cluster id from its first view.
     if (own.is_none() && !id.is_none() && node().view()->is_provisional) {
       node().identity->set_id(id);
       node().ports.log->write(severity::info, "cluster_id", {{"id", format_cluster_id(id)}});
@@ -207,14 +219,21 @@ class view_agent final : public node_actor {
 
   void on_stored(const cluster_view& view, const status& stored) {
     is_storing_ = false;
-    if (const auto& settings = node().access.settings;
-        stored && settings && settings->current()->needs_new_start) {
-      if (settings->start_again) return settings->start_again();
+    if (stored) {
+      // Some settings take effect only at a start, which then reads the stored view.
+      const auto& settings = node().access.settings;
+      if (settings && settings->current()->needs_new_start && settings->start_again) {
+        settings->start_again();
+        return;
+      }
+      if (!accept_schemas(view)) return;
+
+      // The view is durable, so the replicas may act on it.
+      change_view(node(), view);
+      node().notices->replace(name(), {});
+    } else if (view.version > node().view()->version) {
+      on_store_failed(view, stored.error());
     }
-    if (stored && !accept_schemas(view)) return;
-    if (stored) change_view(node(), view);
-    if (stored) node().notices->replace(name(), {});
-    if (!stored && view.version > node().view()->version) on_store_failed(view, stored.error());
     if (next_to_store_) store(std::exchange(next_to_store_, nullptr));
   }
 
@@ -226,7 +245,8 @@ class view_agent final : public node_actor {
     node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
     node().notices->replace(name(), {findings::view_not_stored({node().name}, error.text)});
     if (!controller_) return;
-    // A controller with an old view does not hear the nodes that have joined since.
+    // A controller with an old view does not hear the nodes that have joined since. Pass the
+    // leadership, and with it the controller, to a random member.
     const auto members = node().view()->replicas_of(metadata_group_name, 0);
     const auto next = members[node().ports.random->next() % members.size()];
     ask<message::TransferRequest, message::TransferReply>(
@@ -237,12 +257,13 @@ class view_agent final : public node_actor {
   void poll_versions(const await_view& wait, time_point deadline) {
     const auto behind = node().views->nodes_behind(wait.version, node().id);
     if (behind.empty() || now() >= deadline) return wait.on_done(behind);
-    after(std::chrono::milliseconds{10}, [this, wait, deadline] { poll_versions(wait, deadline); });
+    after(view_poll_interval, [this, wait, deadline] { poll_versions(wait, deadline); });
   }
 
   // -- Reports
 
   void add_report(const move_report& report) {
+    // The reports of one round of the event loop travel in one message.
     if (reports_.empty()) defer([this] { send_reports(); });
     reports_.push_back(report);
   }
@@ -261,19 +282,24 @@ class view_agent final : public node_actor {
     post(controller_, f);
     const auto view = node().view();
     const auto* row = view->find_assignment(metadata_group_name, 0);
-    if (row == nullptr || row->step != move_step::frozen || row->replicas.front() != node().id)
-      return;
+    const bool is_frozen = row != nullptr && row->step == move_step::frozen;
+    if (!is_frozen || row->replicas.front() != node().id) return;
+
     opened_frame opened{f};
     for (const auto each : opened.body<message::MoveReports>().getReports()) {
       auto report = read_report(each);
       report.node = from.node;
-      if (report.group != metadata_group_name || report.assignment_version != row->version ||
-          !row->has_replica(from.node))
-        continue;
+      const bool is_about_frozen_group =
+          report.group == metadata_group_name && report.assignment_version == row->version;
+      if (!is_about_frozen_group || !row->has_replica(from.node)) continue;
+
+      // Keep one report for each replica.
       std::erase_if(frozen_logs_, [&](const move_report& old) {
         return old.node == from.node || old.assignment_version != row->version;
       });
       frozen_logs_.push_back(std::move(report));
+
+      // Once all replicas have reported their logs, write the view that thaws the group.
       if (auto thawed =
               advance_move(move_protocol::consensus, *row, frozen_logs_, view->version + 1)) {
         auto next = *view;
@@ -318,6 +344,8 @@ class view_agent final : public node_actor {
       return false;
     }
     schema_state_ = *next == view.schemas.get() ? schema_state::covered : schema_state::missing;
+
+    // Once the view covers the pending versions, their file is no longer needed.
     if (schema_state_ == schema_state::covered && versions_->size() > 1)
       run_on_lane(
           lane::bulk, [disk = node().ports.disk] { return remove_pending_versions(*disk); },
@@ -342,7 +370,12 @@ class view_agent final : public node_actor {
     opened_frame opened{f};
     const auto command = opened.body<message::ControllerRequest>().getCommand();
     const auto order = command.isRecover() ? read_order(command.getRecover()) : recovery_order{};
-    if (!order.includes_metadata_group()) return post(controller_, f);
+    if (!order.includes_metadata_group()) {
+      post(controller_, f);
+      return;
+    }
+
+    // A recovery of the metadata group finds no controller, so one agent carries it out.
     if (recovery_driver(*node().view(), order) != node().id) return;
     const auto rejection = begin_generation(order);
     // The sender repeats its request until the new view is stored.
@@ -358,10 +391,18 @@ class view_agent final : public node_actor {
   std::string begin_generation(const recovery_order& order) {
     auto next = *node().view();
     const auto generation = cluster_view{.version = order.view_version}.generation() + 1;
+
+    // A repeated request finds the recovery complete.
     if (next.generation() == generation && recovered_version_ == order.view_version) return {};
-    if (next.version != order.view_version ||
-        (received_version_ > next.version && received_version_ != first_view_version(generation)))
+
+    // The order is about one version of the view. The only newer view that may be on its way to the
+    // disk is the result of this recovery.
+    const bool is_storing_other_view =
+        received_version_ > next.version && received_version_ != first_view_version(generation);
+    if (next.version != order.view_version || is_storing_other_view)
       return "the cluster view has changed since the plan; repeat the command";
+
+    // Apply the order as the controller would, with this node's own failure detector.
     absences absent;
     for (const auto& each : peers_->snapshot())
       if (each.state != node_state::alive) absent[each.node] = 0;
@@ -395,11 +436,13 @@ class view_agent final : public node_actor {
             return command->finish(read_rejection((*reply).body));
           command->finish((*reply).body);
         });
+
     const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};
-    repeat(request, command,
-           order.includes_metadata_group() ? recovery_driver(*node().view(), order) : node_id{},
-           node().view()->is_provisional ? std::optional{node().access.users->withdrawal_count()}
-                                         : std::nullopt);
+    const auto driver =
+        order.includes_metadata_group() ? recovery_driver(*node().view(), order) : node_id{};
+    std::optional<std::uint64_t> withdrawals;
+    if (node().view()->is_provisional) withdrawals = node().access.users->withdrawal_count();
+    repeat(request, command, driver, withdrawals);
   }
 
   /// Sends `request` to `driver` or, if that is none, to the metadata group.
@@ -411,7 +454,10 @@ class view_agent final : public node_actor {
     if (command.expired()) return;
     if (withdrawals && *withdrawals != node().access.users->withdrawal_count())
       return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
-    driver.is_none() ? send_to_metadata_group(request) : (void)node().send(driver, request);
+    if (driver.is_none())
+      send_to_metadata_group(request);
+    else
+      (void)node().send(driver, request);
     after(interval(), [this, request, command, driver, withdrawals] {
       repeat(request, command, driver, withdrawals);
     });
@@ -429,6 +475,7 @@ class view_agent final : public node_actor {
   // -- The controller
 
   void on_leader_changed(const partition_leader& current) {
+    // A controller lives for one epoch. If this node leads again, another may have led in between.
     if (current.leader != node().id || current.epoch != controller_epoch_) stop_controller();
     if (current.leader != node().id || controller_) return;
     controller_epoch_ = current.epoch;
@@ -464,6 +511,8 @@ class view_agent final : public node_actor {
 result<std::vector<program_schemas>> load_first_view(const node_context& node,
                                                      const cluster_config& config,
                                                      const program_schemas& own) {
+  // List the versions that have run on this node and may not be in the view yet. If they do not fit
+  // into a catalog, the oldest are dropped.
   const auto& accepted = config.accepted_schema_change;
   auto versions = load_pending_versions(*node.ports.disk);
   const bool is_pending =
@@ -471,14 +520,20 @@ result<std::vector<program_schemas>> load_first_view(const node_context& node,
   versions.push_back(own);
   while (versions.size() > 1 && encode_catalog(versions).size() > catalog_bytes_max)
     versions.erase(versions.begin());
+
+  // A node without a stored view starts its catalog with these versions.
   const auto seed = add_versions({}, versions, accepted);
   if (auto published = publish_first_view(node, config, shared_bytes{seed ? *seed : std::string{}});
       !published)
     return published.error();
+
+  // The program may start only if the catalog would accept them.
   const auto view = node.view();
   const auto next =
       view->is_provisional ? seed : add_versions(view->schemas.get(), versions, accepted);
   if (!next) return next.error();
+
+  // The program serves before the view lists it, so a new version is first recorded on the disk.
   const auto is_listed = check_schemas(view->schemas.get(), own);
   if (!is_pending && (view->is_provisional || !is_listed || !*is_listed)) {
     store_pending_versions(node, versions);

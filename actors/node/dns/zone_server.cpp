@@ -14,6 +14,7 @@ namespace understudy::dns {
 
 namespace {
 
+/// Keeps the two sockets open for as long as the zone actor holds them.
 struct responders {
   std::unique_ptr<dns_server> udp;
   std::unique_ptr<dns_server> tcp;
@@ -34,12 +35,15 @@ std::vector<check_target> checks_with_environment(const zone_server_options& opt
   return checks;
 }
 
+/// Checks the program of each command, once even if several backends use it.
 void check_program_files(log_sink& log, const std::vector<check_target>& checks) {
   std::set<std::string> seen;
-  for (const auto& each : checks)
-    if (const auto& command = each.check.probe.command;
-        !command.empty() && seen.insert(command.front()).second)
-      check_program_file(log, command.front());
+  for (const auto& each : checks) {
+    const auto& command = each.check.probe.command;
+    if (command.empty()) continue;
+    const bool is_new = seen.insert(command.front()).second;
+    if (is_new) check_program_file(log, command.front());
+  }
 }
 
 }  // namespace
@@ -49,6 +53,8 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
   if (options.checks.size() != options.zone.backends.size())
     return failure{errc::invalid_config, "the zone needs exactly one check for each backend"};
   check_program_files(*node->ports.log, options.checks);
+
+  // Both listeners answer from one table, which the zone actor replaces as the health changes.
   const auto answers = std::make_shared<answer_table_holder>();
   const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
   auto udp = open_dns_udp(address, udp_options, answers, node->metrics);
@@ -58,6 +64,8 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
                                                process_descriptor_budget().frontend_connections)};
   auto tcp = open_dns_tcp(address, tcp_options, answers, node->metrics);
   if (!tcp) return tcp.error();
+
+  // The actor owns the listeners, so the sockets close when it exits.
   auto listeners = std::make_shared<responders>(responders{std::move(*udp), std::move(*tcp)});
   node->ports.log->write(severity::info, "dns_listening",
                          {{"at", understudy::to_string(address)}, {"zone", options.zone.name}});

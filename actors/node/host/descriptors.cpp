@@ -29,6 +29,9 @@ constexpr int terminating_signals[]{SIGHUP,  SIGINT,  SIGQUIT,  SIGTERM,   SIGUS
                                     SIGUSR2, SIGALRM, SIGPROF,  SIGVTALRM, SIGIO,
                                     SIGPWR,  SIGXCPU, SIGSTKFLT};
 
+/// A second request to shut down is deliberate only if it comes this long after the first.
+constexpr std::chrono::milliseconds repeated_signal_delay_min{500};
+
 bool has_terminal() {
   return static_cast<bool>(owned_socket{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
 }
@@ -40,6 +43,7 @@ void pass_to_queue(int number, siginfo_t*, void* context) {
   kill(getpid(), number);
 }
 
+/// Adds the signal to `set` and routes it to the queue, unless the process has other plans for it.
 void add_unless_handled(sigset_t& set, int number) {
   struct sigaction current {};
   sigaction(number, nullptr, &current);
@@ -60,6 +64,8 @@ signal_queue::signal_queue(std::initializer_list<int> extra_signals)
     : had_terminal_(has_terminal()) {
   // The kernel sends SIGXFSZ when a file reaches the size limit (ulimit -f).
   for (int write_signal : {SIGPIPE, SIGXFSZ}) ignore_signal(write_signal);
+
+  // A signalfd receives only the signals that are blocked.
   sigset_t set;
   sigemptyset(&set);
   for (int each : extra_signals) sigaddset(&set, each);
@@ -86,11 +92,14 @@ std::optional<received_signal> signal_queue::next() {
   const bool by_terminal =
       info.ssi_code == SI_KERNEL || info.ssi_pid == static_cast<std::uint32_t>(getsid(0));
   const bool closed = number == SIGHUP && by_terminal && had_terminal_ && !has_terminal();
-  if (!closed && number != SIGTERM && number != SIGINT && number != SIGQUIT && number != SIGPWR)
-    return received_signal{number, false};
+  const bool asks_to_stop =
+      number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGPWR;
+  if (!closed && !asks_to_stop) return received_signal{number, false};
+
   const auto now = std::chrono::steady_clock::now();
   if (!first_shutdown_at_) first_shutdown_at_ = now;
-  return received_signal{number, true, now - *first_shutdown_at_ >= std::chrono::milliseconds{500}};
+  const bool is_repeated = now - *first_shutdown_at_ >= repeated_signal_delay_min;
+  return received_signal{number, true, is_repeated};
 }
 
 std::string signal_text(int signal) {

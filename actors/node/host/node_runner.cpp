@@ -60,6 +60,7 @@ class app_assembly final : public node_assembly {
   }
 
   status prepare(const node_ptr& node) override {
+    // Refuse a directory that contradicts the configuration before any actor opens it.
     if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
     if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
     if (const auto& settings = node->access.settings)
@@ -70,6 +71,8 @@ class app_assembly final : public node_assembly {
                                "this program has pages, which only the port http serves; add http "
                                "= \"HOST:PORT\" to [[node]] " +
                                    local_.name}});
+
+    // Open the interfaces now, so that a missing capability ends the start with its reason.
     for (const auto& service : config_.services) {
       if (!service.addresses) continue;
       auto vip = open_vip_manager(*node, {local_.interface, service.addresses->addresses,
@@ -92,6 +95,8 @@ class app_assembly final : public node_assembly {
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
                                            config_.services, status_extension_of(application_),
                                            each_node_services(application_));
+
+    // Beside the API, the node serves its OpenAPI document and the program's pages.
     api->add_page(
         std::string{openapi_path},
         {200, openapi_document(application_.name, application_.version,
@@ -116,6 +121,7 @@ class app_assembly final : public node_assembly {
  private:
   unsigned own_threads() const {
     if (local_.threads != 0) return local_.threads;
+    // By default, the nodes and processes of one machine share its cores evenly.
     return static_cast<unsigned>(
         std::ceil(cores_ / static_cast<double>(sharing_nodes() * options_.processes)));
   }
@@ -135,6 +141,7 @@ class app_assembly final : public node_assembly {
 
   /// Plans the process's file descriptors, and gives the node its memory limit.
   status apply_limits(live_node_options& options) const {
+    // The limit on descriptors is one for the whole process, so the demand covers all its nodes.
     const auto process_nodes = options_.node.empty() ? config_.nodes.size() : 1;
     descriptor_demand demand{.process_nodes = process_nodes,
                              .cluster_nodes = config_.nodes.size(),
@@ -160,6 +167,7 @@ class app_assembly final : public node_assembly {
     if (!budget) return budget.error();
     set_process_descriptor_budget(*budget);
 
+    // The nodes and processes that share the memory get equal parts.
     const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes()) /
                        options_.processes;
     if (options_.processes > 1 && limit < memory_max_bytes_min)
@@ -189,6 +197,7 @@ class app_assembly final : public node_assembly {
       const auto* settings = config_.find_service(each.name());
       if (settings == nullptr) continue;
       if (settings->replicas != 0 && !is_founding) continue;
+      // Assume that the replicas are spread evenly. A factor of 0 means a replica on each node.
       const auto copies =
           settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);
       count += settings->partitions * copies / nodes;
@@ -215,6 +224,7 @@ class app_assembly final : public node_assembly {
   std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
 };
 
+/// The objects of one node of this process.
 struct running_node {
   std::unique_ptr<http_server> http;
   std::unique_ptr<live_node> live;
@@ -286,15 +296,22 @@ result<bool> node_runner::prepare(const node_config& node,
     options.on_stall = options_.embedding->on_stall;
     options.records_crashes = options_.embedding->records_crashes;
   }
+  // Nodes of one process talk to each other without sockets.
   if (options_.node.empty()) options.local = local_;
+
+  // Wait until the host names resolve, which the owner may cancel.
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());
   if (!resolved || !*resolved) return resolved;
+
+  // A single node with `auto_init` must not found a second cluster beside one that has grown.
   if (!options.local && config_.auto_init && config_.nodes.size() == 1) {
     const auto found = find_grown_cluster(config_, node, shutdown_.owner().request_descriptor());
     if (!found) return found.error();
     if (shutdown_.is_cancelled_within({})) return false;
   }
+
+  // Bind all ports before any actor starts, so that a port in use is an error of the start.
   if (serves_http(node)) {
     auto bound = bind_http_ports(config_, node);
     if (!bound) return bound.error();
@@ -307,6 +324,7 @@ result<bool> node_runner::prepare(const node_config& node,
   n.node().departure->gives_notice = options_.stop_wait_seconds > 0;
   if (const auto& settings = n.node().access.settings)
     settings->start_again = shutdown_.restart_trigger();
+  // A node whose stored settings require a new start will not run with this configuration.
   if (!n.needs_new_start())
     if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
   nodes_.push_back(std::move(n));
@@ -335,6 +353,8 @@ int node_runner::run() {
                           });
     shutdown_.owner().on_actors_exited();
   }
+
+  // Stop the HTTP threads first, because they use the node.
   for (auto& n : nodes_) {
     n.http.reset();
     n.assembly.reset();
@@ -379,11 +399,17 @@ bool node_runner::awaits_auto_init(const node_context& node) const {
 
 result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
                             const cluster_config& config, const run_options& options) {
+  // The nodes share one actor system, which gets the threads of all of them.
   std::vector<std::pair<const node_config&, std::unique_ptr<node_assembly>>> own;
   unsigned threads = 0;
-  for (const auto& node : config.nodes)
-    if (options.node.empty() || node.name == options.node)
-      threads += own.emplace_back(node, assemble(node)).second->threads();
+  for (const auto& node : config.nodes) {
+    if (!options.node.empty() && node.name != options.node) continue;
+    auto assembly = assemble(node);
+    threads += assembly->threads();
+    own.emplace_back(node, std::move(assembly));
+  }
+
+  // Prepare all nodes before the first one starts.
   node_runner runner{owner, config, options, threads};
   for (auto& [node, assembly] : own) {
     const auto prepared = runner.prepare(node, std::move(assembly));

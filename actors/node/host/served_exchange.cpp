@@ -18,6 +18,8 @@ served_response wait_for_response(local_exchange& exchange) {
 
 }  // namespace
 
+// `exchange_` points to the same exchange, but counts only the handles. When the last handle goes,
+// its deleter cancels the exchange.
 served_exchange::served_exchange(const std::shared_ptr<local_exchange>& exchange,
                                  std::function<void()> check_may_block)
     : exchange_(exchange.get(), [exchange](local_exchange* unused) { unused->cancel(); }),

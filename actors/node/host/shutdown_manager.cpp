@@ -20,6 +20,7 @@ constexpr std::chrono::milliseconds without_limit{-1};
 }  // namespace
 
 void shutdown_manager::add(node_ptr node, const caf::actor& root) {
+  // The functor runs on an actor's thread, so it reports through the mailbox.
   root->attach_functor([box = mailbox_, position = nodes_.size()](const caf::error& reason) {
     const bool has_text = reason && reason.context().match_elements<std::string>();
     const std::lock_guard lock{box->mutex};
@@ -47,20 +48,29 @@ bool shutdown_manager::is_cancelled_within(std::chrono::milliseconds delay) {
 
 int shutdown_manager::wait(const std::function<bool()>& is_starting,
                            const std::function<void()>& on_waited) {
-  for (bool starts = true;; starts = starts && is_starting()) {
-    await_news(starts ? ready_poll_interval : without_limit);
+  // Serve until something ends the run. Only the start needs polling.
+  bool is_still_starting = true;
+  while (true) {
+    await_news(is_still_starting ? ready_poll_interval : without_limit);
     if (is_stop_requested_ || seen_.wants_restart || !seen_.exits.empty()) break;
+    if (is_still_starting) is_still_starting = is_starting();
   }
+
+  // A request to stop overrides a restart. Without either, a node has exited by itself.
   const bool restarts = seen_.wants_restart && !is_stop_requested_;
   const bool has_failed = !restarts && !is_stop_requested_;
   if (has_failed) report_failure();
   if (!restarts) owner_.on_stopping();
+
+  // Announce the stop, and serve on until the other nodes can do without this one.
   for (const auto& each : nodes_)
     each.node->departure->stopping_since_ms = each.node->cluster_time_ms();
   if (const auto& node = *nodes_.front().node; !has_failed && node.departure->gives_notice) {
     await_other_nodes(node);
     on_waited();
   }
+
+  // Ask the actors to exit, and kill those that do not.
   const bool is_graceful = stop_all(caf::exit_reason::user_shutdown);
   if (!is_graceful && !stop_all(caf::exit_reason::kill)) owner_.on_stuck();
   while (seen_.exits.size() < nodes_.size()) await_news(without_limit);
@@ -89,7 +99,9 @@ void shutdown_manager::await_other_nodes(const node_context& node) {
   const auto start = node.ports.clock->now();
   const auto waited = [&] { return node.ports.clock->now() - start; };
   bool is_needed = false;  // True if the others need this node, by the last that they have said.
-  for (std::string logged; waited() < owner_.stop_wait() && seen_.exits.empty();) {
+  std::string logged_obstacle;
+  while (waited() < owner_.stop_wait() && seen_.exits.empty()) {
+    // Ask the dashboard for the state of the cluster. It replies on another thread.
     post(node.registry->find(dashboard_key()),
          cluster_query{[latest](const auto& snapshot) { *latest->lockExclusive() = snapshot; }});
     await_news(stop_poll_interval);
@@ -102,7 +114,9 @@ void shutdown_manager::await_other_nodes(const node_context& node) {
     // Even if all nodes stop, the notice is needed: it tells the waiting ones that they may go.
     const bool may_stop = obstacle.empty() && !(advice.rests_on_silence && is_needed);
     if (may_stop && waited() >= node_departure::notice_time) return;
-    if (std::exchange(logged, obstacle) != obstacle && !obstacle.empty())
+    if (obstacle == logged_obstacle) continue;
+    logged_obstacle = obstacle;
+    if (!obstacle.empty())
       node.ports.log->write(severity::event, node.name + " waits for " + obstacle);
   }
   node.ports.log->write(severity::event, node.name + " waits no longer for the other nodes");

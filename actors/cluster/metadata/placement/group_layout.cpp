@@ -31,6 +31,7 @@ group_layout::group_layout(node_table& nodes, std::string_view name,
     const auto& current = group.partitions[partition];
     auto& to = replicas_[partition];
     to.reserve(current.replicas.size() + 1);
+    // A move that is still copying has not changed the list yet, so its result is anticipated.
     const bool is_copying = current.step == move_step::copying;
     for (const auto node : current.replicas)
       if (!is_copying || node != current.leaving) to.push_back(nodes.index_of(node));
@@ -45,6 +46,8 @@ const std::vector<node_index>& group_layout::replicas(std::uint32_t partition) c
   return replicas_[partition];
 }
 
+/// Adds the replicas and the leader of `partition` to the counts (`sign` is 1), or takes them out
+/// (`sign` is -1).
 void group_layout::count(std::uint32_t partition, std::int64_t sign) {
   // A group on all nodes leaves no choice, and would only distort the totals per weight.
   const bool is_balanced =
@@ -63,6 +66,7 @@ void group_layout::apply(const replica_change& change) {
   auto& replicas = replicas_[change.partition];
   count(change.partition, -1);
   nodes_.room().book(size_of(change.partition), change.remove, change.add);
+  // The new replica takes the rank of the one that it replaces.
   auto position = std::ranges::find(replicas, change.remove);
   if (position != replicas.end()) position = replicas.erase(position);
   if (change.add != no_node) replicas.insert(position, change.add);
@@ -109,18 +113,26 @@ bool group_layout::may_add(std::uint32_t partition, node_index node, room_demand
     const auto is_witness = [this](node_index each) { return nodes_[each].is_witness; };
     if (2 * std::ranges::count_if(replicas, is_witness) >= std::ssize(replicas)) return false;
   }
-  return nodes_[node].is_available() && std::ranges::count(replicas, node) == 0 &&
-         !group_.partitions[partition].involves(nodes_[node].id) &&
-         (!has_user_data_ || nodes_.room().fits(node, size_of(partition), demand));
+  if (!nodes_[node].is_available()) return false;
+
+  // A node that still has a part in the partition, such as a retiring replica, cannot join it.
+  const bool is_involved = std::ranges::count(replicas, node) > 0 ||
+                           group_.partitions[partition].involves(nodes_[node].id);
+  if (is_involved) return false;
+  return !has_user_data_ || nodes_.room().fits(node, size_of(partition), demand);
 }
 
 std::strong_ordering group_layout::compare_load(node_index left, int left_offset, node_index right,
                                                 int right_offset) const {
   const auto& a = nodes_[left];
   const auto& b = nodes_[right];
+  // From n to n + 1 replicas, n^2 / weight rises by (2n + 1) / weight. Cross-multiplying by the
+  // weights keeps the comparison in integers.
   const auto compare = [&](std::int64_t on_left, std::int64_t on_right) {
     return (2 * on_left + left_offset) * b.weight <=> (2 * on_right + right_offset) * a.weight;
   };
+
+  // The replicas of this group count first, and those of all groups break a tie.
   if (has_user_data_) {
     const auto in_group =
         compare(std::ssize(partitions_of_[left]), std::ssize(partitions_of_[right]));
@@ -138,6 +150,7 @@ node_index group_layout::best_addition(std::uint32_t partition, node_index remov
     const node_index node = (partition + i) % nodes_.size();
     const auto found = violations_of(node, partition, remove);
     if (found.on_same_host > 0) continue;
+    // Fewer violations win, and then the lower load.
     const bool is_better = best == no_node || found < best_violations ||
                            (found == best_violations && std::is_lt(compare_load(node, 1, best, 1)));
     if (!is_better || !may_add(partition, node, demand)) continue;
@@ -155,8 +168,11 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
   const auto is_eligible = std::bind_front(&group_layout::is_preferred, this);
   // Among equal replicas, the last in the order of preference is removed first.
   std::vector<node_index> order{replicas_[partition].rbegin(), replicas_[partition].rend()};
+  // The only node with the needed priority must stay.
   if (priority_needed_ > 0 && std::ranges::count_if(order, is_eligible) == 1)
     std::erase_if(order, is_eligible);
+
+  // Replicas that violate a rule or are absent come first, and then those on the fullest nodes.
   std::ranges::stable_sort(order, [&](node_index left, node_index right) {
     if (rank(left) != rank(right)) return rank(left) > rank(right);
     return has_user_data_ && std::is_gt(compare_load(left, -1, right, -1));
@@ -166,6 +182,7 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
 
 std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t partition) const {
   if (is_frozen_[partition]) return std::nullopt;
+  // Most partitions violate no rule, which these checks find out without a search.
   const auto& replicas = replicas_[partition];
   const bool lacks_preferred_node =
       priority_needed_ > 0 &&
@@ -181,6 +198,8 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
   };
   if (is_spread && !lacks_preferred_node && std::ranges::none_of(replicas, shares_host))
     return std::nullopt;
+
+  // Try the replicas in the order of removal. The one that this order spares comes last.
   auto order = removal_order(partition);
   if (order.size() < replicas.size()) order.push_back(leader_of(partition));
   for (const auto remove : order) {
@@ -195,6 +214,7 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
 std::optional<replica_change> group_layout::find_relief(node_index source) const {
   std::optional<replica_change> best;
   for (const auto partition : partitions_of_[source]) {
+    // Only a partition that is larger than the best one so far is of interest.
     if (is_frozen_[partition] ||
         size_of(partition).data <= (best ? size_of(best->partition).data : 0))
       continue;
@@ -214,6 +234,7 @@ std::vector<bool> group_layout::zones_open_to(node_index source) const {
   for (const auto partition : partitions_of_[source]) {
     in_zone.assign(nodes_.zone_count(), 0);
     for (const auto node : replicas_[partition]) ++in_zone[nodes_[node].zone];
+    // A replica may move only to a zone that has fewer replicas of its partition.
     for (std::size_t zone = 0; zone < in_zone.size(); ++zone)
       if (in_zone[zone] < in_zone[own_zone]) is_open[zone] = true;
   }
@@ -224,11 +245,15 @@ std::optional<replica_change> group_layout::find_change_from(
     node_index source, const std::vector<node_index>& targets) const {
   std::vector<bool> is_open;
   for (const auto target : targets) {
+    // The targets are sorted by load. If this one would not lower the imbalance, none will.
     if (std::is_lteq(compare_load(source, -1, target, 1))) break;
+    // The open zones are costly to compute, and are needed only for a target in another zone.
     if (nodes_[target].zone != nodes_[source].zone) {
       if (is_open.empty()) is_open = zones_open_to(source);
       if (!is_open[nodes_[target].zone]) continue;
     }
+
+    // Take the first replica that can move without a further violation.
     for (const auto partition : partitions_of_[source]) {
       if (is_frozen_[partition]) continue;
       const auto found = violations_of(target, partition, source);
@@ -242,6 +267,8 @@ std::optional<replica_change> group_layout::find_change_from(
 
 std::optional<replica_change> group_layout::find_balancing_change() const {
   if (!has_user_data_) return std::nullopt;
+
+  // Try the fullest nodes as sources, and the emptiest nodes as targets.
   std::vector<node_index> sources;
   for (node_index node = 0; node < nodes_.size(); ++node)
     if (nodes_[node].is_available()) sources.push_back(node);
@@ -252,6 +279,7 @@ std::optional<replica_change> group_layout::find_balancing_change() const {
   std::ranges::stable_sort(targets, [this](node_index left, node_index right) {
     return std::is_lt(compare_load(left, 1, right, 1));
   });
+  // A node that has all partitions can take no more.
   std::erase_if(
       targets, [this](node_index node) { return partitions_of_[node].size() == replicas_.size(); });
   for (const auto source : sources)
@@ -266,14 +294,17 @@ std::optional<replica_change> group_layout::find_better_leader(std::uint32_t par
   if (!ranks_matter || replicas_.size() == 1 || is_frozen_[partition]) return std::nullopt;
   const auto leader = leader_of(partition);
   if (leader == no_node || !nodes_[leader].is_available()) return std::nullopt;
+
+  // Compare as for replicas: what the leader's node would shed, against what another node would
+  // gain, both by weight.
   auto best = leader;
   auto best_load = 2 * leaders_[leader] - 1;
   for (const auto node : replicas_[partition]) {
     const auto& facts = nodes_[node];
     const auto load = 2 * leaders_[node] + 1;
-    if (!facts.is_available() || facts.priority != nodes_[leader].priority ||
-        load * nodes_[best].weight >= best_load * facts.weight)
-      continue;
+    const bool is_eligible = facts.is_available() && facts.priority == nodes_[leader].priority;
+    const bool is_less_loaded = load * nodes_[best].weight < best_load * facts.weight;
+    if (!is_eligible || !is_less_loaded) continue;
     best = node;
     best_load = load;
   }

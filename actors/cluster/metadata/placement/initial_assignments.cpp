@@ -32,6 +32,7 @@ std::vector<assignment> rotated_assignments(const cluster_view& view, std::size_
 
 /// Applies all changes that the planner would otherwise propose after the start.
 void settle_layout(group_layout& layout, std::uint32_t partitions) {
+  // A rule repair may disturb the balance, so the two alternate until neither finds a change.
   for (bool has_changed = true; has_changed;) {
     while (const auto change = layout.find_balancing_change()) layout.apply(*change);
     has_changed = false;
@@ -41,6 +42,8 @@ void settle_layout(group_layout& layout, std::uint32_t partitions) {
         has_changed = true;
       }
   }
+
+  // The replicas are final now. Balance their leaders.
   for (bool has_changed = true; has_changed;) {
     has_changed = false;
     for (std::uint32_t partition = 0; partition < partitions; ++partition)
@@ -55,8 +58,13 @@ void settle_layout(group_layout& layout, std::uint32_t partitions) {
 
 std::size_t group_size(std::string_view name, const cluster_view::placement& group,
                        std::size_t hosts) {
-  if (name == metadata_group_name) return hosts < 3 ? 1 : hosts < 7 ? 3 : 5;
+  // The metadata group grows with the cluster, but stays small and odd.
+  if (name == metadata_group_name) {
+    if (hosts < 3) return 1;
+    return hosts < 7 ? 3 : 5;
+  }
   if (group.is_lease()) return std::min<std::size_t>(hosts, 5);
+  // A replication factor of 0 means a replica on each host.
   return group.replication_factor == 0 ? hosts : group.replication_factor;
 }
 
@@ -72,14 +80,19 @@ std::vector<node_id> address_holders(const cluster_view& view, std::string_view 
 std::vector<assignment> initial_assignments(const cluster_view& view, std::string_view name,
                                             const cluster_view::placement& group,
                                             std::uint32_t partitions) {
+  // Virtual addresses go where their service is.
   if (!group.follows.empty())
     if (const auto holders = address_holders(view, group.follows); !holders.empty())
       return std::vector<assignment>(partitions, {.replicas = holders});
+
+  // If the choice of nodes does not matter, a simple rotation will do.
   node_table nodes{view, {}};
   const auto size = std::min(group_size(name, group, nodes.active_hosts()), nodes.active_hosts());
   const bool is_on_all_nodes = size == nodes.size();
   if (is_on_all_nodes || are_interchangeable(nodes, priority_needed_by(group, nodes)))
     return rotated_assignments(view, size, partitions);
+
+  // Otherwise, fill an empty layout as the planner would, with the load of the other groups.
   std::deque<group_layout> others;  // Counts the replicas of the other groups in `nodes`.
   for (const auto& [other_name, other] : view.placements)
     if (other_name != name && !view.is_dropped(other_name))

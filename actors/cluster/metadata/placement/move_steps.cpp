@@ -50,6 +50,7 @@ const move_report* completion_by(std::span<const move_report> reports, node_id n
 std::optional<assignment> keep_best_log(assignment row, std::span<const move_report> reports,
                                         std::uint64_t version) {
   const move_report* best = nullptr;
+  // The choice needs the report of every replica, because a missing one may have the best log.
   for (const auto node : row.replicas) {
     const auto* own = completion_by(reports, node);
     if (own == nullptr) return std::nullopt;
@@ -60,6 +61,8 @@ std::optional<assignment> keep_best_log(assignment row, std::span<const move_rep
       best = own;
   }
   if (best == nullptr) return std::nullopt;
+
+  // The group restarts from that one replica, and all others join it.
   row.step = move_step::switching;
   row.previous = {best->node};
   row.joining = row.replicas;
@@ -71,6 +74,7 @@ std::optional<assignment> keep_best_log(assignment row, std::span<const move_rep
 std::optional<assignment> advance_raft(assignment row, std::span<const move_report> reports,
                                        std::uint64_t version) {
   if (row.step == move_step::frozen) return keep_best_log(std::move(row), reports, version);
+  // Only the leader reports, once it has committed the new members.
   if (!row.is_moving() || completion_by(reports, {}) == nullptr) return std::nullopt;
   row.retiring.clear();
   row.is_bootstrapped = true;
@@ -90,9 +94,11 @@ assignment cancel_raft(assignment row) {
 
 std::optional<assignment> advance_multi_writer(assignment row,
                                                std::span<const move_report> reports) {
+  // After the move, each retiring replica is dropped once it has handed over its entries.
   if (!row.is_moving()) {
     const auto has_handed_over = [&](node_id node) { return completion_by(reports, node); };
-    if (std::erase_if(row.retiring, has_handed_over) == 0) return std::nullopt;
+    const auto dropped = std::erase_if(row.retiring, has_handed_over);
+    if (dropped == 0) return std::nullopt;
     return row;
   }
   // The joining node ends a step. Any remaining replica ends the switch of a removal.
@@ -130,9 +136,12 @@ bool is_completed_by_majority(const assignment& row, std::span<const move_report
 
 std::optional<assignment> advance_lease(assignment row, std::span<const move_report> reports) {
   if (!row.is_moving()) return std::nullopt;
+
+  // The joining node ends a step. A removal has none, and needs a majority of the granters.
   const auto* joined = row.joining.empty() ? nullptr : completion_by(reports, row.joining[0]);
-  if (row.joining.empty() ? !is_completed_by_majority(row, reports) : joined == nullptr)
-    return std::nullopt;
+  const bool is_step_complete =
+      row.joining.empty() ? is_completed_by_majority(row, reports) : joined != nullptr;
+  if (!is_step_complete) return std::nullopt;
   if (row.step == move_step::copying) {
     row.joining_disk = joined->disk_id;
     return switched(std::move(row));
@@ -160,6 +169,7 @@ std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
 
 std::optional<assignment> begin_move(move_protocol protocol, const assignment& current, node_id add,
                                      node_id remove, std::uint64_t version) {
+  // A partition has one move at a time, and never loses its last replica.
   if (current.is_moving() || current.involves(add)) return std::nullopt;
   if (!remove.is_none() && !current.has_replica(remove)) return std::nullopt;
   if (add.is_none() && (remove.is_none() || current.replicas.size() == 1)) return std::nullopt;
@@ -169,6 +179,9 @@ std::optional<assignment> begin_move(move_protocol protocol, const assignment& c
     next.joining = {add};
     next.added_at[add] = version;
   }
+
+  // Raft copies the records by its own means, and a removal copies nothing. Both begin with the
+  // switch.
   next.step = move_step::copying;
   if (protocol == move_protocol::consensus || add.is_none()) next = switched(std::move(next));
   return with_version(std::move(next), version);
@@ -177,15 +190,20 @@ std::optional<assignment> begin_move(move_protocol protocol, const assignment& c
 std::optional<assignment> advance_move(move_protocol protocol, const assignment& current,
                                        std::span<const move_report> reports,
                                        std::uint64_t version) {
-  auto next = protocol == move_protocol::consensus ? advance_raft(current, reports, version)
-              : protocol == move_protocol::merge   ? advance_multi_writer(current, reports)
-                                                   : advance_lease(current, reports);
+  std::optional<assignment> next;
+  if (protocol == move_protocol::consensus)
+    next = advance_raft(current, reports, version);
+  else if (protocol == move_protocol::merge)
+    next = advance_multi_writer(current, reports);
+  else
+    next = advance_lease(current, reports);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }
 
 bool is_still_copying(move_protocol protocol, const assignment& current) {
   if (protocol != move_protocol::consensus) return current.step == move_step::copying;
+  // A Raft move has no step `copying`. A move back and a recovery are not the planner's moves.
   return !current.joining.empty() && !current.is_reversal && current.surviving_disk == 0;
 }
 
@@ -208,9 +226,13 @@ assignment retarget_move(assignment current, node_id lost, std::uint64_t version
 std::optional<assignment> cancel_move(move_protocol protocol, const assignment& current,
                                       std::uint64_t version) {
   if (!current.is_moving() || current.step == move_step::frozen) return std::nullopt;
-  auto next = protocol == move_protocol::consensus ? cancel_raft(current)
-              : protocol == move_protocol::merge   ? cancel_multi_writer(current)
-                                                   : cancel_lease(current, version);
+  std::optional<assignment> next;
+  if (protocol == move_protocol::consensus)
+    next = cancel_raft(current);
+  else if (protocol == move_protocol::merge)
+    next = cancel_multi_writer(current);
+  else
+    next = cancel_lease(current, version);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }

@@ -12,6 +12,7 @@ namespace understudy::metadata {
 namespace {
 
 constexpr std::chrono::seconds stuck_after_min{15};
+/// The moves share one rate, so each may have to wait until all others have sent this much.
 constexpr std::uint64_t budget_chunk_bytes = 256u << 10;
 /// No report shows progress while a snapshot is written for the move, or is loaded.
 constexpr std::int64_t snapshot_bytes_per_second_min = 16 << 20;
@@ -29,6 +30,7 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
                                               const std::vector<move_report>& reports,
                                               const cluster_room& room,
                                               std::uint64_t bytes_per_second, time_point now) {
+  // Watch the moves of this view. A new version of an assignment restarts its clock.
   auto previous = std::exchange(moves_, {});
   for (const auto& [name, group] : view.placements) {
     if (view.are_moves_paused || group.is_lease() || view.is_dropped(name)) continue;
@@ -38,14 +40,17 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
         return each.partition == i && each.group == group_name;
       };
       const auto& row = group.partitions[i];
-      if (!row.is_moving() && (row.retiring.empty() || std::ranges::none_of(reports, is_hand_over)))
-        continue;
+      const bool is_handing_over =
+          !row.retiring.empty() && std::ranges::any_of(reports, is_hand_over);
+      if (!row.is_moving() && !is_handing_over) continue;
       const auto& known = previous[{name, i}];
       const auto version = group.partitions[i].version;
       moves_[{name, i}] = known.version == version ? known : watched_move{version, now};
     }
   }
   if (moves_.empty()) return {};
+
+  // Only a new maximum is progress, so that a copy that starts over does not count.
   for (const auto& each : reports) {
     const auto found = moves_.find({each.group, each.partition});
     if (found == moves_.end() || found->second.version != each.assignment_version) continue;
@@ -56,6 +61,8 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
     watched.percent = std::max(watched.percent, each.percent);
     if (!each.detail.empty()) watched.detail = each.detail;
   }
+
+  // A move is stuck if it has paused for longer than the rate limit and its size explain.
   const room_table sizes{view, room};
   const std::chrono::seconds budget_wait{moves_.size() * budget_chunk_bytes /
                                          std::max<std::uint64_t>(bytes_per_second, 1)};

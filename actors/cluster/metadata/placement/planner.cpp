@@ -48,6 +48,7 @@ class planning_round {
         stuck_moves_(room.stuck_moves),
         nodes_(view, absent, room),
         traffic_(nodes_.size() + 1) {
+    // The metadata group comes first, because all other moves depend on it.
     for (const auto& [name, placement] : view.placements)
       if (name == metadata_group_name)
         groups_.emplace_front(nodes_, name, placement);
@@ -58,12 +59,15 @@ class planning_round {
   }
 
   plan run() && {
+    // The necessary changes come first, and take the nodes' capacity for moves.
     for_each_partition(&planning_round::cancel_if_stuck);
     for_each_partition(&planning_round::repair);
     for_each_partition(&planning_round::drain);
     if (!is_paused_) for_each_partition(&planning_round::resize);
     if (shortage_.replicas > 0) plan_.shortage = nodes_.describe(shortage_);
     if (is_paused_) return std::move(plan_);
+
+    // The optional changes use what is left.
     for (auto& group : groups_) freeze_degraded_partitions(group);
     for_each_partition(&planning_round::repair_rules);
     for (auto& group : groups_) relieve_full_nodes(group);
@@ -92,17 +96,19 @@ class planning_round {
   /// Returns true if enough of `replicas` are present to carry out a move.
   bool has_quorum(move_protocol protocol, const std::vector<node_id>& replicas) const {
     // Half of the multi-writer replicas intersect every write quorum.
-    return 2 * count_present(replicas) + (protocol == move_protocol::merge) > replicas.size();
+    const auto present = count_present(replicas);
+    if (protocol == move_protocol::merge) return 2 * present >= replicas.size();
+    return 2 * present > replicas.size();
   }
 
   void count_moves_in_progress(const planned_group& group) {
     if (!group.layout.has_user_data()) return;
     for (const auto& each : group.placement.partitions) {
       // A move that waits for an absent node copies no data, and must not block other moves.
-      if (!each.is_moving() || count_present(each.joining) == 0 ||
-          !has_quorum(group.placement.protocol,
-                      each.previous.empty() ? each.replicas : each.previous))
-        continue;
+      if (!each.is_moving() || count_present(each.joining) == 0) continue;
+      const auto& sources = each.previous.empty() ? each.replicas : each.previous;
+      if (!has_quorum(group.placement.protocol, sources)) continue;
+
       for (const auto node : each.joining) ++traffic_[nodes_.index_of(node)].moves;
       if (!each.leaving.is_none()) ++traffic_[nodes_.index_of(each.leaving)].moves;
     }
@@ -140,6 +146,7 @@ class planning_round {
   node_id id_of(const assignment& current, node_index node) const {
     if (node == no_node) return {};
     if (node < nodes_.size()) return nodes_[node].id;
+    // The last index stands for any node that the view lacks. Take the first such replica.
     return *std::ranges::find(current.replicas, nullptr,
                               [this](node_id each) { return view_.find(each); });
   }
@@ -162,6 +169,8 @@ class planning_round {
     const auto remove = id_of(current, change.remove);
     if (protocol == move_protocol::merge && !remove.is_none() && is_handing_over(group, current))
       return false;
+
+    // Judge the replicas as they would be after the change.
     auto next = current.replicas;
     std::erase(next, remove);
     if (!add.is_none()) next.push_back(add);
@@ -175,8 +184,8 @@ class planning_round {
     }
     // Dropping an absent node cannot cost a quorum.
     const bool drops_absent_node = add.is_none() && !nodes_[change.remove].is_present;
-    if (!drops_absent_node &&
-        !(has_quorum(protocol, current.replicas) && has_quorum(protocol, next))) {
+    const bool keeps_quorum = has_quorum(protocol, current.replicas) && has_quorum(protocol, next);
+    if (!drops_absent_node && !keeps_quorum) {
       explain(group, change.partition,
               "cannot move, because too few of its replicas are reachable; start their nodes, or "
               "see docs/operate/recovery.md");
@@ -189,6 +198,7 @@ class planning_round {
   bool must_defer(const replica_change& change) const {
     const auto& target = traffic_[change.add];
     if (target.moves >= moves_per_node_max || target.has_deferred_removal) return true;
+    // An absent node sends nothing, so its other moves do not matter.
     if (change.remove == no_node || !nodes_[change.remove].is_present) return false;
     const auto& source = traffic_[change.remove];
     return source.moves >= moves_per_node_max || source.has_deferred_addition;
@@ -197,9 +207,13 @@ class planning_round {
   /// Starts or defers `change`. Returns false, and does nothing, if the change is not feasible.
   bool propose(planned_group& group, const replica_change& change) {
     if (!is_feasible(group, change)) return false;
+
+    // The rest of the round treats the change as done, whether it starts or not.
     group.layout.apply(change);
     group.layout.freeze(change.partition);
     group.has_changes = true;
+
+    // Only a copy of user data counts toward the nodes' limit of concurrent moves.
     if (group.layout.has_user_data() && change.add != no_node) {
       const bool has_source = change.remove != no_node;
       if (must_defer(change)) {
@@ -250,35 +264,42 @@ class planning_round {
       return has_quorum(move_protocol::consensus, replicas) &&
              2 * witnesses <= std::ssize(replicas);
     };
-    for (const auto node : current.replicas)
-      if (facts_of(node).is_lost && may_vacate(facts_of(node)) &&
-          std::ranges::count(current.joining, node) == 0 &&
-          is_viable(retarget_move(current, node, 0).replicas))
-        return node;
+    for (const auto node : current.replicas) {
+      const bool is_removable = facts_of(node).is_lost && may_vacate(facts_of(node)) &&
+                                std::ranges::count(current.joining, node) == 0;
+      if (is_removable && is_viable(retarget_move(current, node, 0).replicas)) return node;
+    }
     return {};
   }
 
   void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
     const auto& current = group.placement.partitions[partition];
-    if (const auto lost = find_blocking_replica(group, current); !lost.is_none())
-      return plan_.moves.push_back(
-          {planned_move::action::retarget, group.name, partition, {}, lost});
+    if (const auto lost = find_blocking_replica(group, current); !lost.is_none()) {
+      plan_.moves.push_back({planned_move::action::retarget, group.name, partition, {}, lost});
+      return;
+    }
     if (current.joining.empty()) return;
+
+    // Look for a joining node that has been absent for too long, or should not get the replica.
     const auto count = static_cast<std::uint32_t>(group.placement.partitions.size());
     const bool is_stuck = stuck_moves_.contains(replica_key(group.name, {partition, count}));
     const bool is_recovery = current.surviving_disk != 0;
     const auto is_given_up = [&](node_id node) {
-      return has_given_up_on(current, facts_of(node)) ||
-             ((is_recovery ? is_stuck : is_still_copying(group.placement.protocol, current)) &&
-              is_unfit(group, node, is_stuck));
+      if (has_given_up_on(current, facts_of(node))) return true;
+      const bool is_worth_stopping =
+          is_recovery ? is_stuck : is_still_copying(group.placement.protocol, current);
+      return is_worth_stopping && is_unfit(group, node, is_stuck);
     };
     const auto joining = std::ranges::find_if(current.joining, is_given_up);
     if (joining == current.joining.end()) return;
+
     // A move back would remove the other survivors of a recovery, or would add a removed node.
-    if (group.placement.has_total_order() &&
-        (is_recovery || (!current.leaving.is_none() && view_.find(current.leaving) == nullptr)))
-      return plan_.moves.push_back(
-          {planned_move::action::drop, group.name, partition, {}, *joining});
+    const bool has_left = !current.leaving.is_none() && view_.find(current.leaving) == nullptr;
+    if (group.placement.has_total_order() && (is_recovery || has_left)) {
+      plan_.moves.push_back({planned_move::action::drop, group.name, partition, {}, *joining});
+      return;
+    }
+
     const auto next = cancel_move(group.placement.protocol, current, view_.version);
     if (!next) return;
     // A cancelled Raft move is a move back, which may wait for an absent node too. Suppose that d
@@ -290,7 +311,9 @@ class planning_round {
       if (facts_of(other).is_present && !(current.is_reversal && is_unfit(group, other, true)))
         continue;
       const auto absent_ms = std::max(facts_of(*joining).absent_ms, facts_of(other).absent_ms);
-      if ((absent_ms / reversal_period_ms % 2 == 0) == (*joining < other)) return;
+      const bool is_even_period = absent_ms / reversal_period_ms % 2 == 0;
+      const bool has_current_direction_its_turn = is_even_period == (*joining < other);
+      if (has_current_direction_its_turn) return;
     }
     plan_.moves.push_back({planned_move::action::cancel, group.name, partition});
   }
@@ -323,15 +346,23 @@ class planning_round {
   bool vacate(planned_group& group, std::uint32_t partition, node_index node) {
     const auto active = count_active(group, partition);
     const bool is_active = nodes_[node].is_active();
+
+    // A partition that is too small anyway first gains a replica, and keeps the lost one for now.
     if (is_active && active < size_min(group) && grow(group, partition)) return true;
-    const auto others = active - is_active;
+
+    // Replace the replica, unless the others are enough.
+    const auto others = is_active ? active - 1 : active;
     const auto add =
         others < size_max(group) ? group.layout.best_addition(partition, node) : no_node;
     if (add != no_node) return propose(group, {partition, add, node});
+
+    // No node replaces it. Remove it if the partition can do without.
     const bool is_dispensable =
         others >= size_max(group) ||
         (!is_active && (is_on_all_hosts(group) || others >= size_min(group)));
     if (is_dispensable) return propose(group, {partition, no_node, node});
+
+    // Otherwise the replica stays, and the operator learns why.
     if (record_shortage(group, partition, node)) return false;
     if (!is_active || group.placement.replication_factor != 0)
       explain(
@@ -377,10 +408,12 @@ class planning_round {
     if (group.layout.is_frozen(partition)) return;
     const auto active = count_active(group, partition);
     if (group.layout.replicas(partition).size() < size_min(group)) {
+      // A partition that cannot grow may lack only room, which the operator should know.
       if (group.layout.best_addition(partition, no_node) == no_node)
         (void)record_shortage(group, partition, no_node);
       (void)grow(group, partition);
     } else if (active > size_max(group)) {
+      // Remove one replica in this round: the least needed whose removal is feasible.
       for (const auto node : group.layout.removal_order(partition))
         if (propose(group, {partition, no_node, node})) return;
     }
@@ -389,12 +422,16 @@ class planning_round {
   /// Gives a group of virtual addresses the nodes of its service, once the service has moved.
   void follow_service(planned_group& group, std::uint32_t partition) {
     if (group.layout.is_frozen(partition)) return;
+    // No other step of the round may touch this group.
     group.layout.freeze(partition);
     const auto* service = view_.find_assignment(group.placement.follows, 0);
     if (service != nullptr && service->is_moving()) return;
     const auto holders = address_holders(view_, group.placement.follows);
     if (holders.empty())
       return explain(group, partition, "has no replica on a node that can hold its addresses");
+
+    // Add a holder that the group lacks, and remove a node that is no holder, preferably an absent
+    // one.
     const auto& current = group.placement.partitions[partition];
     replica_change change{partition};
     for (const auto node : holders)
@@ -404,9 +441,11 @@ class planning_round {
       if (std::ranges::count(holders, node) == 0 &&
           (change.remove == no_node || !facts_of(node).is_present))
         change.remove = nodes_.index_of(node);
-    if (change.remove != no_node ? may_vacate(nodes_[change.remove])
-                                 : change.add != no_node && !is_paused_)
-      (void)propose(group, change);
+
+    // While the round is paused, only an operator's removal may go on.
+    const bool may_start = change.remove != no_node ? may_vacate(nodes_[change.remove])
+                                                    : change.add != no_node && !is_paused_;
+    if (may_start) (void)propose(group, change);
   }
 
   // -- Optional changes
@@ -427,6 +466,7 @@ class planning_round {
       while (nodes_[node].is_available() && nodes_.room().is_nearly_full(node) && !is_saturated()) {
         const auto change = group.layout.find_relief(node);
         if (!change) break;
+        // Freezing the partition keeps the search from finding the same change again.
         if (!propose(group, *change)) group.layout.freeze(change->partition);
       }
   }

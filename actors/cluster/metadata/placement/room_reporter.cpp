@@ -13,12 +13,16 @@ node_room measure_room(const node_context& node) {
   if (!node.memory->is_limited()) return room;
   const auto sample = node.memory->status().sample;
   room.memory = rules::memory_room(sample);
+
   // The replicas do not know how much their allocator rounds up, but the node knows the total.
   double counted = 0;
   for (const auto& [key, size] : room.replicas)
-    counted += size.memory > 0 ? static_cast<double>(size.data) : 0;
-  const auto slack =
-      std::clamp(static_cast<double>(sample.records) / std::max(counted, 1.0) - 1, 0.0, 0.25);
+    if (size.memory > 0) counted += static_cast<double>(size.data);
+
+  // Charge the difference to the replicas in memory, in proportion to their data.
+  constexpr double slack_max = 0.25;
+  const auto overhead = static_cast<double>(sample.records) / std::max(counted, 1.0) - 1;
+  const auto slack = std::clamp(overhead, 0.0, slack_max);
   for (auto& [key, size] : room.replicas)
     if (size.memory > 0)
       size.memory += static_cast<std::int64_t>(slack * static_cast<double>(size.data));
@@ -28,6 +32,8 @@ node_room measure_room(const node_context& node) {
 void set_memory_aside(const node_context& node) {
   const auto view = node.view();
   if (view->find(node.id) == nullptr || view->find(node.id)->is_witness) return;
+
+  // Sum up, for each partition that this node joins, the part that has not arrived yet.
   const auto& sizes = node.disk_space->replicas();
   std::int64_t missing = 0;
   for (const auto& [name, group] : view->placements) {
@@ -36,9 +42,9 @@ void set_memory_aside(const node_context& node) {
       const auto& row = group.partitions[i];
       if (std::ranges::count(row.joining, node.id) == 0) continue;
       const auto own = sizes.find(replica_key(name, {i, count}));
-      missing += std::max<std::int64_t>(static_cast<std::int64_t>(row.joining_memory) -
-                                            (own == sizes.end() ? 0 : own->second.memory),
-                                        0);
+      const std::int64_t received = own == sizes.end() ? 0 : own->second.memory;
+      const auto expected = static_cast<std::int64_t>(row.joining_memory);
+      missing += std::max<std::int64_t>(expected - received, 0);
     }
   }
   node.memory->set_aside(missing);

@@ -23,6 +23,8 @@ void place_elsewhere(group_layout& layout, const cluster_view::placement& group,
     if (std::ranges::count(layout.replicas(i), index) == 0 ||
         std::ranges::count(group.partitions[i].joining, source) > 0)
       continue;
+
+    // A replica is a shortage only if some node would qualify but for its room.
     if (const auto add = layout.best_addition(i, index); add != no_node)
       layout.apply({i, add, index});
     else if (layout.best_addition(i, index, room_demand::ignored) != no_node)
@@ -32,6 +34,7 @@ void place_elsewhere(group_layout& layout, const cluster_view::placement& group,
 
 /// Returns true if every node could take all replicas of any other node.
 bool has_plenty_of_room(const cluster_view& view, const cluster_room& room) {
+  // Find the most that any one node stores, separately for each resource.
   room_shortage largest;
   for (const auto& [node, report] : *room.nodes) {
     room_shortage stored;
@@ -51,12 +54,15 @@ bool has_plenty_of_room(const cluster_view& view, const cluster_room& room) {
 
 status check_room_for_departure(cluster_view view, const absences& absent, const cluster_room& room,
                                 node_id node) {
+  // Plan the drain on a copy of the view. A group on all nodes has nothing to move.
   std::ranges::find(view.nodes, node, &peer::id)->membership = node_membership::draining;
   node_table nodes{view, absent, room};
   std::deque<std::pair<const cluster_view::placement*, group_layout>> groups;
   for (const auto& [name, group] : view.placements)
     if (stores_user_data(view, name) && group.replication_factor != 0)
       groups.emplace_back(&group, group_layout{nodes, name, group});
+
+  // Nodes that are departing or lost already take their share of the room first.
   room_shortage of_others;
   for (node_index i = 0; i < nodes.size(); ++i)
     if (nodes[i].id != node && (!nodes[i].is_active() || nodes[i].is_lost))
@@ -74,6 +80,8 @@ status check_room_for_join(const cluster_view& view, cluster_room room, node_id 
   if (!room.nodes) return done{};
   const auto index = static_cast<node_index>(view.find(node) - view.nodes.data());
   const room_table sizes{view, room};
+
+  // Add up the replicas that the node must store, and find the smallest of the others.
   room_shortage needed;
   std::optional<replica_size> smallest;
   for (const auto& [name, group] : view.placements) {
@@ -89,10 +97,14 @@ status check_room_for_join(const cluster_view& view, cluster_room room, node_id 
       }
     }
   }
+
+  // A node that cannot take even the smallest replica would be of no use.
   if (needed.replicas == 0 && smallest) needed.add(*smallest);
   own.disk.largest_replica =
       std::max(own.disk.largest_replica, needed.replicas == 1 ? needed.size.data : 0);
   needed.size.data = 0;
+
+  // Check these needs against a table that has only the new node.
   const cluster_view alone{.nodes = {view.nodes[index]}};
   room.nodes = std::map<node_id, node_room>{{node, std::move(own)}};
   const room_table table{alone, room};

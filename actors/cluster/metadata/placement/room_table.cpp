@@ -11,6 +11,7 @@ namespace understudy::metadata {
 
 namespace {
 
+/// The number of nodes whose room a shortage lists.
 constexpr std::size_t described_nodes_max = 3;
 
 void add_size(replica_size& sum, const replica_size& more) {
@@ -44,6 +45,8 @@ room_table::room_table(const cluster_view& view, const cluster_room& room)
   for (node_index i = 0; i < view.nodes.size(); ++i)
     if (const auto report = room.nodes->find(view.nodes[i].id); report != room.nodes->end())
       accounts_[i] = {true, report->second.memory, report->second.disk};
+
+  // Book each partition on its nodes. The metadata group and the lease groups store no user data.
   for (const auto& [name, group] : view.placements) {
     if (name == metadata_group_name || group.is_lease()) continue;
     const auto count = static_cast<std::uint32_t>(group.partitions.size());
@@ -56,10 +59,13 @@ room_table::room_table(const cluster_view& view, const cluster_room& room)
 /// Returns the size of the partition.
 replica_size room_table::book_assignment(const assignment& row, actor_key replica,
                                          const cluster_room& room) {
+  // A replica that is being copied is still small, so the largest one gives the partition's size.
   const auto nodes = row.involved_nodes();
   replica_size size;
   for (const auto each : nodes)
     if (const auto own = reported_size(room, each, replica); own.data > size.data) size = own;
+
+  // Each node that keeps the replica needs room for the part that it has not reported yet.
   for (const auto each : nodes) {
     const auto* known = view_.find(each);
     if (known == nullptr || known->is_witness || size.data == 0) continue;
@@ -80,6 +86,7 @@ replica_size room_table::size_of(std::string_view group, std::uint32_t partition
 
 bool room_table::fits(node_index node, const replica_size& size, room_demand demand) const {
   if (demand == room_demand::ignored || view_.nodes[node].is_witness) return true;
+  // Book the replica on a copy of the account.
   auto after = accounts_[node];
   after.receive(size, 1);
   const auto spare = [demand](std::int64_t stored) {
@@ -98,6 +105,7 @@ bool room_table::is_overbooked(node_index node) const {
 
 bool room_table::is_nearly_full(node_index node) const {
   const auto& own = accounts_[node];
+  // The outgoing replicas count as gone. A node that will store nothing needs no relief.
   const auto is_tight = [](std::int64_t room, std::int64_t stored, std::int64_t outgoing) {
     return stored > outgoing && room + outgoing < (stored - outgoing) / 16;
   };
@@ -122,10 +130,14 @@ std::string room_table::describe(const room_shortage& shortage,
     const auto& own = accounts_[node];
     const bool is_excluded =
         !view_.nodes[node].is_witness && fits(node, shortage.size, room_demand::enough);
-    rooms.push_back(view_.nodes[node].name + " has " +
-                    (!own.has_report ? "not reported its room"
-                     : is_excluded   ? "room, but its machine stores the same partitions"
-                                     : room_text(own.memory_room, own.disk_room()) + " left"));
+    std::string room;
+    if (!own.has_report)
+      room = "not reported its room";
+    else if (is_excluded)
+      room = "room, but its machine stores the same partitions";
+    else
+      room = room_text(own.memory_room, own.disk_room()) + " left";
+    rooms.push_back(view_.nodes[node].name + " has " + room);
   }
   return fmt::format("{} {} with {} would not fit ({})", shortage.replicas,
                      shortage.replicas == 1 ? "replica" : "replicas",
@@ -135,10 +147,11 @@ std::string room_table::describe(const room_shortage& shortage,
 std::string room_text(std::int64_t memory, std::int64_t disk) {
   const auto text = [](std::int64_t bytes) -> std::string {
     const auto kibibytes = static_cast<double>(std::max<std::int64_t>(bytes, 0)) / 1024;
+    // Replicas have been deducted from an unlimited room too, so the comparison leaves a margin.
     if (bytes >= unlimited_room >> 8) return "any amount";
-    return kibibytes < 1024        ? fmt::format("{:.0f} KiB", kibibytes)
-           : kibibytes < (1 << 20) ? fmt::format("{:.1f} MiB", kibibytes / 1024)
-                                   : fmt::format("{:.1f} GiB", kibibytes / (1 << 20));
+    if (kibibytes < 1024) return fmt::format("{:.0f} KiB", kibibytes);
+    if (kibibytes < (1 << 20)) return fmt::format("{:.1f} MiB", kibibytes / 1024);
+    return fmt::format("{:.1f} GiB", kibibytes / (1 << 20));
   };
   return text(memory) + " of memory and " + text(disk) + " of disk";
 }

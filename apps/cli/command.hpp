@@ -11,7 +11,7 @@
 namespace understudy {
 
 /// What a command knows about its program.
-struct command_context {
+struct cli_context {
   const app& application;
   const app_factory& make_app;
   const command_parser& parser;  ///< Has the options that commands share, such as `--config`.
@@ -21,7 +21,7 @@ struct command_context {
 class cli_command {
  public:
   /// `context` must outlive the command.
-  explicit cli_command(const command_context& context) : context_(context) {}
+  explicit cli_command(const cli_context& context) : context_(context) {}
   virtual ~cli_command() = default;
 
   /// Declares the command and its options, whose values `parser` then stores in this object.
@@ -33,10 +33,10 @@ class cli_command {
   virtual int run() = 0;
 
  protected:
-  const command_context& context() const { return context_; }
+  const cli_context& context() const { return context_; }
 
  private:
-  const command_context& context_;
+  const cli_context& context_;
 };
 
 }  // namespace understudy

@@ -7,7 +7,7 @@
 
 namespace understudy {
 
-using command_factory = std::unique_ptr<cli_command>(const command_context& context);
+using command_factory = std::unique_ptr<cli_command>(const cli_context& context);
 
 command_factory make_run_command;
 command_factory make_cluster_command;

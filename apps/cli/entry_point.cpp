@@ -41,7 +41,7 @@ int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();
   command_parser parser{application.name, application.description, help_examples(application.name)};
-  const command_context context{application, make_app, parser, {argv, argv + argc}};
+  const cli_context context{application, make_app, parser, {argv, argv + argc}};
   std::vector<std::unique_ptr<cli_command>> commands;
   for (const auto make_command : command_table) {
     auto& command = *commands.emplace_back(make_command(context));

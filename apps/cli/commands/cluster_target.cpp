@@ -7,7 +7,7 @@
 
 namespace understudy {
 
-result<cluster_config> load_command_file(const command_context& context, file_purpose purpose) {
+result<cluster_config> load_command_file(const cli_context& context, file_purpose purpose) {
   return load_config(context.parser.config_file(), config_language_of(context.application),
                      local_nodes{""}, purpose);
 }

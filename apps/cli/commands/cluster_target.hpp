@@ -11,7 +11,7 @@
 namespace understudy {
 
 /// Reads the file of `--config` for a command that runs none of its nodes.
-result<cluster_config> load_command_file(const command_context& context, file_purpose purpose);
+result<cluster_config> load_command_file(const cli_context& context, file_purpose purpose);
 
 /// Each function that takes an action returns the action's exit code. If it cannot get as far as
 /// the action, it prints the reason, and returns the exit code for that.
@@ -20,7 +20,7 @@ class cluster_target {
   using file_action = std::function<int(const cluster_config& file)>;
   using cluster_action = std::function<int(const discovered_cluster& found)>;
 
-  explicit cluster_target(const command_context& context) : context_(context) {}
+  explicit cluster_target(const cli_context& context) : context_(context) {}
 
   /// Adds `--admin` to `command`, or to each of its actions.
   void add_option_to(CLI::App* command);
@@ -38,7 +38,7 @@ class cluster_target {
   int with_cluster_of(const cluster_config& file, const cluster_action& action) const;
 
  private:
-  const command_context& context_;
+  const cli_context& context_;
   std::string admin_;
 };
 

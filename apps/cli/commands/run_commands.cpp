@@ -241,11 +241,11 @@ class cluster_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_run_command(const command_context& context) {
+std::unique_ptr<cli_command> make_run_command(const cli_context& context) {
   return std::make_unique<run_command>(context);
 }
 
-std::unique_ptr<cli_command> make_cluster_command(const command_context& context) {
+std::unique_ptr<cli_command> make_cluster_command(const cli_context& context) {
   return std::make_unique<cluster_command>(context);
 }
 

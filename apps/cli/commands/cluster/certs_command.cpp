@@ -125,7 +125,7 @@ CLI::App* add_certs_command(command_parser& parser, certs_options& options) {
   return command;
 }
 
-std::unique_ptr<cli_command> make_certs_command(const command_context& context) {
+std::unique_ptr<cli_command> make_certs_command(const cli_context& context) {
   return std::make_unique<certs_command>(context);
 }
 

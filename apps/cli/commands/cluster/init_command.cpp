@@ -50,7 +50,7 @@ class init_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_init_command(const command_context& context) {
+std::unique_ptr<cli_command> make_init_command(const cli_context& context) {
   return std::make_unique<init_command>(context);
 }
 

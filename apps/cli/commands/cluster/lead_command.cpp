@@ -140,7 +140,7 @@ class lead_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_lead_command(const command_context& context) {
+std::unique_ptr<cli_command> make_lead_command(const cli_context& context) {
   return std::make_unique<lead_command>(context);
 }
 

@@ -367,7 +367,7 @@ class nodes_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_nodes_command(const command_context& context) {
+std::unique_ptr<cli_command> make_nodes_command(const cli_context& context) {
   return std::make_unique<nodes_command>(context);
 }
 

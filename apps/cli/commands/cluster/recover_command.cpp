@@ -208,7 +208,7 @@ class recover_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_recover_command(const command_context& context) {
+std::unique_ptr<cli_command> make_recover_command(const cli_context& context) {
   return std::make_unique<recover_command>(context);
 }
 

@@ -202,7 +202,7 @@ void add_data_option(CLI::App* command, std::string& directory) {
         ->excludes("--admin");
 }
 
-std::unique_ptr<cli_command> make_settings_command(const command_context& context) {
+std::unique_ptr<cli_command> make_settings_command(const cli_context& context) {
   return std::make_unique<settings_command>(context);
 }
 

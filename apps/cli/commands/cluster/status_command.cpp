@@ -336,7 +336,7 @@ class status_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_status_command(const command_context& context) {
+std::unique_ptr<cli_command> make_status_command(const cli_context& context) {
   return std::make_unique<status_command>(context);
 }
 

@@ -189,7 +189,7 @@ CLI::App* add_users_command(command_parser& parser, users_options& options) {
   return command;
 }
 
-std::unique_ptr<cli_command> make_users_command(const command_context& context) {
+std::unique_ptr<cli_command> make_users_command(const cli_context& context) {
   return std::make_unique<users_command>(context);
 }
 

@@ -356,11 +356,11 @@ class restore_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_backup_command(const command_context& context) {
+std::unique_ptr<cli_command> make_backup_command(const cli_context& context) {
   return std::make_unique<backup_command>(context);
 }
 
-std::unique_ptr<cli_command> make_restore_command(const command_context& context) {
+std::unique_ptr<cli_command> make_restore_command(const cli_context& context) {
   return std::make_unique<restore_command>(context);
 }
 

@@ -185,7 +185,7 @@ class call_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_call_command(const command_context& context) {
+std::unique_ptr<cli_command> make_call_command(const cli_context& context) {
   return std::make_unique<call_command>(context);
 }
 

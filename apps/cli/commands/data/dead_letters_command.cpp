@@ -213,7 +213,7 @@ class dead_letters_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_dead_letters_command(const command_context& context) {
+std::unique_ptr<cli_command> make_dead_letters_command(const cli_context& context) {
   return std::make_unique<dead_letters_command>(context);
 }
 

@@ -620,11 +620,11 @@ class pending_work_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_entities_command(const command_context& context) {
+std::unique_ptr<cli_command> make_entities_command(const cli_context& context) {
   return std::make_unique<entities_command>(context);
 }
 
-std::unique_ptr<cli_command> make_pending_command(const command_context& context) {
+std::unique_ptr<cli_command> make_pending_command(const cli_context& context) {
   return std::make_unique<pending_work_command>(context);
 }
 

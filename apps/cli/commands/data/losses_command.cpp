@@ -172,7 +172,7 @@ class losses_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_losses_command(const command_context& context) {
+std::unique_ptr<cli_command> make_losses_command(const cli_context& context) {
   return std::make_unique<losses_command>(context);
 }
 

@@ -27,7 +27,7 @@ class openapi_command final : public cli_command {
 
 }  // namespace
 
-std::unique_ptr<cli_command> make_openapi_command(const command_context& context) {
+std::unique_ptr<cli_command> make_openapi_command(const cli_context& context) {
   return std::make_unique<openapi_command>(context);
 }
 

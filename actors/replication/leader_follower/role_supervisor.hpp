@@ -25,6 +25,9 @@
 
 namespace understudy::raft {
 
+struct proxied_request;
+struct role_args;
+
 /// Starts the replica of a group on `node`. The replica opens its store and starts as a follower,
 /// or in the bootstrap role if the data directory is empty. The name, directory and replica key in
 /// `spec` are derived from the service and partition. `spec.limits` are the limits of the whole

@@ -109,7 +109,7 @@ int start_again(char** argv, program_state initial) {
                         "; restart the node");
 }
 
-class run_command final : public cli_command {
+class run_subcommand final : public cli_command {
  public:
   using cli_command::cli_command;
 
@@ -242,7 +242,7 @@ class cluster_command final : public cli_command {
 }  // namespace
 
 std::unique_ptr<cli_command> make_run_command(const cli_context& context) {
-  return std::make_unique<run_command>(context);
+  return std::make_unique<run_subcommand>(context);
 }
 
 std::unique_ptr<cli_command> make_cluster_command(const cli_context& context) {

@@ -33,6 +33,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
+/// How long a request for the status waits for the admin actor before it gets status 503.
 constexpr milliseconds status_timeout{2000};
 
 constexpr query_parameter page_limit{"limit", query_parameter::kind::number, 1, 1000};
@@ -40,36 +41,41 @@ constexpr query_parameter boolean_parameter(std::string_view name) {
   return {name, query_parameter::kind::boolean};
 }
 
-/// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key,
-/// Understudy-Retry-Age, If-Match and traceparent.
-result<submit_options> parse_submit_options(const http_request& request,
-                                            const http_access& access) {
-  const auto& query = request.query;
-  submit_options options;
-  if (const auto header = request.headers.find("traceparent"); header != request.headers.end())
-    options.traceparent = header->second;
-  if (const auto header = request.headers.find("Idempotency-Key");
-      header != request.headers.end()) {
+/// Reads the headers Idempotency-Key and Understudy-Retry-Age, which make a retry safe.
+status read_retry_headers(const http_request& request, const http_access& access,
+                          submit_options& options) {
+  const auto& headers = request.headers;
+  if (const auto header = headers.find("Idempotency-Key"); header != headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
+    // The key is combined with the user and the caller, so that nobody gets another's reply.
     options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
     options.temporary_key_seconds = temporary_key_seconds(key);
   }
-  if (const auto header = request.headers.find("Understudy-Retry-Age");
-      header != request.headers.end()) {
+
+  if (const auto header = headers.find("Understudy-Retry-Age"); header != headers.end()) {
     const auto* end = header->second.data() + header->second.size();
-    if (std::from_chars(header->second.data(), end, options.retry_age_ms).ptr != end ||
-        options.retry_age_ms == 0)
+    const auto parsed = std::from_chars(header->second.data(), end, options.retry_age_ms);
+    // A number that is out of range leaves the age at 0.
+    if (parsed.ptr != end || options.retry_age_ms == 0)
       return failure{errc::invalid_input,
                      "Understudy-Retry-Age: must be from 1 to 4294967295 milliseconds"};
     if (options.idempotency_key == 0)
       return failure{errc::invalid_input, "Understudy-Retry-Age: needs an Idempotency-Key"};
   }
+  return {};
+}
+
+/// Reads the query parameters `acknowledge`, `reads` and `after`, which select the consistency.
+status read_consistency_parameters(const http_request& request, submit_options& options) {
+  const auto& query = request.query;
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);
     if (!options.acknowledge)
       return failure{errc::invalid_input, "acknowledge: must be async, quorum or all"};
   }
+
+  // A client that selects a read policy declares that its request only reads.
   if (const auto parameter = query.find("reads"); parameter != query.end()) {
     const auto policy = parse_read_policy(parameter->second);
     if (!policy)
@@ -79,10 +85,25 @@ result<submit_options> parse_submit_options(const http_request& request,
     options.reads = *policy;
     options.read_only = true;
   }
+
+  // The read-your-writes token comes last, because `reads` replaces the whole policy.
   if (const auto parameter = query.find("after"); parameter != query.end())
     if (!apply_read_token(parameter->second, options.reads))
       return failure{errc::invalid_input,
                      "after: must be the Understudy-Index of an earlier response"};
+  return {};
+}
+
+/// Returns the options that the headers and the query parameters of a call select.
+result<submit_options> parse_submit_options(const http_request& request,
+                                            const http_access& access) {
+  submit_options options;
+  if (const auto header = request.headers.find("traceparent"); header != request.headers.end())
+    options.traceparent = header->second;
+  if (const auto read = read_retry_headers(request, access, options); !read) return read.error();
+  if (const auto read = read_consistency_parameters(request, options); !read) return read.error();
+
+  // A conditional write runs only if its records still have the digest of an earlier response.
   if (const auto header = request.headers.find(if_match_header); header != request.headers.end()) {
     const auto digest = parse_etag(header->second);
     if (!digest)
@@ -122,6 +143,7 @@ std::optional<http_response> reject_if_misdirected(const node_context& node,
                     "this is node " + node.name + " of cluster " + node.cluster);
 }
 
+/// Asks this node to give up a singleton that runs here, so that another node starts it.
 void hand_over_singleton(const routed_request& call) {
   const auto& name = call.names[0];
   const auto& registry = call.node->registry;
@@ -129,6 +151,8 @@ void hand_over_singleton(const routed_request& call) {
     return call.reply.send(http_error(404, "there is no singleton " + name));
   if (!registry->find(plain_actor_key(name)))
     return call.reply.send(http_error(409, name + " does not run on this node"));
+
+  // The supervisor of the lease carries the handover out. The response does not wait for it.
   const auto group_supervisor = registry->find(replica_key(name));
   if (!group_supervisor) return call.reply.send(http_error(503, "the node is not serving"));
   post(group_supervisor, active_passive::handover_command{});
@@ -195,8 +219,11 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
       service_configs_(std::move(service_configs)),
       extension_(std::move(extension)),
       calls_(node_) {
+  // Only the services have a status, so list them before the actors on each node join them.
   for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
   services_.insert(services_.end(), each_node_actors.begin(), each_node_actors.end());
+
+  // The first row that matches a request serves it, so the order of the rows matters.
   for (const auto& part : {client_routes(), status_routes(), cluster_routes(), work_routes()})
     routes_.insert(routes_.end(), part.begin(), part.end());
 }
@@ -212,6 +239,7 @@ std::vector<route> admin_api::client_routes() const {
   const auto execute = std::bind_front(&admin_api::call_service, this);
   const auto list = [this](const routed_request& listing) {
     const auto* owner = find_service(listing.names[0]);
+    // The path may name a record-level request instead of an entity type.
     if (owner != nullptr && owner->find(listing.names[1]) != nullptr)
       return reject_call(listing, 405, "send requests with POST and a JSON body");
     // No handler could refuse the list, and keys are often the names of the end users.
@@ -265,6 +293,8 @@ std::vector<route> admin_api::status_routes() const {
       {"GET", "/api/v1/view", read, send_view}};
   // clang-format on
   add_dashboard_routes(rows);
+
+  // An operator must be able to find out why a node has not joined its cluster yet.
   for (auto& each : rows) each.options |= route::before_first_view;
   return rows;
 }
@@ -358,9 +388,13 @@ void admin_api::send_status(const routed_request& call) const {
 void admin_api::send_readiness(const routed_request& call) const {
   with_node_snapshot(call.reply, [this, call](const node_snapshot& view) {
     const auto reason = unready_reason(*node_, view, reported_);
+
+    // A load balancer needs only the status code, and may have no login.
     if (!call.access.allows(user_role::read))
       return call.reply.send(readiness_without_details(reason.empty()));
     if (!reason.empty()) return call.reply.send(http_error(503, reason + dial_errors_text(*node_)));
+
+    // A ready node may still have a problem that an operator should know of.
     call.reply.send(http_status(200, "ready",
                                 readiness_warning(*node_, services_with_full_disk(view),
                                                   metadata_problem(view), lease_warning(view))));
@@ -377,6 +411,9 @@ void admin_api::send_health(const routed_request& call) const {
   reply.set_fallback(event_loop_grace,
                      is_busy ? http_status(200, "busy")
                              : http_error(503, "the node's event loop did not respond within 1 s"));
+
+  // The admin actor runs on the event loop, so its response proves that the loop makes progress.
+  // Otherwise, the fallback is sent.
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, task{[reply] { reply.send(http_status(200, "ok")); }});
 }
@@ -386,6 +423,7 @@ void admin_api::with_node_snapshot(const http_reply& reply,
                                    const std::string& cause_of_silence) const {
   reply.set_fallback(status_timeout,
                      http_error(503, "the node does not respond" + cause_of_silence));
+  // The callback renders JSON, which is too slow for the event loop.
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, node_snapshot_query{
                                 [reply, callback = std::move(callback)](const snapshot_ptr& view) {
@@ -421,6 +459,8 @@ void admin_api::call_service(routed_request& call) const {
   // These handlers see no caller, so they could not keep a visitor away from other users' records.
   if (call.access.is_program())
     return reject_call(call, 403, "this server offers only the requests of entities");
+
+  // Find the request type. An internal request is reported as missing, like an unknown one.
   const auto& name = call.names[1];
   const auto* owner = find_service(call.names[0]);
   if (owner == nullptr) return reject_call(call, 404, "there is no service " + call.names[0]);
@@ -460,28 +500,42 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
   const auto& name = call.names[0];
   auto& request = call.request;
   const auto& access = call.access;
+
+  // Only a replicated service can honor an option other than tracing.
   auto options = parse_submit_options(request, access);
   if (!options) return reject_call(call, 400, options.error().text);
-  if (*options != submit_options{.traceparent = options->traceparent} && !is_replicated(name))
+  const bool has_replication_options =
+      *options != submit_options{.traceparent = options->traceparent};
+  if (has_replication_options && !is_replicated(name))
     return reject_call(
         call, 400,
         name + " is not replicated: omit acknowledge, reads, after, If-Match and Idempotency-Key");
+
+  // Decide whether the request only reads.
   const auto* settings = find_config(name);
   if (settings != nullptr && has_coordinator(settings->replication))
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= request.method == "GET" || entity->handler->is_read_only;
+
+  // The parameter `node` selects one instance of an actor that runs on each node.
   const auto* actor = node_->entity_host->find_actor(name);
-  if (request.query.contains("node") && (actor == nullptr || actor->is_singleton))
+  const bool runs_on_each_node = actor != nullptr && !actor->is_singleton;
+  if (request.query.contains("node") && !runs_on_each_node)
     return reject_call(call, 400, "node: " + name + " is not an actor on each node; omit it");
+
+  // The header `Prefer: wait=N` sets how long the client waits for the reply.
   const auto wait = parse_wait_preference(request);
   if (!wait) return reject_call(call, 400, wait.error().text);
   if (actor != nullptr && *wait == std::chrono::seconds{0})
     return reject_call(call, 400,
                        "Prefer: a call to a plain actor cannot be resumed; wait at least 1 second");
   // A shorter wait applies to an entity only after the commit, so that it gets the status 202.
-  if (*wait && (actor != nullptr || **wait > node_->timing.request_timeout))
-    options->timeout = **wait;
+  const std::optional<std::chrono::seconds> preferred_wait = *wait;
+  if (preferred_wait && (actor != nullptr || *preferred_wait > node_->timing.request_timeout))
+    options->timeout = *preferred_wait;
+
+  // A client that may not write can still send a request that turns out only to read.
   if (!access.restrict_to_role(*options, is_replicated(name)))
     return calls_.refuse(name, access.refuse("the role write"), call.reply);
   calls_.execute(name, target, call_body::take_from(call), *options, access, call.reply,
@@ -491,6 +545,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
 void admin_api::transfer_leaders(const routed_request& call) const {
   const auto& service = call.names[0];
   const auto& reply = call.reply;
+  // Check that the service has leaders to transfer, and that the partition and the target exist.
   if (find_service(service) == nullptr)
     return reply.send(http_error(404, "there is no service " + service));
   if (const auto* settings = find_config(service))
@@ -505,13 +560,17 @@ void admin_api::transfer_leaders(const routed_request& call) const {
   const std::string name = call.body<message::LeaderTransferRequest>().getNode();
   const auto target = node_id_of(name);
   if (!node_->has_node(target)) return reply.send(http_error(400, "there is no node " + name));
+
+  // Transfer the one partition that the request selects, or else all that this node leads.
   const bool selects_one = count == 1 || !call.text("partition").empty();
+  const auto is_led_here = [&](std::uint32_t index) {
+    return node_->observed->leaders.find(replica_key(service, {index, count})).leader == node_->id;
+  };
   std::vector<partition_id> led;
-  for (std::uint32_t i = 0; i < count; ++i)
-    if (selects_one
-            ? selected == i
-            : node_->observed->leaders.find(replica_key(service, {i, count})).leader == node_->id)
-      led.push_back({i, count});
+  for (std::uint32_t i = 0; i < count; ++i) {
+    const bool is_included = selects_one ? selected == i : is_led_here(i);
+    if (is_included) led.push_back({i, count});
+  }
   if (led.empty())
     return reply.send(conflict_response(node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);

@@ -11,6 +11,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the name of `reason` in the schema, or its number if only a newer version knows it.
 std::string name_of(message::Reason reason) {
   auto enumerants = capnp::Schema::from<message::Reason>().getEnumerants();
   auto index = static_cast<unsigned>(reason);
@@ -25,10 +26,14 @@ std::string format_etag(std::uint64_t digest) {
 }
 
 std::optional<std::uint64_t> parse_etag(std::string_view text) {
-  if (text.size() < 3 || text.front() != '"' || text.back() != '"') return std::nullopt;
+  const bool is_quoted = text.size() >= 3 && text.front() == '"' && text.back() == '"';
+  if (!is_quoted) return std::nullopt;
+
+  // The number must fill the whole space between the quotes.
+  const char* closing_quote = &text.back();
   std::uint64_t digest = 0;
-  const auto [end, error] = std::from_chars(text.data() + 1, &text.back(), digest);
-  if (error != std::errc{} || end != &text.back()) return std::nullopt;
+  const auto [end, error] = std::from_chars(text.data() + 1, closing_quote, digest);
+  if (error != std::errc{} || end != closing_quote) return std::nullopt;
   return digest;
 }
 
@@ -47,6 +52,8 @@ http_response rejected_response(message::Reason reason, std::string_view text,
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
+  // A retry cannot resolve these reasons, so the client is told them. All others read as a timeout,
+  // after which the client may retry.
   const bool is_final = is_handler_bug(reason) || reason == message::Reason::FORGOTTEN;
   return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
                       is_final ? name_of(reason) : "timedOut", text);

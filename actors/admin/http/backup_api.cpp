@@ -32,11 +32,17 @@ audit_record::outcome audited_outcome(const std::string& body) {
   using outcome = audit_record::outcome;
   capnp::FlatArrayMessageReader reader{as_words(body)};
   const auto reply = reader.getRoot<message::BackupReply>();
-  unsigned succeeded = 0, refused = 0;
+
+  // The reply has one result for each partition. A temporary error counts as neither outcome.
+  unsigned succeeded = 0;
+  unsigned refused = 0;
   for (const auto each : reply.getResults()) {
-    succeeded += !each.hasError();
-    refused += each.hasError() && !each.getIsTemporary();
+    if (!each.hasError())
+      ++succeeded;
+    else if (!each.getIsTemporary())
+      ++refused;
   }
+
   if (reply.hasError() || refused == reply.getResults().size()) return outcome::failed;
   return succeeded == reply.getResults().size() ? outcome::ok : outcome::unknown;
 }
@@ -47,12 +53,18 @@ void handle_http_request(routed_request& call) {
   const auto& node = *call.node;
   auto& request = call.request;
   const auto& reply = call.reply;
+
+  // Validate the client's bytes once, so that the audit and the agent can read them safely.
   if (!is_well_formed(capnp::Schema::from<message::BackupRequest>(), as_words(request.body)))
     return reply.send(
         http_error(400, "the body is malformed; use the commands `backup` and `restore`"));
+
+  // The audit line is written when the agent replies, because it includes the outcome.
   std::shared_ptr<audit_record> record;
   if (const auto* action = audited_action(request.body))
     record = std::make_shared<audit_record>(node, call.access.user_name(), request.peer, action);
+
+  // The agent's reply is passed on unchanged. It carries its errors in the body.
   reply.set_fallback(step_timeout(node.timing), http_error(503, "the step has timed out"));
   post(node.registry->find(agent_key()),
        backup_call{std::move(request.body), [reply, record](std::string body) {

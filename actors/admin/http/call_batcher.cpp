@@ -49,14 +49,17 @@ http_response unconverted_response(bool is_read_only, const std::string& cause) 
 /// server holds two copies of a response.
 std::size_t http_reply_bytes_max(const node_context& node) {
   if (!node.memory->is_limited()) return SIZE_MAX;
-  return std::min(std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20),
-                  node.memory->account()->left_for(memory_use::http_responses) / 2);
+  constexpr std::size_t wanted_bytes_min = 16u << 20;
+  const auto wanted = std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), wanted_bytes_min);
+  return std::min(wanted, node.memory->account()->left_for(memory_use::http_responses) / 2);
 }
 
 http_response cancelled_response(int status, const call_outcome& outcome) {
   return http_failure(status, "cancelled", "cancelled", outcome.text, outcome.code);
 }
 
+/// Converts `outcome` into a response. A reply has the schema `reply`, and is encoded as Cap'n
+/// Proto or as JSON in at most `bytes_max` bytes.
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
                           bool is_capnp, std::size_t bytes_max) {
   switch (outcome.kind) {
@@ -67,14 +70,17 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
     case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
     case outcome_kind::done: break;
   }
+
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
   if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
     return {404, make_json<message::MissingEntity>([](auto out) {
               out.setError("the entity does not exist");
             }),
             "application/json", headers_of(outcome)};
-  auto body = (is_capnp ? to_bounded_capnp : to_bounded_json)(
-      reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
+
+  // JSON can be many times larger than the stored reply, so the encoder stops at the limit.
+  const auto encode = is_capnp ? to_bounded_capnp : to_bounded_json;
+  auto body = encode(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
   if (!body)
     return unconverted_response(is_read_only, "the reply would exceed its limit of " +
                                                   mebibytes_text(bytes_max) +
@@ -83,6 +89,7 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
           headers_of(outcome)};
 }
 
+/// A request in the form that the gateway takes, with the schema of its reply.
 struct parsed_call {
   std::uint64_t type;
   std::shared_ptr<capnp::MessageBuilder> body;
@@ -91,16 +98,19 @@ struct parsed_call {
 
 result<parsed_call> parse_call(const call_target& target, const call_body& body,
                                const http_access& access) {
+  // Every call of an entity travels as an Invoke. A call without a handler reads the state.
   if (const auto* entity = std::get_if<entity_target>(&target)) {
     auto invoke = parse_invoke(*entity, body, access);
     if (!invoke) return invoke.error();
     return parsed_call{capnp::typeId<message::Invoke>(), std::move(*invoke),
                        entity->handler != nullptr ? entity->handler->reply : entity->entity->state};
   }
-  const auto& type = *std::get<0>(target);
+
+  // A record-level request travels as its own type.
+  const auto& type = *std::get<const service::request_type*>(target);
   auto out = std::make_shared<capnp::MallocMessageBuilder>(32);
-  const auto parsed =
-      (body.is_capnp ? request_from_capnp : request_from_json)(body.bytes, type, *out);
+  const auto decode = body.is_capnp ? request_from_capnp : request_from_json;
+  const auto parsed = decode(body.bytes, type, *out);
   if (!parsed) return parsed.error();
   return parsed_call{type.id, std::move(out), type.reply};
 }
@@ -108,20 +118,21 @@ result<parsed_call> parse_call(const call_target& target, const call_body& body,
 /// Returns the type under which the metrics count a call.
 std::uint64_t counted_type_of(const call_target& target) {
   const auto* entity = std::get_if<entity_target>(&target);
-  if (entity == nullptr) return std::get<0>(target)->id;
+  if (entity == nullptr) return std::get<const service::request_type*>(target)->id;
   return entity_call_type(entity->entity->name, entity->handler ? entity->handler->type() : 0);
 }
 
 /// Returns true if the keys of a call are known only once its body has been parsed.
 bool has_keys_in_body(const call_target& target) {
-  return target.index() == 0 && std::get<0>(target)->keys_of;
+  const auto* type = std::get_if<const service::request_type*>(&target);
+  return type != nullptr && (*type)->keys_of;
 }
 
 /// Returns the records that a call accesses, or an empty set if the request type does not say.
 /// `body` may be null unless has_keys_in_body().
 key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
   if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
-  const auto& keys_of = std::get<0>(target)->keys_of;
+  const auto& keys_of = std::get<const service::request_type*>(target)->keys_of;
   return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
 }
 
@@ -131,7 +142,7 @@ key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
 running_work work_of_key_function(const call_target& target, const call_body& body,
                                   const http_access& access) {
   if (!has_keys_in_body(target)) return {};
-  return {std::get<0>(target)->keys_label,
+  return {std::get<const service::request_type*>(target)->keys_label,
           {key_hash(body.bytes), access.sender(), work_subject::category::request}};
 }
 
@@ -140,6 +151,7 @@ std::optional<http_response> authorize_keys(const call_target& target, capnp::Me
                                             const submit_options& options,
                                             const http_access& access, const http_reply& reply) {
   const auto needed = options.read_only ? user_role::read : user_role::write;
+  // A client that has the role for all keys needs no call of the application's key function.
   const bool skips_body = has_keys_in_body(target) && access.allows(needed);
   return access.authorize(needed, skips_body ? key_set{} : declared_keys(target, body), reply);
 }
@@ -166,6 +178,8 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
 
 /// Returns the response for a request whose outcome never arrives.
 const http_response& fallback_response(const submit_options& options) {
+  // The responses are never destroyed, because a socket thread may use them while the process
+  // exits.
   static const auto& for_reads = *new auto(
       rejected_response(message::Reason::TIMED_OUT,
                         "the node stopped or did not respond in time; retry the request"));
@@ -174,6 +188,20 @@ const http_response& fallback_response(const submit_options& options) {
                                  "may not have been executed"));
   return options.read_only ? for_reads : for_writes;
 }
+
+/// Returns the action that the audit log records for a call, or an empty string.
+std::string audited_action_of(const call_target& target, capnp::MessageBuilder& body) {
+  const auto* type = std::get_if<const service::request_type*>(&target);
+  if (type == nullptr || !(*type)->audited_action) return {};
+  return (*type)->audited_action(body.getRoot<capnp::AnyPointer>().asReader());
+}
+
+/// The length at which the audit log cuts an action, which may contain a client's data.
+constexpr std::size_t audited_action_bytes_max = 256;
+
+/// Marks the callers of the embedding program. Its requests have a batcher of their own, whose
+/// numbers must differ from those of the port's batcher.
+constexpr std::uint64_t program_caller_bit = std::uint64_t{1} << 62;
 
 }  // namespace
 
@@ -193,33 +221,44 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       count_request(*node_, service_, counted_as, request_result::rejected);
       reply.send(response);
     };
+
+    // Finding the keys runs the application's code. Refuse a request that has been parked because
+    // it crashed there before, and blame a new crash on this request.
     const auto work = work_of_key_function(target, body, access);
-    if (const auto parked = work.handler ? check_parked(*node_, work) : std::nullopt)
-      return reject(http_failure(500, "rejected", "parked", parked->text));
+    if (work.handler)
+      if (const auto parked = check_parked(*node_, work))
+        return reject(http_failure(500, "rejected", "parked", parked->text));
     const work_scope blamed{*node_->ports.crash_recorder, work};
+
     auto parsed = parse_call(target, body, access);
     if (!parsed) return reject(http_error(400, parsed.error().text));
-    // A large request has waited for the worker since execute() checked its key.
+
+    // The keys in a body can be authorized only now. A large request is authorized again, because
+    // it has waited for the worker since execute() checked its key.
     if (has_keys_in_body(target) || body.bytes.size() > small_message_bytes_max)
       if (const auto refusal = authorize_keys(target, parsed->body.get(), options, access, reply))
         return reject(*refusal);
-    if (const auto* type = std::get_if<0>(&target);
-        type != nullptr && (*type)->audited_action && !options.read_only)
-      if (const auto action =
-              (*type)->audited_action(parsed->body->getRoot<capnp::AnyPointer>().asReader());
-          !action.empty())
-        access.audit(service_ + " " + escape_key(action.substr(0, 256)), reply);
-    const auto* entity = std::get_if<entity_target>(&target);
-    const bool has_late_reply =
-        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
+    if (!options.read_only)
+      if (const auto action = audited_action_of(target, *parsed->body); !action.empty())
+        access.audit(service_ + " " + escape_key(action.substr(0, audited_action_bytes_max)),
+                     reply);
+
+    // The client gets a response even if the gateway never reports an outcome.
     const auto timeout = detail::timeout_or(options.timeout, node_->timing.request_timeout);
     reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
+
+    // Queue the request for the gateway, and keep what is needed to respond to it.
     const auto flow = flow_of(target, *parsed->body, access, caller);
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
     calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
-    // The long poll for a late reply starts after the commit.
+
+    // A handler with a responder may reply long after the commit, and its long poll starts only
+    // then. Any other call with a long timeout becomes a long poll in start_long_polls().
+    const auto* entity = std::get_if<entity_target>(&target);
+    const bool has_late_reply =
+        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
     if (timeout > node_->timing.request_timeout && !has_late_reply) {
       calls_.back().further_wait = timeout - node_->timing.request_timeout + event_loop_grace;
       has_long_calls_ = true;
@@ -239,8 +278,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
                                  "while the request was waiting"));
   }
 
+  /// Sends all requests to the gateway in one message.
   void submit() {
     if (requests_.empty()) return;
+
+    // Without a gateway, no request has run, so the clients may safely retry at another node.
     gateway_ = node_->registry->find(gateway_key(service_));
     if (!gateway_) {
       for (const auto& each : requests_)
@@ -249,6 +291,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
         each.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
       return;
     }
+
+    // Each callback keeps the batch alive until its outcome has arrived. The timer does not.
     for (std::size_t i = 0; i < requests_.size(); ++i)
       requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
         self->on_outcome(i, std::move(outcome));
@@ -268,6 +312,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     entity_target target;
     time_point started_at;
   };
+  /// What the batch keeps of a request in order to respond to it.
   struct call {
     http_reply reply;
     capnp::StructSchema schema;
@@ -281,11 +326,14 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     std::chrono::milliseconds further_wait{0};
 
     void respond(std::size_t bytes_max) const {
+      // For a DELETE, the cancellation is the success that the client has asked for.
       if (open && open->target.cancels && outcome.kind == outcome_kind::cancelled)
         return reply.send(cancelled_response(200, outcome));
-      const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
-      reply.send(is_refused ? reader->refuse("the role write")
-                            : response_of(outcome, schema, is_read_only, accepts_capnp, bytes_max));
+
+      // The request of a client that may not write was sent as read-only, and has tried to write.
+      if (reader && outcome.reason == message::Reason::NOT_READ_ONLY)
+        return reply.send(reader->refuse("the role write"));
+      reply.send(response_of(outcome, schema, is_read_only, accepts_capnp, bytes_max));
     }
   };
 
@@ -306,11 +354,15 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void on_outcome(std::size_t index, call_outcome outcome) {
     calls_[index].further_wait = {};
     auto done = std::move(calls_[index]);
+
+    // A handler with a responder wraps its reply, which may say that the real reply comes later.
     const bool is_executed = outcome.kind == outcome_kind::done;
     done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
     if (done.outcome.kind == outcome_kind::accepted) return wait_for_reply(done);
-    if (is_executed && done.open && !done.open->target.resumed.empty() &&
-        done.outcome.kind == outcome_kind::unknown)
+
+    // The client has asked for an open request by its id, and the entity does not know that id.
+    const bool is_resumed = done.open && !done.open->target.resumed.empty();
+    if (is_executed && is_resumed && done.outcome.kind == outcome_kind::unknown)
       return done.reply.send(http_error(404, done.outcome.text));
     complete(std::move(done));
   }
@@ -319,13 +371,17 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void wait_for_reply(const call& waiting) {
     const auto& open = *waiting.open;
     const auto accepted = accepted_response(service_, open.target, waiting.outcome.id);
-    const auto deadline =
-        open.started_at +
-        (open.target.wait ? duration{*open.target.wait} : duration{node_->timing.request_timeout});
+
+    // The time that the commit took counts against the client's wait.
+    const auto wait =
+        open.target.wait ? duration{*open.target.wait} : duration{node_->timing.request_timeout};
+    const auto deadline = open.started_at + wait;
     const auto rest =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - node_->ports.clock->now());
     if (rest.count() <= 0) return waiting.reply.send(accepted);
     waiting.reply.start_long_poll(rest, accepted);
+
+    // The watch hub reports the end, but only the gateway may access the batch.
     const auto on_end = [self = shared_from_this(), waiting](call_outcome last) {
       auto done = waiting;
       done.outcome = std::move(last);
@@ -336,7 +392,9 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
                                     [reply = waiting.reply] { return reply.is_abandoned(); }));
   }
 
+  /// Passes a call with its final outcome to the thread that encodes the response.
   void complete(call done) {
+    // A large reply goes to the worker on its own, and holds its memory until it is converted.
     if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max) {
       done.reservation = std::make_shared<memory_claim>(node_.get(), memory_use::json_replies);
       if (bytes > done.reservation->limit())
@@ -348,12 +406,15 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
           bytes,
           [large = std::move(done), node = node_] { large.respond(http_reply_bytes_max(*node)); });
     }
+
+    // Small replies return to the socket thread together. The first one schedules their return.
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
     completed_.push_back(std::move(done));
   }
 
   void send_completed() {
+    // All calls of a batch came from one socket thread, so any of their replies leads there.
     const auto any_reply = completed_.front().reply;
     any_reply.run_on_socket_thread(
         [completed = std::exchange(completed_, {}), bytes_max = http_reply_bytes_max(*node_)] {
@@ -385,16 +446,22 @@ void call_batcher::refuse(const std::string& service_name, const http_response& 
 void call_batcher::execute(const std::string& service_name, const call_target& target,
                            call_body body, const submit_options& options, const http_access& access,
                            const http_reply& reply, const std::string& actor_node) {
+  // If the path names the key, refuse a forbidden call before any work is spent on its body.
   if (!has_keys_in_body(target))
     if (const auto refusal = authorize_keys(target, nullptr, options, access, reply)) {
       count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
       return reply.send(*refusal);
     }
-  // The program's requests have a batcher of their own, whose numbers must differ from the port's.
-  const auto caller = ++last_caller_ | (access.is_program() ? std::uint64_t{1} << 62 : 0);
+
+  // Number the call, so that the gateway can withdraw it if its client disconnects.
+  const auto number = ++last_caller_;
+  const auto caller = access.is_program() ? number | program_caller_bit : number;
   reply.on_disconnect([node = node_.get(), service_name, caller] {
     understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
   });
+
+  // Parsing a large body would delay the other sockets of this thread, so the worker parses it and
+  // submits it in a batch of its own.
   if (const auto bytes = body.bytes.size(); bytes > small_message_bytes_max) {
     // Unknown, because the worker may submit the request just as this time ends.
     reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
@@ -406,9 +473,13 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
           alone->submit();
         });
   }
+
+  // Join the batch that this thread is filling for the service.
   auto& open = open_batch(service_name);
   if (const auto joined = open.lock())
     return joined->add(target, body, options, access, reply, caller, actor_node);
+
+  // Start a batch. The thread submits it after it has read all sockets that are ready.
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {

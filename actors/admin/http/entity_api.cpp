@@ -33,9 +33,12 @@ namespace {
 /// be a suffix of the request's path.
 std::size_t last_separator(std::string_view rest, const http_request& request) {
   const auto offset = request.path.size() - rest.size();
-  for (auto at = rest.size(); at-- > 0;)
+  for (auto end = rest.size(); end > 0; --end) {
+    const auto at = end - 1;
+    // A slash that the client wrote as %2F belongs to the key.
     if (rest[at] == '/' && !std::ranges::binary_search(request.encoded_slashes, offset + at))
       return at;
+  }
   return std::string_view::npos;
 }
 
@@ -69,11 +72,15 @@ class event_stream final : public subscription {
   /// rejection has an error status, after which a browser does not reconnect.
   void start() {
     if (std::exchange(has_started_, true)) return;
+
+    // The HTTP server reports when the client has gone, and when a full socket has room again. In
+    // that case, the hub resumes the watch.
     const auto on_state = [has_ended = has_ended_, registry = registry_,
                            resume = resume_watch{weak_from_this()}](http_stream_state state) {
       if (state == http_stream_state::closed) *has_ended = true;
       if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
     };
+
     // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
     // keeps nginx from holding events back.
     const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
@@ -81,6 +88,7 @@ class event_stream final : public subscription {
       *has_ended_ = true;
   }
 
+  /// Returns false if the client takes no further event now.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
     if (is_closed()) return false;
     // The next page would leave a gap in the stream. A browser that reconnects gets an error
@@ -93,31 +101,45 @@ class event_stream final : public subscription {
     start();
     return reply_.write(event_of(*value)) == http_stream_state::open;
   }
+
   bool needs_smaller_page(const watched_value& page) const override {
+    // Encoding the page records the error, if any.
     (void)event_of(page);
     return !page.encoding_errors[is_capnp_].empty();
   }
+
   void end(const call_outcome& rejection) override {
     const auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
+    // After the head of the response, only an event can carry the rejection.
     if (!has_started_) return reply_.send(response);
     (void)reply_.write("event: rejected\ndata: " + response.body + "\n\n");
   }
+
   bool is_closed() const override {
-    return *has_ended_ || (!has_started_ && reply_.is_abandoned()) ||
-           !access_.allows(user_role::read, key_);
+    if (*has_ended_) return true;
+    // Before the stream starts, no callback reports a disconnect.
+    if (!has_started_ && reply_.is_abandoned()) return true;
+    return !access_.allows(user_role::read, key_);
   }
+
+  /// Sends a comment line, which clients ignore.
   void keep_alive() override {
     if (has_started_) (void)reply_.write(":\n\n");
   }
 
  private:
+  /// Returns the encoded event. It is cached in `value`, which all watchers of the entity share.
   const std::string& event_of(const watched_value& value) const {
     auto& event = value.events[is_capnp_];
-    return event.empty() ? event = encode(value) : event;
+    if (event.empty()) event = encode(value);
+    return event;
   }
 
   std::string encode(const watched_value& value) const try {
     if (value.is_stale) return "event: stale\ndata: {}\n\n";
+
+    // The cursor becomes the event's id, which a browser sends back when it reconnects. A line
+    // break in it would end the field.
     KJ_REQUIRE(
         value.cursor.value_or("").find_first_of(std::string_view{"\r\n\0", 3}) == std::string::npos,
         "the cursor has a line break");
@@ -133,6 +155,7 @@ class event_stream final : public subscription {
   std::string data_of_event(std::string_view bytes) const {
     capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
     const auto root = reader.getRoot<capnp::DynamicStruct>(schema_);
+    // Base64 turns three bytes into four.
     auto data = is_capnp_ ? to_bounded_capnp(root, event_data_bytes_max / 4 * 3)
                           : to_bounded_json(root, event_data_bytes_max);
     KJ_REQUIRE(data.has_value(), "an event is limited to 8 MiB; watch a smaller reply");
@@ -152,13 +175,17 @@ class event_stream final : public subscription {
 /// Reads the parameters and headers that only a query or a handler with a responder has. Throws
 /// `rejected` for invalid input.
 void read_request_options(entity_target& target, const http_request& request) {
+  // A read of the state takes none of them.
   if (target.handler == nullptr) {
     for (const std::string each : {"id", "request", "cursor"})
       if (request.query.contains(each))
         throw rejected{each + ": the path names no public request of " + target.entity->name};
     return;
   }
+
+  // The method and the parameter `id` tell what the client wants of the handler.
   if (request.query.contains("id")) {
+    // The client resumes or cancels a request that has got status 202.
     if (!target.handler->has_responder)
       throw rejected{"id: " + target.handler->name() + " has no late reply"};
     target.resumed = request.query.find("id")->second;
@@ -171,11 +198,13 @@ void read_request_options(entity_target& target, const http_request& request) {
         "send the request " + target.handler->name() +
         " with POST; to read an entity whose key ends like this, write the slash as %2F"};
   } else if (request.method == "GET") {
+    // A browser that reconnects repeats its first URL, so the header overrides the parameter.
     if (const auto given = request.query.find("cursor"); given != request.query.end())
       target.cursor = given->second;
     if (const auto last = request.headers.find("Last-Event-ID"); last != request.headers.end())
       target.cursor = last->second;
   }
+
   if (!target.handler->has_responder) return;
   const auto wait = parse_wait_preference(request);
   if (!wait) throw rejected{wait.error().text};
@@ -202,13 +231,19 @@ void write_service_requests(message::ServiceList::Service::Builder out, const se
   for (const auto& each : described.requests())
     if (!each.is_internal) requests.emplace_back(each.request.getShortDisplayName().cStr());
   write_names(requests, out.initRequests(static_cast<unsigned>(requests.size())));
+
+  // The receivers also include kinds that clients cannot address.
   const auto& receivers = described.receivers();
   const auto is_entity = [](const auto& each) {
     return each.kind == detail::receiver_kind::entity;
   };
   auto types = out.initEntities(static_cast<unsigned>(std::ranges::count_if(receivers, is_entity)));
-  for (unsigned i = 0; const auto& each : receivers)
-    if (is_entity(each)) write_entity_type(types[i++], each);
+  unsigned next = 0;
+  for (const auto& each : receivers) {
+    if (!is_entity(each)) continue;
+    write_entity_type(types[next], each);
+    ++next;
+  }
 }
 
 /// Returns true unless a node answers requests from its own replica, which may lack what a client
@@ -225,10 +260,13 @@ void write_node_addresses(message::ServiceList::Builder out, const node_context&
     return reachable_endpoint(
         contact, port == http_port::admin ? contact.admin : contact.frontends[http_key]);
   };
+
+  // List only the nodes that have this port, and whose address this node trusts.
   auto nodes = node.nodes();
   std::erase_if(nodes, [&](const peer& each) {
     return address_of(each).port == 0 || node.observed->distrusted->contains(each.address);
   });
+
   for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
     const auto& each = nodes[i++];
     listed.setIdentity(node.cluster + "/" + each.name);
@@ -239,6 +277,7 @@ void write_node_addresses(message::ServiceList::Builder out, const node_context&
   }
 }
 
+/// Returns the error response for `result`, or nullopt if the request has succeeded.
 std::optional<http_response> failure_of(const call_outcome& result) {
   if (result.kind == outcome_kind::done) return std::nullopt;
   return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
@@ -252,6 +291,7 @@ std::string_view position_of(capnp::Text::Reader id) {
   return text.substr(text.find('-') + 1);
 }
 
+/// Merges the pages of all partitions into one page. Fails if any partition has failed.
 http_response dead_letter_list(const entities::entity_host& host,
                                const std::vector<call_outcome>& partitions) {
   // The page ends at the lowest position at which a partition has stopped.
@@ -263,6 +303,8 @@ http_response dead_letter_list(const entities::entity_host& host,
     if (const auto end = position_of(listed->getResumeAfter()); !cursor || end < *cursor)
       cursor = end;
   }
+
+  // Leave out the letters beyond that position. The next page lists them.
   std::uint64_t total = 0;
   std::vector<std::pair<std::string, std::string>> letters;  // The ids and the records.
   for (const auto& each : partitions) {
@@ -272,6 +314,7 @@ http_response dead_letter_list(const entities::entity_host& host,
     for (unsigned i = 0; i < ids.size() && (!cursor || position_of(ids[i]) <= *cursor); ++i)
       letters.emplace_back(ids[i].cStr(), text_of(listed->getRecords()[i]));
   }
+
   return {200, make_json<message::DeadLetterList>([&](message::DeadLetterList::Builder out) {
             out.setTotal(total);
             if (cursor) out.setCursor(*cursor);
@@ -283,6 +326,7 @@ http_response dead_letter_list(const entities::entity_host& host,
           })};
 }
 
+/// Returns a request for the outbox of `partition`. `fill` selects the operation.
 template <class Fill>
 execute_request outbox_request(std::uint32_t partition, Fill fill, outcome_handler callback) {
   auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
@@ -295,6 +339,8 @@ execute_request outbox_request(std::uint32_t partition, Fill fill, outcome_handl
           {.read_only = request.isListDeadLetters()}};
 }
 
+/// Returns a request for each partition's page of dead letters. The last outcome sends the
+/// response.
 execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
                             const std::string& cursor, const http_reply& reply) {
   execute_batch batch;
@@ -328,6 +374,7 @@ void with_entity_service(const routed_request& call, F f) {
   f(*owner, gateway);
 }
 
+/// Sends the operation that `fill` writes to the partition of the dead letter that the path names.
 void change_dead_letter(const routed_request& call,
                         const std::function<void(message::OutboxRequest::Builder)>& fill) {
   with_entity_service(call, [&](const entities::hosted_service& owner, const caf::actor& gateway) {
@@ -351,6 +398,8 @@ call_body call_body::take_from(routed_request& call) {
                  names_media_type(request, "Content-Type", capnp_content_type),
                  names_media_type(request, "Accept", capnp_content_type)};
   if (request.method == "POST") return body;
+
+  // A URL cannot carry binary data, so a Cap'n Proto request comes as base64.
   body.bytes = call.text("request");
   body.is_capnp &= !body.bytes.empty();
   if (body.is_capnp) body.bytes = from_base64(body.bytes);
@@ -360,12 +409,18 @@ call_body call_body::take_from(routed_request& call) {
 result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request) {
   std::optional<std::chrono::seconds> wait;
   const auto prefer = request.headers.find("Prefer");
-  if (prefer == request.headers.end() || prefer->second.find("wait=") == std::string::npos)
-    return wait;
-  const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
+  if (prefer == request.headers.end()) return wait;
+
+  // The header may list other preferences too.
+  constexpr std::string_view prefix = "wait=";
+  const auto start = prefer->second.find(prefix);
+  if (start == std::string::npos) return wait;
+  const auto number = std::string_view{prefer->second}.substr(start + prefix.size());
   std::uint32_t seconds = 0;
   const auto error = std::from_chars(number.data(), number.data() + number.size(), seconds).ec;
   if (error == std::errc::invalid_argument) return wait;  // RFC 7240 ignores what is invalid.
+
+  // A number that overflows is refused like any other that is too large.
   wait.emplace(seconds);
   if (error == std::errc{} && *wait <= detail::call_timeout_max) return wait;
   return failure{errc::invalid_input, "Prefer: wait must be at most " +
@@ -382,10 +437,14 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
                        list_choices(owner.receivers(), [](const auto& each) {
                          return each.kind == detail::receiver_kind::entity ? each.name : "";
                        })};
+
+  // A key may contain slashes, so the path of a GET is ambiguous. It names a request only if its
+  // last segment is a public request. Otherwise, all of `rest` is the key of a state.
   entity_target target{&*entity, std::string{rest}};
   const auto slash = last_separator(rest, request);
-  if (request.method != "GET" ||
-      (slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr)) {
+  const bool ends_with_request =
+      slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr;
+  if (request.method != "GET" || ends_with_request) {
     if (slash == std::string_view::npos)
       return failure{errc::not_found,
                      "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
@@ -402,12 +461,16 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
                                         " is private; to publish it, declare `static constexpr "
                                         "bool public_state = true;` in its class"};
   }
+
   try {
-    if (const auto key = request.query.find("key"); key != request.query.end())
-      // A proxy that authorizes by path would otherwise be bypassed (as in CVE-2024-10005).
-      if (std::exchange(target.key, key->second) != "-")
+    // The parameter `key` may replace only the placeholder. A proxy that authorizes by path would
+    // otherwise be bypassed (as in CVE-2024-10005).
+    if (const auto key = request.query.find("key"); key != request.query.end()) {
+      if (target.key != "-")
         throw rejected{
             "key: the path already has a key; write - in its place, or omit the parameter"};
+      target.key = key->second;
+    }
     detail::check_entity_key(target.key);
     read_request_options(target, request);
   } catch (const rejected& e) {
@@ -426,12 +489,16 @@ result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target&
                                        .user = access.user_name(),
                                        .caller = &access.caller()});
   if (handler == nullptr) return invoke;
+
+  // Decode the client's request directly into the body of the Invoke.
   auto request =
       invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
   const auto parsed =
       body.is_capnp ? from_capnp(body.bytes, request)
                     : from_json(body.bytes.empty() ? "{}" : std::string_view{body.bytes}, request);
   if (!parsed) return parsed.error();
+
+  // A cursor from the URL or from Last-Event-ID replaces the one in the request.
   if (!target.cursor) return invoke;
   KJ_IF_MAYBE (field, handler->request.findFieldByName("cursor"))
     if (field->getType().isText()) {
@@ -444,6 +511,7 @@ result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target&
 
 http_response accepted_response(const std::string& service, const entity_target& target,
                                 const std::string& id) {
+  // The client fetches the late reply with a GET of the same path and the request's id.
   auto location =
       make_entity_request(service, target.entity->name, target.key, target.handler->name());
   location.query.emplace("id", id);
@@ -463,6 +531,9 @@ void stream_entity(const node_context& node, const std::string& service,
   if (!hub) return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
   const auto invoke = parse_invoke(target, body, access);
   if (!invoke) return reply.send(http_error(400, invoke.error().text));
+
+  // The watch of a state starts at once. A query starts with its first event, and needs a fallback
+  // until then.
   const auto stream =
       std::make_shared<event_stream>(node, target, body.accepts_capnp, access, reply);
   stream->sender = access.sender();
@@ -485,6 +556,8 @@ std::string describe_services(const node_context& node, const std::vector<servic
         listed.setClassId(actor->class_id);
         listed.setOnEachNode(!actor->is_singleton);
       }
+
+      // A service without a configuration is not replicated, so any node gives the same answer.
       const auto config = std::ranges::find(configs, each.name(), &service_config::name);
       listed.setReplication(
           config == configs.end() ? "none" : std::string{traits_of(config->replication).name});

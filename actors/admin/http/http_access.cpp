@@ -9,6 +9,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns true if `client` may name an end user. In a cluster that has no users, everybody may.
 bool may_impersonate(const user_table& table, const user& client) {
   return client.may_impersonate || (table.users().empty() && !table.is_pending());
 }
@@ -25,16 +26,28 @@ std::vector<std::string> split_header_list(std::string_view list) {
   return elements;
 }
 
+/// Returns what the audit log records for a response with the HTTP status `status`.
+audit_record::outcome audit_outcome_of_status(int status) {
+  using outcome = audit_record::outcome;
+  // With 202, the command is only queued, and may still be refused.
+  if (status == 202 || status == 500 || status == 504) return outcome::unknown;
+  return status < 300 ? outcome::ok : outcome::failed;
+}
+
 }  // namespace
 
 std::optional<http_response> http_access::identify_caller(const http_request& request) {
   const auto name = request.headers.find(caller_header);
   const auto groups = request.headers.find(groups_header);
   const auto absent = request.headers.end();
+
+  // Without these headers, the user is the caller.
   if (name == absent && groups == absent) {
     if (!client_.user.empty()) caller_ = {client_.user, rights()->groups};
     return std::nullopt;
   }
+
+  // The request names an end user. Check the permission first, and then the headers.
   if (const auto table = node_->access.users->current();
       table && !may_impersonate(*table, *rights()))
     return refuse("the permission to impersonate, because the request names another caller");
@@ -52,12 +65,16 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
 std::shared_ptr<const user> http_access::rights() const {
   auto granted = rights_of_user();
   if (port_ == http_port::admin || granted->role != user_role::operate) return granted;
+
+  // Operators act only through the admin port, so that exposing the port `http` exposes no
+  // operation.
   auto reduced = std::make_shared<user>(*granted);
   reduced->role = user_role::write;
   return reduced;
 }
 
 std::shared_ptr<const user> http_access::rights_of_user() const {
+  // These users are never destroyed, because a socket thread may use them while the process exits.
   static const auto& unrestricted =
       *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
   static const auto& program = *new auto(
@@ -65,12 +82,18 @@ std::shared_ptr<const user> http_access::rights_of_user() const {
   if (is_program_) return program;
   const auto table = node_->access.users->current();
   if (!table) return unrestricted;
+
+  // A user who has been removed since the login has no role.
   const auto* found = table->find(client_);
-  const bool vouches =
-      found != nullptr &&
-      (is_impersonating_ ? may_impersonate(*table, *found)
-                         : caller_.name.empty() || caller_.groups == found->groups);
-  return vouches ? std::shared_ptr<const user>{table, found} : std::make_shared<user>();
+  if (found == nullptr) return std::make_shared<user>();
+
+  // Neither has a user who could no longer send the request with the same caller.
+  const bool vouches = is_impersonating_ ? may_impersonate(*table, *found)
+                                         : caller_.name.empty() || caller_.groups == found->groups;
+  if (!vouches) return std::make_shared<user>();
+
+  // The pointer shares ownership of the table that contains the user.
+  return std::shared_ptr<const user>{table, found};
 }
 
 bool http_access::restrict_to_role(submit_options& options, bool is_replicated) const {
@@ -84,6 +107,8 @@ http_response http_access::refuse(std::string_view needed) const {
   const bool is_anonymous = client_.user.empty();
   node_->access.users->report(is_anonymous ? denial::login_required : denial::not_permitted, "http",
                               peer_, client_.user);
+
+  // A login may help an anonymous client, so it gets a challenge.
   auto response = http_failure(
       is_anonymous ? 401 : 403, "rejected", "notPermitted",
       "the request needs " + std::string{needed} +
@@ -102,28 +127,29 @@ std::optional<http_response> http_access::check(user_role needed, const key_set&
 std::optional<http_response> http_access::authorize(user_role needed, key_set keys,
                                                     const http_reply& reply) const {
   if (auto refusal = check(needed, keys)) return refusal;
+
+  // The user may lose the right while the request runs, so check again before the response leaves.
   reply.set_filter([access = *this, needed, keys = std::move(keys)](http_response& response) {
     // These responses reveal no data, and their outcome is more precise than `unknown`.
     if (response.status == 202 || response.status == 503 || response.status == 504) return;
-    if (auto refusal = access.check(needed, keys))
-      response = needed == user_role::read
-                     ? std::move(*refusal)
-                     : http_failure(403, "unknown", "notPermitted",
-                                    "the client has lost its rights while the request was "
-                                    "running; the request may or may not have been executed");
+    auto refusal = access.check(needed, keys);
+    if (!refusal) return;
+
+    // A write may have taken effect, so its client must not be told that it was rejected.
+    if (needed == user_role::read)
+      response = std::move(*refusal);
+    else
+      response = http_failure(403, "unknown", "notPermitted",
+                              "the client has lost its rights while the request was "
+                              "running; the request may or may not have been executed");
   });
   return std::nullopt;
 }
 
 void http_access::audit(std::string action, const http_reply& reply) const {
-  using outcome = audit_record::outcome;
-  reply.on_send([record = std::make_shared<audit_record>(*node_, client_.user, peer_,
-                                                         std::move(action))](int status) {
-    // With 202, the command is only queued, and may still be refused.
-    record->finish(status == 202 || status == 500 || status == 504 ? outcome::unknown
-                   : status < 300                                  ? outcome::ok
-                                                                   : outcome::failed);
-  });
+  reply.on_send(
+      [record = std::make_shared<audit_record>(*node_, client_.user, peer_, std::move(action))](
+          int status) { record->finish(audit_outcome_of_status(status)); });
 }
 
 }  // namespace understudy

@@ -13,6 +13,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the outcome of a group that has not reported one.
 transfer_outcome no_reply_outcome() {
   return {
       transfer_outcome::kind::unknown,
@@ -31,11 +32,14 @@ http_response transfer_response(transfer_outcome::kind kind, const std::string& 
           })};
 }
 
+/// Combines the outcomes of `groups`, which are in the same order, into one response.
 http_response summarize_outcomes(const std::string& service,
                                  const std::vector<partition_id>& groups,
                                  const std::vector<transfer_outcome>& outcomes) {
   if (outcomes.size() == 1)
     return transfer_response(outcomes.front().status, outcomes.front().text);
+
+  // The kinds of outcomes are ordered from best to worst, so if the worst is `done`, all are.
   const auto worst = std::ranges::max_element(outcomes, {}, &transfer_outcome::status);
   const auto done =
       std::ranges::count(outcomes, transfer_outcome::kind::done, &transfer_outcome::status);
@@ -44,6 +48,8 @@ http_response summarize_outcomes(const std::string& service,
   if (worst->status == transfer_outcome::kind::done)
     return transfer_response(worst->status,
                              "done in " + progress + " of " + service + ": " + worst->text);
+
+  // Name one group that has not succeeded.
   const auto& worst_group = groups[static_cast<std::size_t>(worst - outcomes.begin())];
   // Report `rejected` only if the transfer definitely took effect in no group.
   const auto kind = done > 0 ? transfer_outcome::kind::unknown : worst->status;
@@ -78,6 +84,8 @@ void transfer_group_leaders(const node_context& node, const std::string& service
     return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
   reply.set_fallback(node.timing.request_timeout + event_loop_grace,
                      unknown_response(no_reply_outcome().text));
+
+  // The response is sent when the last callback has run or has been dropped.
   const auto collector = std::make_shared<outcome_collector>(service, groups, reply);
   for (std::size_t i = 0; i < groups.size(); ++i)
     post(admin, leader_transfer_command{service, groups[i], target, node.timing.request_timeout,

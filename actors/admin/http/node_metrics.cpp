@@ -28,12 +28,16 @@ constexpr std::chrono::milliseconds scrape_view_timeout{2000};
 /// would grow with the square of the cluster's size.
 constexpr std::ptrdiff_t counting_nodes_max = 3;
 
+/// Gives `recorder` the names with which the metrics label the request types of a service.
 void name_request_types(telemetry& recorder, const service& definition, bool is_plain_actor) {
   const auto& name = definition.name();
+  // Create the series now, so that a service without requests appears in the metrics too.
   (void)recorder.series(name);
   for (const auto& each : definition.requests())
     if (!each.is_internal || is_plain_actor)
       recorder.name_type(name, each.id, each.request.getShortDisplayName().cStr());
+
+  // An entity type has one name for the read of its state, and one for each request.
   for (const auto& entity : definition.receivers()) {
     if (entity.kind != detail::receiver_kind::entity) continue;
     recorder.name_type(name, entity_call_type(entity.name, 0), entity.name + ".read");
@@ -48,7 +52,11 @@ void name_request_types(telemetry& recorder, const service& definition, bool is_
 /// entries over all partitions. Only leaders and multi-writer replicas know the lag of their peers.
 void add_replication_lag(metrics& registry, const std::string& local_node,
                          const std::string& service_name, const replica_statuses& replicas) {
-  std::map<std::string, std::pair<std::uint64_t, std::uint64_t>> lag_by_peer;
+  struct peer_lag {
+    std::uint64_t millis = 0;
+    std::uint64_t entries = 0;
+  };
+  std::map<std::string, peer_lag> lag_by_peer;
   for (const auto& [partition, status_frame] : replicas) {
     opened_frame opened{status_frame};
     for (const auto each : opened.body<message::ServiceStatus>().getReplicas()) {
@@ -57,20 +65,23 @@ void add_replication_lag(metrics& registry, const std::string& local_node,
       entries += each.getLagEntries();
     }
   }
+
+  // A replica's status also lists the replica itself, which is no peer.
   lag_by_peer.erase(local_node);
   for (const auto& [peer_name, lag] : lag_by_peer) {
     const metrics::labels labels{{"service", service_name}, {"peer", peer_name}};
     registry
         .make_gauge("understudy_replication_lag_seconds",
                     "Age of the oldest entry of this node that the peer lacks", labels)
-        .set(static_cast<double>(lag.first) / 1000);
+        .set(static_cast<double>(lag.millis) / 1000);
     registry
         .make_gauge("understudy_replication_lag_entries",
                     "Entries of this node that the peer lacks", labels)
-        .set(static_cast<double>(lag.second));
+        .set(static_cast<double>(lag.entries));
   }
 }
 
+/// Adds the total size and the greatest age of the idempotency keys in the local replicas.
 void add_key_metrics(metrics& registry, const std::string& service_name,
                      const replica_statuses& replicas) {
   std::uint64_t bytes = 0;
@@ -81,6 +92,7 @@ void add_key_metrics(metrics& registry, const std::string& service_name,
     bytes += replica.getIdempotencyBytes();
     age_ms = std::max(age_ms, replica.getIdempotencyOldestMillis());
   }
+
   const metrics::labels labels{{"service", service_name}};
   registry
       .make_gauge("understudy_idempotency_bytes",
@@ -100,12 +112,15 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
                        const metrics::labels& labels = {}) {
     registry.make_gauge(name, help, labels).set(static_cast<double>(value));
   };
+
+  // Count this node's replicas of each service, and find the move step that began first. If that
+  // version stays the same for long, a move is stuck.
   std::uint64_t oldest_step = 0;
   for (const auto& [name, group] : cluster.placements) {
     if (cluster.is_dropped(name)) continue;
     std::uint64_t stored = 0;
     for (const auto& row : group.partitions) {
-      stored += row.involves(view.node) ? 1 : 0;
+      if (row.involves(view.node)) ++stored;
       if (row.is_moving() && (oldest_step == 0 || row.version < oldest_step))
         oldest_step = row.version;
     }
@@ -113,6 +128,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
       set("understudy_replicas", "Partitions of the service that this node stores", stored,
           {{"service", name}});
   }
+
   set("understudy_view_version", "Version of this node's cluster view within its generation",
       version_in_generation(cluster.version));
   set("understudy_moves_in_progress", "Moves in progress in the whole cluster",
@@ -156,6 +172,7 @@ void add_thread_metrics(metrics& registry, const thread_clocks& threads) {
         .add(std::chrono::duration<double>(time).count());
 }
 
+/// Returns the response with the metrics in `text`, followed by those that derive from `view`.
 http_response metrics_response(std::string text, const std::string& local_node,
                                const std::vector<reported_service>& services,
                                const node_snapshot& view) {
@@ -191,6 +208,7 @@ void describe_program(const node_context& node, const std::string& name,
 
 void send_metrics(const node_context& node, const std::vector<reported_service>& services,
                   const http_reply& reply) {
+  // First render what needs no actor, so that a scrape succeeds even if the event loop is stuck.
   update_resource_metrics(node);
   metrics process;
   add_process_metrics(process);
@@ -199,9 +217,12 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
                         services](const node_snapshot& view) {
     return metrics_response(text, name, services, view);
   };
+
+  // The admin actor adds the state of the replicas. The fallback uses an empty snapshot instead.
   const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(respond({}));
   reply.set_fallback(scrape_view_timeout, respond({}));
+
   // Runs on the event loop, whose admin actor keeps `node` alive.
   const auto on_view = [&node, reply, respond](const std::shared_ptr<const node_snapshot>& view) {
     const auto finish = [reply, respond,
@@ -212,6 +233,8 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
         reply.send(std::move(response));
       });
     };
+
+    // A few nodes also ask their dashboard actor for the findings of the whole cluster.
     const auto dashboard = node.registry->find(dashboard_key());
     if (!dashboard || !counts_findings(node)) return finish(nullptr);
     post(dashboard, cluster_query{finish});

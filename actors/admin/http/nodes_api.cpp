@@ -20,6 +20,7 @@ namespace understudy {
 
 namespace {
 
+/// Responds that a command is committed in `view_version`, which the nodes `behind` still lack.
 void send_command_reply(const http_reply& reply, std::uint64_t view_version,
                         const std::vector<std::string>& behind = {}, const std::string& text = {}) {
   reply.send({200, make_json<message::NodeCommandReply>([&](auto out) {
@@ -33,6 +34,8 @@ void send_command_reply(const http_reply& reply, std::uint64_t view_version,
 constexpr const char* fixed_nodes_text =
     "the nodes of this program are fixed; change the configuration file instead";
 
+/// Plans the recovery from the loss of the nodes `lost`. Uses only the reports of the latest
+/// collection, because an older one may no longer describe its node's replicas.
 result<metadata::recovery_plan> plan_from_reports(const cluster_snapshot& snapshot,
                                                   const std::vector<std::string>& lost) {
   std::map<std::string, capnp::MallocMessageBuilder> copies;  // A copy has no read limit.
@@ -55,20 +58,27 @@ std::string summarize_recovery(const metadata::recovery_order& order) {
   return text;
 }
 
+/// Carries out the recovery that `call` confirms, unless the reports now lead to another plan.
 void recover_from_reports(const routed_request& call, const cluster_snapshot& snapshot) {
   const auto body = call.body<message::RecoveryRequest>();
   auto plan = plan_from_reports(snapshot, read_names(body.getLost()));
+
+  // The audit line says what the plan would do, even if the request is then refused.
   call.access.audit(
       "POST " + call.request.path + (plan ? " " + summarize_recovery(plan->order) : ""),
       call.reply);
+
+  // A recovery may lose writes, so run only the very plan that the operator has seen.
   if (!plan) return call.reply.send(conflict_response(plan.error().text));
   if (plan->order.groups.empty())
     return call.reply.send(conflict_response(metadata::no_recovery_text));
   if (body.getPlan() != plan->id())
     return call.reply.send(conflict_response(
         "nothing was changed: the node has arrived at a different plan; repeat `recover`"));
-  respond_with_command(
-      call, [&](auto command) { metadata::write_order(plan->order, command.initRecover()); }, true);
+  const auto fill = [&](auto command) {
+    metadata::write_order(plan->order, command.initRecover());
+  };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 }  // namespace
@@ -79,8 +89,12 @@ void respond_with_command(const routed_request& call,
   const auto& node = *call.node;
   const auto& reply = call.reply;
   if (!is_elastic(*node.view())) return reply.send(conflict_response(fixed_nodes_text));
+
+  // Beyond the request itself, the fallback allows for the 2 s in which the nodes get the view.
   reply.set_fallback(node.timing.request_timeout + 3 * event_loop_grace,
                      unknown_response("the node does not respond; repeat the command"));
+
+  // After the commit, report the version of the new view, and if asked, the nodes that lack it.
   const auto on_committed = [registry = node.registry, awaits_nodes,
                              reply](const std::string& view) {
     const auto committed = decode_view(view);
@@ -91,12 +105,17 @@ void respond_with_command(const routed_request& call,
                       send_command_reply(reply, version, behind);
                     }});
   };
+
+  // Only a rejection is certain. After any other error, the controller may have committed the
+  // command.
   send_cluster_command(
       node, fill,
       [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
         if (!answer && is_command_rejection(answer.error()))
           return reply.send(conflict_response(answer.error()));
         if (!answer) return reply.send(unknown_response(answer.error().text));
+
+        // Decoding a large view is too slow for the event loop.
         reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {
           on_committed(view);
         });
@@ -107,6 +126,7 @@ void send_node_keys(const routed_request& call) {
   const auto view = call.node->view();
   if (view->generation() == 0)
     return call.reply.send(http_error(503, "the node has no cluster view yet"));
+
   const auto& revoked = view->revoked_keys;
   std::vector<std::string> pinned;
   for (const auto& each : view->nodes)
@@ -119,12 +139,14 @@ void send_node_keys(const routed_request& call) {
 
 void send_view(const routed_request& call) {
   const auto& node = *call.node;
+  // Any reader may fetch the view, so remove the secrets.
   auto view = *node.view();
   view.tokens.clear();
   view.users = {};
   // A command for a copy of a cluster must not reach the original nodes.
   for (auto& each : view.nodes)
     if (node.observed->distrusted->contains(each.address)) each.admin.clear();
+
   const auto encoded = encode_view(view);
   capnp::MallocMessageBuilder arena;
   auto out = arena.initRoot<message::ViewDescription>();
@@ -147,48 +169,51 @@ void create_cluster(const routed_request& call) {
 }
 
 void drain_node(const routed_request& call) {
-  respond_with_command(
-      call, [&](auto command) { command.setDrain(call.names[0]); }, false);
+  const auto fill = [&](auto command) { command.setDrain(call.names[0]); };
+  respond_with_command(call, fill, /*awaits_nodes=*/false);
 }
 
 void undrain_node(const routed_request& call) {
-  respond_with_command(
-      call, [&](auto command) { command.setUndrain(call.names[0]); }, false);
+  const auto fill = [&](auto command) { command.setUndrain(call.names[0]); };
+  respond_with_command(call, fill, /*awaits_nodes=*/false);
 }
 
 void remove_node(const routed_request& call) {
+  // With TLS, the removal revokes the node's keys. A node refuses them only once it has the view.
   const bool revokes_keys = call.node->access.uses_tls();
-  respond_with_command(
-      call, [&](auto command) { command.setRemove(call.names[0]); }, revokes_keys);
+  const auto fill = [&](auto command) { command.setRemove(call.names[0]); };
+  respond_with_command(call, fill, /*awaits_nodes=*/revokes_keys);
 }
 
 void revoke_node_keys(const routed_request& call) {
   if (!call.node->access.uses_tls())
     return call.reply.send(
         conflict_response("without TLS, nodes have no keys; use `nodes remove`"));
-  respond_with_command(
-      call, [&](auto command) { command.setRevokeNode(call.names[0]); }, true);
+  const auto fill = [&](auto command) { command.setRevokeNode(call.names[0]); };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 void pause_moves(const routed_request& call) {
-  respond_with_command(
-      call, [](auto command) { command.setPauseMoves(); }, true);
+  const auto fill = [](auto command) { command.setPauseMoves(); };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 void resume_moves(const routed_request& call) {
-  respond_with_command(
-      call, [](auto command) { command.setResumeMoves(); }, true);
+  const auto fill = [](auto command) { command.setResumeMoves(); };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 void cancel_moves(const routed_request& call) {
-  respond_with_command(
-      call, [](auto command) { command.setCancelMoves(); }, true);
+  const auto fill = [](auto command) { command.setCancelMoves(); };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 void recover_cluster(const routed_request& call) {
   if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
   call.reply.set_fallback(call.node->timing.request_timeout + event_loop_grace,
                           unknown_response("the node does not respond; repeat the command"));
+
+  // Collect new reports, because cached ones may be older than the failure.
   const auto on_reports = [call](const auto& snapshot) {
     call.reply.run_on_worker([call, snapshot] { recover_from_reports(call, *snapshot); });
   };

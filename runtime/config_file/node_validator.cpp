@@ -33,6 +33,7 @@ endpoint read_endpoint(const config_location& place, const std::string& text) {
 }
 
 void node_validator::add(const toml_reader& from, const node_config& node) {
+  // An id is a hash of the name, so two different names can collide.
   auto [it, added] = names_.emplace(node_id_of(node.name), node.name);
   if (!added && it->second == node.name)
     from.fail("name", "another node is called \"" + node.name + "\"");
@@ -54,8 +55,10 @@ void node_validator::add(const toml_reader& from, const node_config& node) {
 
 void node_validator::add_certificate(const toml_reader& from, const node_config& node) {
   const bool uses_tls = !node.tls.empty();
+  // The first node decides whether the cluster uses TLS.
   if (!first_) first_ = node;
-  if (uses_tls == first_->tls.empty())
+  const bool first_uses_tls = !first_->tls.empty();
+  if (uses_tls != first_uses_tls)
     from.fail("tls", std::string{uses_tls ? "is set, but node " : "missing, but node "} +
                          first_->name + (uses_tls ? " does not use TLS" : " uses TLS") +
                          "; set tls in every [[node]] or in none");
@@ -78,16 +81,20 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
                                   const std::string& key, const endpoint& address) {
   for (const auto& other : listeners_) {
     if (other.address.port != address.port) continue;
-    auto same_node = other.node == node.name;
-    if (same_node ? other.key == "address" && node.listen.port != 0
-                  : key == "listen" || other.key == "listen")
-      continue;
+    const bool same_node = other.node == node.name;
+    const bool is_replaced_by_listen = same_node && other.key == "address" && node.listen.port != 0;
+    const bool is_private_to_node = !same_node && (key == "listen" || other.key == "listen");
+    if (is_replaced_by_listen || is_private_to_node) continue;
     if (address.is_loopback() && other.machine != machine_of(node)) continue;
-    auto same_host = canonical_host(other.address.host) == canonical_host(address.host);
-    auto overlaps = is_wildcard(other.address) || is_wildcard(address);
-    if (same_node ? same_host || overlaps : same_host && !overlaps)
+
+    const bool same_host = canonical_host(other.address.host) == canonical_host(address.host);
+    const bool has_wildcard = is_wildcard(other.address) || is_wildcard(address);
+    const bool conflicts = same_node ? same_host || has_wildcard : same_host && !has_wildcard;
+    if (conflicts)
       from.fail(key, to_string(address) + " is taken by node " + other.node + "'s " + other.key);
   }
+
+  // Plain text beyond loopback must be an explicit choice.
   const bool is_public =
       std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
   if (!address.is_loopback() && node.tls.empty() && !insecure_ && !is_public)
@@ -99,6 +106,7 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
 }
 
 void node_validator::add_data_directory(const toml_reader& from, const node_config& node) {
+  // "data", "./data" and "data/" are one directory. Nodes on different machines may use one path.
   auto directory = std::filesystem::path{node.data}.lexically_normal().string();
   if (directory.size() > 1 && directory.back() == '/') directory.pop_back();
   auto [it, added] = data_directories_.emplace(std::pair{machine_of(node), directory}, node.name);

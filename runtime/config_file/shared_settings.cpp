@@ -53,13 +53,15 @@ void flatten_settings(const toml::table& table, const std::string& path,
   for (const auto& [name, value] : table) {
     const auto key = path + std::string{name.str()};
     if (const auto* inner = value.as_table()) {
+      // A service without keys must still show up as a difference.
       if (path == "service.") out[key] = "a table";
       flatten_settings(*inner, key + ".", out);
       continue;
     }
     std::ostringstream text;
     text << toml::json_formatter{value, toml::format_flags::none};
-    std::erase(out[key] = text.str(), '\n');
+    out[key] = text.str();
+    std::erase(out[key], '\n');
   }
 }
 
@@ -101,6 +103,7 @@ result<cluster_config> parse_settings_as(const std::string& text, const config_s
     auto table = parse_without_stateless_services(text);
     if (table.contains("node"))
       return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
+    // The reader needs one node, and the shared settings have none.
     table.insert("node", toml::array{toml::table{{"name", "stand-in"},
                                                  {"address", "127.0.0.1:1"},
                                                  {"data", "unused"},
@@ -127,6 +130,7 @@ status check_no_retired_values(const std::string& text, const timing& timing) tr
 
 std::string shared_settings_of(const toml_reader& root) {
   auto table = parse_or_empty(root.text_without("node"));
+  // `witnesses` and `auto_init` only matter for the creation of the cluster.
   if (auto* services = table["service"].as_table())
     for (auto&& [name, each] : *services)
       if (auto* keys = each.as_table()) keys->erase("witnesses");
@@ -148,6 +152,7 @@ bool has_tables_besides_cluster(const std::string& text) {
 
 status check_added_tables(const std::string& previous, const std::string& next,
                           const config_schema& schema) {
+  // Narrow the tables of `next` to the known ones, so that the reader reports any other.
   const auto before = schema_of_tables(previous);
   auto allowed = schema_of_tables(next);
   for (const auto names :
@@ -178,15 +183,20 @@ std::vector<settings_difference> compare_settings(const std::string& before,
                                                   const std::string& after) {
   auto old_values = shared_values_of(before);
   auto new_values = shared_values_of(after);
+  // Give `old_values` the keys of both texts. An empty value means that the key is not set.
   for (const auto& each : new_values) old_values.try_emplace(each.first);
-  std::erase_if(old_values, [](const auto& each) {  // Stored settings may still have removed keys.
+
+  // Stored settings may still have removed keys.
+  std::erase_if(old_values, [](const auto& each) {
     return each.first == "cluster.existing" || each.first.ends_with(".idempotency_memory");
   });
+
   std::vector<settings_difference> differences;
   for (const auto& [key, value] : old_values) {
     const auto& next = new_values[key];
-    if (key == "cluster.users" ? value.empty() != next.empty() : value != next)
-      differences.push_back({key, value, next});
+    // The path of the users file is local to each machine, so only its presence counts.
+    const bool differs = key == "cluster.users" ? value.empty() != next.empty() : value != next;
+    if (differs) differences.push_back({key, value, next});
   }
   return differences;
 }
@@ -212,8 +222,13 @@ std::string with_missing_tables(const std::string& text, const std::string& sour
   for (const auto& name : names) {
     const auto* table = from[kind][name].as_table();
     if (table == nullptr) continue;
+
+    // insert() never replaces, so the tables that `text` has already stay as they are.
     merged.insert(kind, toml::table{});
-    if (auto* tables = merged[kind].as_table()) has_changed |= tables->insert(name, *table).second;
+    auto* tables = merged[kind].as_table();
+    if (tables == nullptr) continue;
+    const bool is_added = tables->insert(name, *table).second;
+    if (is_added) has_changed = true;
   }
   return has_changed ? settings_text_of(merged) : text;
 }
@@ -230,13 +245,18 @@ bool has_same_layout(const service_config& x, const service_config& y) {
 result<cluster_config> check_settings_change(const std::string& previous, const std::string& next) {
   auto after = parse_shared_settings(next);
   auto before = parse_shared_settings(previous);
+  // Settings that cannot be parsed put no restriction on their successor.
   if (!after || !before) return after;
   if (before->name != after->name)
     return failure{errc::invalid_config,
                    "the cluster's name is " + before->name + ", and cannot change; check the file"};
+
+  // A change must not introduce a retired value. Settings that have one already may keep it.
   if (const auto checked = check_no_retired_values(next, after->timing);
       !checked && check_no_retired_values(previous, before->timing))
     return checked.error();
+
+  // The files of a service depend on its pattern and its partitions.
   for (const auto& each : before->services) {
     const auto* changed = after->find_service(each.name);
     if (changed == nullptr || has_same_layout(each, *changed)) continue;

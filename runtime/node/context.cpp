@@ -23,6 +23,7 @@ node_context::node_context()
 std::string node_context::name_of(node_id node) const {
   const auto current = view();
   if (const auto* found = current->find(node)) return found->name;
+  // A log line may still be about a node that has just been removed.
   for (const auto& name : current->removed_nodes)
     if (node_id_of(name) == node) return name;
   return fmt::format("{:016x}", node.value);
@@ -47,6 +48,7 @@ std::optional<std::int64_t> node_context::majority_time_ms() const {
   auto readings = observed->clocks.readings(*ports.clock);
   const auto majority = view()->nodes.size() / 2 + 1;
   if (readings.size() < majority) return std::nullopt;
+  // This reading and all later ones are a majority.
   std::ranges::sort(readings);
   return readings[readings.size() - majority];
 }

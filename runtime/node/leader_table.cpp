@@ -18,6 +18,7 @@ void leader_table::subscribe(actor_key replica, const caf::actor& subscriber) {
     const std::lock_guard lock{mutex_};
     auto& subscribers = entries_[replica].subscribers;
     auto added = caf::actor_cast<caf::weak_actor_ptr>(subscriber);
+    // Drop an earlier subscription of the same actor, and those of actors that have ended.
     std::erase_if(subscribers, [&](const auto& each) { return each == added || !each.lock(); });
     subscribers.push_back(std::move(added));
   }
@@ -25,6 +26,7 @@ void leader_table::subscribe(actor_key replica, const caf::actor& subscriber) {
 }
 
 void leader_table::update(const partition_leader& next) {
+  // The messages are sent from a copy of the list, so that the mutex is not held meanwhile.
   std::vector<caf::weak_actor_ptr> subscribers;
   {
     const std::lock_guard lock{mutex_};

@@ -16,6 +16,7 @@ node_actor::node_actor(caf::actor_config& config, node_ptr node)
 node_actor::~node_actor() = default;
 
 caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
+  // A broken invariant is logged as a kind of its own, because it is a bug of the framework.
   std::string text = "unknown exception";
   const char* kind = "exception";
   try {
@@ -43,7 +44,9 @@ void node_actor::fail(std::string reason) {
 void node_actor::set_stop_handler(std::function<void()> f) {
   set_exit_handler([this, f = std::move(f)](const caf::exit_msg& exit) {
     if (exit.reason == caf::exit_reason::kill) return quit(exit.reason);
-    if (!std::exchange(stopping_, true)) intercept([&] { f(); });
+    if (stopping_) return;
+    stopping_ = true;
+    intercept([&] { f(); });
   });
 }
 
@@ -51,14 +54,20 @@ void node_actor::on_exit() {
   // An actor with pending requests is still registered, so handle() is safe to call.
   for (const auto& each : std::exchange(requests_, {}))
     node_->registry->remove(each.first, handle());
+  // The pending timers must not keep the actor alive.
   if (const auto anchor = timer_anchor_.lock()) *anchor = nullptr;
+
+  // A simulation reports this backlog, which never empties, if the ended actor is not destroyed.
   backlogs_.clear();
   inspect_backlog(std::string{"ended actor "} + name(), [] { return 1; });
 }
 
 std::shared_ptr<caf::actor> node_actor::timer_anchor() {
   auto anchor = timer_anchor_.lock();
-  if (!anchor) timer_anchor_ = anchor = std::make_shared<caf::actor>(handle());
+  if (!anchor) {
+    anchor = std::make_shared<caf::actor>(handle());
+    timer_anchor_ = anchor;
+  }
   return anchor;
 }
 
@@ -70,18 +79,24 @@ void node_actor::inspect_backlog(std::string_view what, std::function<std::size_
 /// The keys start at a random number, so that no reply to an earlier actor matches.
 actor_key node_actor::next_reply_key() {
   if (last_reply_key_.is_none()) last_reply_key_ = {node_->ports.random->next() / 2};
-  return last_reply_key_ = last_reply_key_.next();
+  last_reply_key_ = last_reply_key_.next();
+  return last_reply_key_;
 }
 
 void node_actor::send_request(node_id to, const frame& request, duration timeout,
                               pending_ask pending) {
+  // The reply is addressed to a key that only this request has.
   const auto reply_key = request.head().from.actor;
   requests_.emplace(reply_key, std::move(pending));
   node_->registry->add(reply_key, handle());
-  if (const auto error = node_->send(to, request); error != errc::none)
-    return defer([this, reply_key, error] {
+
+  // Even an immediate error is deferred, because the callback must not run inside ask().
+  if (const auto error = node_->send(to, request); error != errc::none) {
+    defer([this, reply_key, error] {
       finish_request(reply_key, failure{error, "the request could not be sent"});
     });
+    return;
+  }
   after(timeout, [this, reply_key] {
     if (requests_.contains(reply_key))
       finish_request(reply_key, failure{errc::timed_out, "no reply has arrived in time"});
@@ -99,6 +114,7 @@ void node_actor::register_as(actor_key key) {
   key_ = key;
   node_->registry->add(key, handle());
   attach_functor([node = node_, key, self = caf::actor_cast<caf::actor_addr>(this)] {
+    // A successor may have taken the key by now, and must keep it.
     auto registered = node->registry->find(key);
     if (registered && registered.address() == self) node->registry->remove(key, registered);
   });
@@ -145,12 +161,23 @@ caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
 
 void node_actor::receive(const frame& f, const dispatch_table& table,
                          const std::function<void(const frame&)>& fallback) {
-  if (const auto asked = requests_.find(f.head().to); asked != requests_.end())
-    return asked->second.reply_type == f.type() ? finish_request(asked->first, f)
-                                                : report_dropped(*node_, f, "unknown_type");
+  // A frame for the key of a pending ask() is its reply.
+  if (const auto asked = requests_.find(f.head().to); asked != requests_.end()) {
+    if (asked->second.reply_type == f.type())
+      finish_request(asked->first, f);
+    else
+      report_dropped(*node_, f, "unknown_type");
+    return;
+  }
+
   if (table.dispatch(f)) return;
-  if (fallback) return fallback(f);
-  // A reply was still in the mailbox when its ask() ended, and released the reply's address.
+  if (fallback) {
+    fallback(f);
+    return;
+  }
+
+  // If no actor has the key, the frame is a reply that was still in the mailbox when its ask()
+  // ended.
   report_dropped(*node_, f, node_->registry->find(f.head().to) ? "unknown_type" : "no_actor");
 }
 

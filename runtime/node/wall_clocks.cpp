@@ -9,6 +9,7 @@ namespace understudy {
 namespace {
 
 constexpr auto window_length = std::chrono::seconds{5};
+/// A reading that is this far behind the estimate means that the clock has been corrected.
 constexpr std::int64_t correction_min_ms = 10'000;
 /// The end of the year 9999. Later timestamps in a message are ignored.
 constexpr std::int64_t wall_ms_max = 253'402'300'799'999;
@@ -32,6 +33,8 @@ void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
   // A large step backwards is a corrected clock, not network delay. If the wrong reading stayed, it
   // could form a majority with the next wrong clock, and expire records too early.
   if (wall_ms < estimate.wall_ms_at(now) - correction_min_ms) estimate = {delta, delta, now};
+
+  // Keep the largest offset of each window, which belongs to the message with the least delay.
   if (now - estimate.window_start >= window_length) estimate = {delta, estimate.delta_ms, now};
   estimate.delta_ms = std::max(estimate.delta_ms, delta);
 }
@@ -49,12 +52,14 @@ std::vector<std::int64_t> wall_clocks::readings(const clock& local_clock) const 
   const auto now = local_clock.now();
   std::vector<std::int64_t> values{local_clock.wall_ms()};
   std::lock_guard lock{mutex_};
-  for (const auto& [node, r] : peers_) values.push_back(r.wall_ms_at(now));
+  for (const auto& [node, estimate] : peers_) values.push_back(estimate.wall_ms_at(now));
   return values;
 }
 
 std::int64_t wall_clocks::offset_ms(node_id node, const clock& local_clock) const {
   const auto now = local_clock.now();
+
+  // Separate the clock of `node` from all others, one of which may be the local clock.
   std::optional<std::int64_t> subject_ms;
   std::vector<std::int64_t> others;
   if (node.is_none())
@@ -62,13 +67,15 @@ std::int64_t wall_clocks::offset_ms(node_id node, const clock& local_clock) cons
   else
     others.push_back(local_clock.wall_ms());
   std::lock_guard lock{mutex_};
-  for (const auto& [each, r] : peers_) {
+  for (const auto& [each, estimate] : peers_) {
     if (each == node)
-      subject_ms = r.wall_ms_at(now);
+      subject_ms = estimate.wall_ms_at(now);
     else
-      others.push_back(r.wall_ms_at(now));
+      others.push_back(estimate.wall_ms_at(now));
   }
   if (!subject_ms || others.empty()) return 0;
+
+  // A clock between the two medians has no offset.
   const auto median = median_of(std::move(others));
   return *subject_ms - std::clamp(*subject_ms, median.low_ms, median.high_ms);
 }

@@ -25,6 +25,7 @@ namespace understudy {
 
 namespace {
 
+/// True while the calling thread runs the program's on_log, which must not wait for the node.
 thread_local bool is_in_on_log = false;
 
 std::set<std::string> entity_classes_of(const app& application) {
@@ -47,8 +48,10 @@ class config_text_file {
   std::string path() const { return file_ ? "/proc/self/fd/" + std::to_string(file_.get()) : ""; }
   /// Returns `text` with the name of the option in place of the path.
   std::string without_path(std::string text) const {
-    for (std::size_t at = 0; file_ && (at = text.find(path())) != text.npos;)
-      text.replace(at, path().size(), "config_text");
+    if (!file_) return text;
+    const auto file_path = path();
+    for (auto at = text.find(file_path); at != text.npos; at = text.find(file_path))
+      text.replace(at, file_path.size(), "config_text");
     return text;
   }
 
@@ -70,7 +73,12 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     node_thread_ = start_thread_without_signals([self] { self->run(); });
     std::unique_lock lock{mutex_};
     changed_.wait(lock, [this] { return was_up_ || phase_ != phase::running; });
-    if (was_up_) return stop_at_exit(self);
+    if (was_up_) {
+      stop_at_exit(self);
+      return;
+    }
+
+    // The start has failed. End both threads before the caller learns of it.
     const auto reason = failure_.value_or("the node has stopped");
     lock.unlock();
     stop();
@@ -79,14 +87,26 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   void stop() {
     if (calls->is_on_event_loop()) throw std::logic_error{"a handler cannot stop its own node"};
+
+    // Wait for the node's thread. A stuck thread would never end, so it is left behind.
     stop_requested_.notify();
     std::unique_lock lock{mutex_};
     changed_.wait(lock, [this] { return phase_ != phase::running; });
-    if (node_thread_.joinable())
-      phase_ == phase::stuck ? node_thread_.detach() : node_thread_.join();
+    if (node_thread_.joinable()) {
+      if (phase_ == phase::stuck)
+        node_thread_.detach();
+      else
+        node_thread_.join();
+    }
     lock.unlock();
+
     // Only a stuck node still has its server, whose callbacks must be queued before the last one.
-    if (const std::lock_guard serving{http_mutex_}; http_) http_->drain();
+    {
+      const std::lock_guard serving{http_mutex_};
+      if (http_) http_->drain();
+    }
+
+    // Complete the pending calls, and let the callbacks run out. Their thread cannot join itself.
     calls->close("the node has stopped");
     calls->end_callbacks();
     if (calls->is_in_callback()) return;
@@ -100,8 +120,11 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   /// on_log cannot wait for the node, which waits for them. A forked child has none of its threads.
   void release() {
     if (::getpid() != process_) return;
-    if (!calls->is_on_event_loop() && !is_in_on_log) return stop();
-    stop_requested_.notify();
+    const bool may_wait = !calls->is_on_event_loop() && !is_in_on_log;
+    if (may_wait)
+      stop();
+    else
+      stop_requested_.notify();
   }
 
   /// Lets the thread of the callbacks outlive a node that one of them has destroyed.
@@ -116,7 +139,10 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   void serve(http_request request, const std::shared_ptr<local_exchange>& client) {
     const std::lock_guard lock{http_mutex_};  // `client` has no callback yet, so none runs here.
-    http_ ? http_->submit(std::move(request), client) : client->respond(not_serving_response());
+    if (http_)
+      http_->submit(std::move(request), client);
+    else
+      client->respond(not_serving_response());
   }
 
   status init() {
@@ -129,6 +155,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
         outcome->set_value(text ? status{done{}} : text.error());
       });
     lock.unlock();
+
+    // Only the callback keeps the promise. If the node drops the callback, get() throws.
     outcome.reset();
     try {
       return finished.get();
@@ -150,6 +178,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   }
   /// The gateways refer to the API's services, so the server may be destroyed only now.
   void on_actors_exited() override {
+    // `ended` is destroyed after the unlock.
     std::unique_lock lock{http_mutex_};
     const auto ended = std::move(http_);
     node_ = nullptr;
@@ -158,7 +187,9 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   int request_descriptor() const override { return is_stopping_ ? -1 : stop_requested_.fd(); }
   bool take_stop_request(const event_logger&) override {
-    return is_readable_within({}, request_descriptor()) && !std::exchange(is_stopping_, true);
+    if (!is_readable_within({}, request_descriptor()) || is_stopping_) return false;
+    is_stopping_ = true;
+    return true;
   }
   void on_up() override {
     const std::lock_guard lock{mutex_};
@@ -168,13 +199,19 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   /// Also runs on the watchdog's thread.
   void on_failure(const std::string& cause) override {
     const auto reason = config_text_.without_path(cause);
+    // Only the first failure counts. One during the start is thrown by start() instead of reported.
     std::unique_lock lock{mutex_};
     if (failure_) return;
     failure_ = reason;
     const bool is_reported = was_up_ && options_.on_failure;
     lock.unlock();
+
+    // Fail all calls and requests at once, because a blocked event loop would never answer them.
     calls->close("the node has failed: " + reason);
-    if (const std::lock_guard serving{http_mutex_}; http_) http_->stop();
+    {
+      const std::lock_guard serving{http_mutex_};
+      if (http_) http_->stop();
+    }
     if (is_reported) calls->post_callback([this, reason] { options_.on_failure(reason); });
     stop_requested_.notify();
   }
@@ -227,6 +264,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       return failure{errc::invalid_config, unknown_node_message(*config, options_.name)};
     validate_entities(application_, *config);
     config->accepted_schema_change = options_.accepted_schema_change;
+
+    // Add the host actor, which carries the program's calls, to the program's own actors.
     std::vector<reported_service> services;
     for (const auto& each : reported_services(application_, *config))
       services.push_back({each.name(), settings_of(*config, each.name()).partitions});
@@ -239,6 +278,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   }
 
   run_options make_run_options() {
+    // By default, the node leaves half of the descriptors to the rest of the process.
     const auto limit = descriptor_limit();
     return {
         .node = options_.name,
@@ -254,8 +294,9 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   result<cluster_config> configure(const run_options& settings) {
     const auto file = resolve_path(options_.config_file) + config_text_.path();
-    if (options_.name.empty() || (file.empty() && options_.join.empty()) ||
-        (!options_.config_file.empty() && !options_.config_text.empty()))
+    const bool has_source = !file.empty() || !options_.join.empty();
+    const bool has_two_files = !options_.config_file.empty() && !options_.config_text.empty();
+    if (options_.name.empty() || !has_source || has_two_files)
       return failure{errc::invalid_config,
                      "set the node's name, and either config_file, config_text or join"};
     validate_services(application_);
@@ -336,11 +377,13 @@ status embedded_node::wait_until_ready(any_duration timeout) {
   if (runner_->calls->is_on_event_loop())
     throw std::logic_error{"a handler cannot wait for its own node"};
   const auto deadline = std::chrono::steady_clock::now() + clamp_duration(timeout);
-  for (;; std::this_thread::sleep_for(std::chrono::milliseconds{20})) {
+  constexpr std::chrono::milliseconds readiness_poll_interval{20};
+  while (true) {
     const auto reason = runner_->calls->find_unready_reason();
     if (reason.empty()) return done{};
     if (runner_->has_ended() || std::chrono::steady_clock::now() >= deadline)
       return failure{errc::timed_out, reason};
+    std::this_thread::sleep_for(readiness_poll_interval);
   }
 }
 
@@ -352,6 +395,7 @@ served_exchange embedded_node::serve(served_request request, std::optional<princ
   const auto calls = runner_->calls;
   const auto exchange =
       std::make_shared<local_exchange>(std::bind_front(&embedded_transport::post_or_run, calls));
+  // parse() itself responds to a request that is invalid.
   if (auto parsed = exchange->parse({std::move(request.method), std::move(request.target),
                                      std::move(request.headers), std::move(request.body),
                                      std::move(end_user)}))

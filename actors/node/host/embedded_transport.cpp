@@ -13,12 +13,15 @@ namespace understudy {
 
 namespace {
 
+/// The bounds on the calls that wait for their outcome.
 constexpr std::size_t embedded_calls_max = 65'536;
 constexpr std::size_t embedded_bytes_max = 64u << 20;
 /// How long a stopping node waits for the outcomes of the calls that it has taken.
 constexpr std::chrono::seconds embedded_drain_timeout{1};
 
+/// Tells the host that calls wait in the transport's queue.
 struct take_calls {};
+/// Asks the host why the node is not ready.
 struct check_readiness {
   std::shared_ptr<std::promise<std::string>> reason;
 };
@@ -30,6 +33,7 @@ struct embedded_transport::program_watch {
   std::shared_ptr<const watched_value> last_state = {};  ///< Only the callbacks access this member.
 };
 
+/// Passes the values of one watch from the watch hub to the thread of the callbacks.
 class embedded_transport::program_subscription final : public subscription {
  public:
   program_subscription(std::shared_ptr<embedded_transport> transport,
@@ -40,14 +44,21 @@ class embedded_transport::program_subscription final : public subscription {
         host_lifetime_(std::move(host_lifetime)) {}
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
-    if (is_closed() || is_delivering_->exchange(true)) return false;
-    if (const auto& read = watch_->state->read;
-        value->cursor)  // The next host continues from here.
+    if (is_closed()) return false;
+    const bool was_delivering = is_delivering_->exchange(true);
+    if (was_delivering) return false;
+
+    // The next host continues from here.
+    if (value->cursor) {
+      const auto& read = watch_->state->read;
       read.body->getRoot<capnp::DynamicStruct>(read.type).set("cursor",
                                                               capnp::Text::Reader{*value->cursor});
+    }
+
     transport_->post_callback([transport = transport_, watch = watch_,
                                is_delivering = is_delivering_, value,
                                resume = resume_watch{weak_from_this()}] {
+      // Ask for the next value afterwards, even if the program's callback throws.
       const auto take_next = kj::defer([&] {
         *is_delivering = false;
         transport->post_to_host(local_message{resume});
@@ -76,6 +87,7 @@ class embedded_transport::program_subscription final : public subscription {
   std::shared_ptr<std::atomic<bool>> is_delivering_ = std::make_shared<std::atomic<bool>>(false);
 };
 
+/// The actor that submits the program's calls and watches on the event loop.
 class embedded_transport::host final : public node_actor {
  public:
   host(caf::actor_config& config, node_ptr context, std::shared_ptr<embedded_transport> transport,
@@ -99,6 +111,8 @@ class embedded_transport::host final : public node_actor {
 
   void on_exit() override {
     node_actor::on_exit();
+    // End the subscriptions and the calls, and pass on the outcomes that are known. detach()
+    // completes the remaining calls.
     lifetime_.reset();
     calls_.reset();
     pass_outcomes();
@@ -115,10 +129,16 @@ class embedded_transport::host final : public node_actor {
     running_ += taken.size();
     for (auto& [number, request] : taken)
       calls_->submit(std::move(request), [this, call = number](call_outcome result) {
-        if (outcomes_.empty()) defer([this] { pass_outcomes(); });
-        outcomes_.emplace_back(call, std::move(result));
-        if (--running_ == 0 && is_stopping()) quit();
+        on_call_ended(call, std::move(result));
       });
+  }
+
+  void on_call_ended(std::uint64_t call, call_outcome result) {
+    // The outcomes of one round of the event loop reach the callbacks in one batch.
+    if (outcomes_.empty()) defer([this] { pass_outcomes(); });
+    outcomes_.emplace_back(call, std::move(result));
+    --running_;
+    if (running_ == 0 && is_stopping()) quit();
   }
 
   void pass_outcomes() {
@@ -146,6 +166,7 @@ class embedded_transport::host final : public node_actor {
   }
 
   void drain() {
+    // Take no further calls, and give those that run a moment to end.
     std::unique_lock lock{transport_->mutex_};
     transport_->host_ = nullptr;
     lock.unlock();
@@ -168,6 +189,7 @@ app_actor embedded_transport::make_host(std::vector<reported_service> services) 
             const std::lock_guard lock{self->mutex_};
             if (self->is_closed_) return started;
             self->host_ = started;
+            // The watches outlast a restart of the node, so each new host subscribes them.
             for (const auto& each : self->watches_) post(started, each);
             return started;
           }};
@@ -184,6 +206,9 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
   pending_call call{state,
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
                     request.options.read_only, request.resume.value_or("")};
+
+  // A rejected call completes through the queue of callbacks, unless that has ended or is full. A
+  // call that resumes earlier work stays accepted.
   const auto reject = [&](message::Reason reason, const std::string& text) {
     auto complete = [state, result = request.resume
                                          ? call_outcome::accepted(*request.resume)
@@ -191,7 +216,8 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
       state->complete(result);
     };
     // A callback that retries must return first, because its thread completes the other calls.
-    if (are_callbacks_ending_ || (callbacks_.size() >= embedded_calls_max && !is_in_callback())) {
+    const bool is_queue_full = callbacks_.size() >= embedded_calls_max && !is_in_callback();
+    if (are_callbacks_ending_ || is_queue_full) {
       complete();
     } else {
       callbacks_.emplace_back(std::move(complete));
@@ -206,6 +232,8 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
     return reject(
         message::Reason::OVERLOADED,
         "65,536 calls or 64 MiB are pending; wait for earlier calls before making more calls");
+
+  // The host takes all waiting calls at once, so only the first one has to wake it.
   pending_bytes_ += call.bytes;
   pending_.emplace_hint(pending_.end(), ++last_call_, std::move(call));
   if (waiting_.empty()) post(host_, take_calls{});
@@ -227,8 +255,11 @@ void embedded_transport::start_watch(std::shared_ptr<detail::watch_state> watch)
   if (is_closed_) {
     const call_outcome refused{outcome_kind::rejected, message::Reason::STOPPING, refusal_};
     lock.unlock();
-    return run_guarded([&] { watch->end(refused, log_error_); });
+    run_guarded([&] { watch->end(refused, log_error_); });
+    return;
   }
+
+  // Dropping the cancelled watches only before the vector grows keeps the amortized cost constant.
   if (watches_.size() == watches_.capacity())
     std::erase_if(watches_, [](const auto& each) { return each->state->is_cancelled.load(); });
   post(host_, watches_.emplace_back(new program_watch{std::move(watch)}));
@@ -244,6 +275,7 @@ std::string embedded_transport::find_unready_reason() {
     if (reason.wait_for(std::chrono::seconds{2}) == std::future_status::ready) return reason.get();
     return "the node does not respond";
   } catch (const std::future_error&) {
+    // The query was dropped, because the host or the admin actor does not run.
     const std::lock_guard lock{mutex_};
     return is_closed_ ? refusal_ : "the node is not serving";
   }
@@ -256,7 +288,8 @@ void embedded_transport::post_to_host(local_message message) {
 
 void embedded_transport::close(const std::string& reason) {
   std::unique_lock lock{mutex_};
-  if (!std::exchange(is_closed_, true)) refusal_ = reason;
+  if (!is_closed_) refusal_ = reason;
+  is_closed_ = true;
   const auto ended = std::exchange(watches_, {});
   for (const auto& each : ended) each->state->is_cancelled = true;
   detach(lock);
@@ -268,14 +301,21 @@ void embedded_transport::detach(std::unique_lock<std::mutex>& lock) {
   const auto first_waiting = waiting_.empty() ? UINT64_MAX : waiting_.front().first;
   waiting_.clear();
   const auto cause = is_closed_ ? refusal_ : "the node has stopped serving";
+
+  // A call counts as rejected only if it certainly had no effect.
+  const auto outcome_of = [&](std::uint64_t number, const pending_call& call) {
+    if (!call.resumed.empty()) return call_outcome::accepted(call.resumed);
+    const bool was_taken = number < first_waiting;
+    if (!was_taken || call.is_read)
+      return call_outcome{outcome_kind::rejected, message::Reason::STOPPING, cause};
+    return call_outcome{outcome_kind::unknown, message::Reason::STOPPING,
+                        "the request may or may not have been executed: " + cause};
+  };
   numbered_outcomes outcomes;
   for (const auto& [number, call] : pending_)
-    outcomes.emplace_back(
-        number, !call.resumed.empty() ? call_outcome::accepted(call.resumed)
-                : number >= first_waiting || call.is_read
-                    ? call_outcome{outcome_kind::rejected, message::Reason::STOPPING, cause}
-                    : call_outcome{outcome_kind::unknown, message::Reason::STOPPING,
-                                   "the request may or may not have been executed: " + cause});
+    outcomes.emplace_back(number, outcome_of(number, call));
+
+  // The outcomes that are queued already come first, and so take precedence.
   if (!are_callbacks_ending_)
     callbacks_.emplace_back(
         [this, outcomes = std::move(outcomes)]() mutable { complete(outcomes); });
@@ -296,7 +336,8 @@ void embedded_transport::post_or_run(std::function<void()> callback) {
   std::unique_lock lock{mutex_};
   if (!are_callbacks_ending_) {
     callbacks_.push_back(std::move(callback));
-    return has_callbacks_.notify_one();
+    has_callbacks_.notify_one();
+    return;
   }
   lock.unlock();
   callback();
@@ -311,6 +352,7 @@ void embedded_transport::end_callbacks() {
 void embedded_transport::run_callbacks() {
   callback_thread_ = std::this_thread::get_id();
   for (;;) {
+    // Take the whole queue, and run it without the mutex, because a callback may make calls.
     std::unique_lock lock{mutex_};
     has_callbacks_.wait(lock, [this] { return !callbacks_.empty() || are_callbacks_ending_; });
     const auto due = std::exchange(callbacks_, {});

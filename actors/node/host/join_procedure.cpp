@@ -37,6 +37,7 @@ bool is_existing_file(const std::string& path) {
   return std::filesystem::exists(path, ignored);
 }
 
+/// Returns the token from the file or else from the environment, or nullopt if neither is given.
 result<std::optional<token_parts>> read_join_token(const join_options& options) {
   const char* variable = find_variable("UNDERSTUDY_JOIN_TOKEN");
   if (options.token_file.empty() && (variable == nullptr || *variable == '\0'))
@@ -63,7 +64,10 @@ class join_procedure {
     request_.node = {node_id_of(own_.name), own_.name};
     request_.cluster = own_.cluster;
     request_.replaces = options.replaces;
+    // The id derives from the stored key, so a process that repeats the join sends the same id.
     request_.attempt_id = std::stoull(hash_secret(key_).substr(7, 16), nullptr, 16);
+
+    // The node authenticates with its token, or else with a certificate of its own.
     if (*token) return use_token(**token, token_directory);
     if (!own_.keys.contains("tls")) return done{};
     const auto files = read_tls_files(resolve_path(own_.keys.at("tls")));
@@ -78,10 +82,12 @@ class join_procedure {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     // A timeout of 0 means one complete attempt with each seed.
     if (timeout.count() > 0) cancel_at_ = deadline;
-    failure best;
+    constexpr std::chrono::milliseconds round_pause{250};
+    failure best;  // The error that tells the operator most.
     for (bool is_first = true;; is_first = false) {
       for (const auto& seed : own_.seeds) {
         auto joined = join_through(seed);
+        // Only a seed that cannot be reached is a reason to try again. A rejection is final.
         if (joined || joined.error().code != errc::unreachable) return joined;
         if (std::chrono::steady_clock::now() >= cancel_at_)
           return best.text.empty() ? timed_out(seed) : best;
@@ -90,15 +96,18 @@ class join_procedure {
         if (is_first && &seed != &own_.seeds.back())
           warn(own_.name + " skips a seed: " + joined.error().text);
       }
+
+      // No seed has answered. The warnings appear only in the first round.
       if (std::chrono::steady_clock::now() >= deadline) return best;
       if (is_first)
         warn(fmt::format("{} tries to join for up to {} s: {}", own_.name, timeout.count(),
                          best.text));
-      std::this_thread::sleep_for(std::chrono::milliseconds{250});
+      std::this_thread::sleep_for(round_pause);
     }
   }
 
  private:
+  /// Reads the key of an unfinished join, or else generates a key and stores it.
   status load_key() {
     auto key = read_whole_file(storage_, join_key_file, 4096);
     if (!key && key.error().code == errc::not_found) {
@@ -135,12 +144,15 @@ class join_procedure {
     if (auto supported = validate_components(config); !supported) return supported;
     if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
       return claimable;
+    // A program may lack a group only if another node lacks it too, as during an upgrade.
     for (const auto& name : missing_groups_of(view, config))
       if (!view.is_missing_somewhere(name))
         return failure{
             errc::invalid_config,
             "the cluster runs \"" + name +
                 "\", but this program does not; run the same program as the other nodes"};
+
+    // Try each port. A host name may yet come to resolve, so its error allows another attempt.
     auto listeners = node.frontends;
     if (node.admin.port != 0) listeners["admin"] = node.admin;
     for (const auto& [key, address] : listeners)
@@ -160,12 +172,15 @@ class join_procedure {
   }
 
   result<cluster_config> join_through(const endpoint& seed) {
+    // The preview changes nothing, and provides the settings with which this node would start.
     const auto preview = preview_join(seed, request_, cancel_at_);
     has_reached_node_ = static_cast<bool>(preview);
     auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
     if (!config) return config;
     if (const auto startable = check_startable(*config, (*preview).view); !startable)
       return startable.error();
+
+    // Describe the node, and ask the cluster to add it.
     const auto& node = config->nodes.front();
     request_.cluster = config->name;
     request_.node = configured_peer(node);
@@ -177,6 +192,8 @@ class join_procedure {
         {storage_.space(), disk_limit::log_reserve_of(*config)}};
     const auto joined = commit_join(seed, request_, cancel_at_);
     if (!joined) return joined.error();
+
+    // The node is a member now. The key is removed last, so that a crash leads to a repeated join.
     status stored = claim_directory(storage_, config->name, node.name);
     if (stored && !request_.token_secret.empty())
       stored = install_certificate(node.tls, (*joined).certificates, key_);
@@ -206,6 +223,7 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
     if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};
     own.seeds.push_back(*seed);
   }
+  // Of this file, only the shared tables are used.
   if (!options.settings_file.empty())
     if (auto other = complete_from_file({name}, options.settings_file)) {
       own.file = other->file;
@@ -223,6 +241,8 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   const auto storage = live_disk::open_directory(node->data);
   if (!storage) return storage.error();
   if (const auto usable = check_membership(**storage); !usable) return usable.error();
+
+  // A directory with a view has joined before, and simply starts.
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
   if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);

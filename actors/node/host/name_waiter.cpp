@@ -15,6 +15,8 @@ result<std::unique_ptr<http_server>> bind_http_ports(const cluster_config& confi
   // With shared settings, the server follows `http_hosts` by itself.
   auto names = config.shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
   names.push_back(node.address.host);
+
+  // One server handles both ports. Without `admin`, it binds only `http`.
   const auto http = node.frontends.find(http_key);
   if (node.admin.port == 0)
     return http_server::bind(http->second, std::move(names), http_port::application);
@@ -49,14 +51,16 @@ name_waiter::name_waiter(const cluster_config& config, const node_config& node,
       deadline_(std::chrono::steady_clock::now() + wait_max) {}
 
 result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& peers) {
+  // The admin port comes first, so that it can answer probes while the other names resolve.
   std::vector<awaited_name> names{{"admin", node_.admin}};
   if (uses_links)
     names.push_back({node_.listen.port != 0 ? "listen" : "address", listen_endpoint(node_)});
   for (const auto& [key, address] : node_.frontends) names.push_back({key, address});
   for (const auto& each : peers) names.push_back({"the peer's address", each, false});
   for (const auto& name : names) {
-    if (name.address.port == 0 || !has_host_name(name.address) || name.address.is_loopback())
-      continue;
+    const bool needs_lookup =
+        name.address.port != 0 && has_host_name(name.address) && !name.address.is_loopback();
+    if (!needs_lookup) continue;
     if (!log_) log_ = std::make_shared<live_log_sink>(style_);
     if (!probes_ && node_.admin.port != 0 && name.label != "admin")
       if (const auto serving = serve_probes(); !serving) return serving.error();
@@ -66,12 +70,15 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
 }
 
 status name_waiter::check(const awaited_name& name) const {
+  // A name server may be silent for long, so a request to stop interrupts the lookup.
   const auto resolved = run_with_io_loop([&](io_loop& io) {
     const int stop_request = shutdown_.owner().request_descriptor();
     io.interrupt_at(io.when_readable(stop_request), silent_name_server_text);
     return io.wait(look_up(name.address));
   });
   if (!resolved) return unresolved_address(name.address, name.label, resolved.error());
+
+  // A peer's name only has to resolve. An own name must lead to this machine.
   if (!name.is_local) return done{};
   if (const auto warning = loopback_warning(name.label, name.address, *resolved))
     log_->write(severity::warning, "listens_on_loopback", {{"reason", *warning}});
@@ -92,6 +99,8 @@ result<bool> name_waiter::wait_for(const awaited_name& name) {
     if (std::chrono::steady_clock::now() >= deadline_)
       return failure{errc::invalid_config, error + "; correct the name or its DNS record" +
                                                (name.label == "address" ? ", or set listen" : "")};
+
+    // Report each reason once.
     if (error != reason_) {
       log_->write(severity::event,
                   node_.name + " waits up to " + std::to_string(wait_max.count()) + " s: " + error);
@@ -104,6 +113,7 @@ result<bool> name_waiter::wait_for(const awaited_name& name) {
 }
 
 status name_waiter::serve_probes() {
+  // The node has no context yet, so the server gets one with only the parts that it uses.
   const auto context = std::make_shared<node_context>();
   context->cluster = config_.name;
   context->name = node_.name;

@@ -45,6 +45,8 @@ std::optional<cluster_view> stored_view_of(const own_settings& own, const std::s
   if (!existing || !check_claimable(**existing, own.cluster, own.name)) return std::nullopt;
   const auto stored = load_view(**existing);
   if (!stored) return std::nullopt;
+
+  // A newer view is stored, which needs the directory's lock. Without it, the stored view must do.
   if (asks_peers && check_membership(**existing))
     if (const auto locked = live_disk::open_directory(data))
       return current_view(**locked, *stored, own);
@@ -65,12 +67,13 @@ std::optional<cluster_view> view_from_peers(const own_settings& own, const clust
 status read_file_users(cluster_config& config, const std::string& path) {
   if (path.empty()) return done{};
   const auto text = load_text(path);
-  auto users = text
-                   ? user_table::parse(*text, path)
-                   : failure{errc::invalid_config,
-                             text.error().text + "; create the users file with `users add --file`"};
-  if (users) config.file_users = users->to_toml();
-  return users ? status{done{}} : users.error();
+  if (!text)
+    return failure{errc::invalid_config,
+                   text.error().text + "; create the users file with `users add --file`"};
+  auto users = user_table::parse(*text, path);
+  if (!users) return users.error();
+  config.file_users = users->to_toml();
+  return done{};
 }
 
 /// Returns true if a client port of `node` accepts connections to the virtual `address`.
@@ -121,6 +124,7 @@ status validate_client_ports(const cluster_config& config, const node_config& no
 result<cluster_config> merge_with_file(const cluster_view& view,
                                        const std::vector<own_settings>& members,
                                        cluster_config listed, const config_schema& schema) {
+  // Read each local node as the cluster's settings define it, and put it into the file's list.
   result<cluster_config> merged = listed;
   for (const auto& own : members) {
     merged = received_config(view, own, schema);
@@ -129,9 +133,12 @@ result<cluster_config> merge_with_file(const cluster_view& view,
     merged->nodes.front().is_witness = node.is_witness;
     node = merged->nodes.front();
   }
+
+  // The settings are those of the view, but the nodes and the path of the users are the file's.
   merged->nodes = std::move(listed.nodes);
   merged->is_received = false;
   if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
+  // The view has the users, so an unreadable file is no error.
   (void)read_file_users(*merged, listed.users);
   return merged;
 }
@@ -173,6 +180,7 @@ void prepare_changes(node_settings& settings, const app& application, const run_
                     checks_ports = !options.embedding](const cluster_view& view,
                                                        const versioned_text& next,
                                                        bool allows_new_tables) {
+    // A change must pass the controller's rules, and every node must be able to start with it.
     auto valid = metadata::check_shared(view, next, {});
     if (valid && !allows_new_tables)
       valid = check_added_tables(view.settings.text, next.text, config_language_of(application));
@@ -215,30 +223,38 @@ result<cluster_config> configure_from_file(const std::string& file, const config
   auto without_side_effects = schema;  // The program must see only the tables that are in effect.
   without_side_effects.read_tables = nullptr;
   auto listed = load_config(file, without_side_effects, local, file_purpose::running);
+
+  // Name the local nodes. The file may be invalid, which a node with a stored view tolerates.
   std::vector<std::string> names;
   if (local.only) names = {*local.only};
   if (!local.only && listed)
     for (const auto& each : listed->nodes) names.push_back(each.name);
   asks_peers = asks_peers && local.only;
 
+  // Find the newest view in their directories, or else at the other nodes of the file.
   std::vector<own_settings> members;
   std::optional<cluster_view> newest;
   for (const auto& name : names) {
     auto own = complete_from_file({name}, file);
     auto node = own ? read_own_node(*own, schema) : own.error();
     if (!node) break;
-    auto view = stored_view_of(members.emplace_back(*own), node->data, asks_peers);
+    members.push_back(*own);
+    auto view = stored_view_of(members.back(), node->data, asks_peers);
     if (view && (!newest || view->version > newest->version)) newest = std::move(view);
   }
   const bool is_stored = newest.has_value();
   if (!is_stored && asks_peers && listed && !members.empty())
     newest = view_from_peers(members.front(), *listed);
 
+  // Without any view, the file seeds a new cluster, and must be valid.
   if (!newest) {
     auto seed = load_config(file, schema, local);
-    const auto read = seed ? read_file_users(*seed, seed->users) : seed.error();
-    return read ? seed : read.error();
+    if (!seed) return seed;
+    if (const auto read = read_file_users(*seed, seed->users); !read) return read.error();
+    return seed;
   }
+
+  // With a view, the cluster's settings override those of the file.
   auto config = listed ? merge_with_file(*newest, members, *listed, schema)
                        : received_config(*newest, members.front(), schema);
   if (config && !listed)

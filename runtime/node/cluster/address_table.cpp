@@ -19,6 +19,7 @@ address_table::node_reports address_table::all_of(node_id node) const {
 void address_table::set(node_id node, const std::string& service, address_report report) {
   auto reports = all_of(node);
   reports.erase(service);
+  // Fitness is the default, so the table holds only the exceptions.
   if (report.fitness != address_fitness::fit) reports.emplace(service, std::move(report));
   replace(node, std::move(reports));
 }

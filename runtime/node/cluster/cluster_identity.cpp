@@ -28,7 +28,9 @@ void cluster_identity::record_foreign_node(node_id node, std::string reason, tim
                                            bool was_dialed) {
   std::lock_guard lock{mutex_};
   auto& contact = foreign_nodes_[node];
-  contact = {std::move(reason), time, was_dialed ? time : contact.dialed_at};
+  contact.reason = std::move(reason);
+  contact.time = time;
+  if (was_dialed) contact.dialed_at = time;
 }
 
 bool cluster_identity::is_address_foreign(node_id node, time_point now) const {
@@ -81,14 +83,19 @@ status store_origin(disk& storage, cluster_identity& identity, const directory_o
 
 status store_first_view(disk& storage, cluster_identity& identity, const cluster_view& view) {
   const auto id = identity.id();
-  status stored = done{};
+
+  // Unless this directory has taken part in the `init` of this cluster, it has found the groups in
+  // existence, and must never create them.
   if (id.is_none() || id != identity.origin().proposed_id) {
     directory_origin found;
     for (const auto& each : view.placements) found.found_groups.push_back(each.first);
-    stored = store_origin(storage, identity, found);
+    if (auto stored = store_origin(storage, identity, found); !stored) return stored;
   }
-  if (stored && !id.is_none()) stored = store_cluster_id(storage, id);
-  return stored ? store_view(storage, view) : stored;
+
+  // The view comes last, so that a crash cannot leave a view without the origin and the id.
+  if (!id.is_none())
+    if (auto stored = store_cluster_id(storage, id); !stored) return stored;
+  return store_view(storage, view);
 }
 
 std::string format_cluster_id(cluster_id id) {
@@ -99,6 +106,7 @@ namespace rules {
 
 status check_same_cluster(const std::string& cluster, const node_identity& self,
                           const node_identity& other, const endpoint& expected_address) {
+  // If both nodes have an id, the ids decide.
   if (!self.id.is_none() && !other.id.is_none()) {
     if (self.id == other.id) return done{};
     return failure{
@@ -107,9 +115,10 @@ status check_same_cluster(const std::string& cluster, const node_identity& self,
             self.name + "' (" + format_cluster_id(self.id) +
             ") belong to two clusters that are both named '" + cluster +
             "': correct the address in the configuration file of one of the nodes, or replace the "
-            "data "
-            "directory if it was copied from the other cluster"};
+            "data directory if it was copied from the other cluster"};
   }
+
+  // Otherwise the other node must be where this node's configuration expects it.
   if (other.address.empty()) return done{};
   const auto claimed = parse_endpoint(other.address);
   if (claimed && may_be_same_endpoint(*claimed, expected_address)) return done{};

@@ -15,6 +15,7 @@ bool assignment::involves(node_id node) const {
 
 std::vector<node_id> assignment::involved_nodes() const {
   auto all = replicas;
+  // After the switch of a move, a joining node is also a replica, and must be listed only once.
   for (const auto* others : {&joining, &retiring})
     for (const auto node : *others)
       if (std::ranges::count(all, node) == 0) all.push_back(node);
@@ -60,11 +61,13 @@ bool cluster_view::is_dropped(std::string_view group) const {
   const auto runs_group = [&](const peer& node) {
     return is_active(node) && std::ranges::count(node.missing_groups, group) == 0;
   };
+  // Without any active node, every group would count as dropped.
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 
 bool cluster_view::has_revoked_name(const std::vector<std::string>& names,
                                     const std::string& key_hash, std::int64_t issued_ms) const {
+  // A key that a current node uses is never revoked by its name.
   for (const auto& each : nodes)
     if (each.key_hash == key_hash || std::ranges::count(each.file_keys, key_hash) > 0) return false;
   return std::ranges::any_of(names, [&](const std::string& name) {
@@ -80,7 +83,8 @@ bool cluster_view::accepts_key(const std::string& key_hash, bool is_from_cluster
 }
 
 std::string join_token::id() const {
-  return secret_hash.substr(secret_hash.size() - std::min<std::size_t>(secret_hash.size(), 12));
+  constexpr std::size_t id_digits = 12;
+  return secret_hash.substr(secret_hash.size() - std::min(secret_hash.size(), id_digits));
 }
 
 void view_cell::record_peer_version(node_id node, std::uint64_t version) {
@@ -92,10 +96,12 @@ std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id 
   const std::lock_guard lock{mutex_};
   std::vector<std::string> names;
   for (const auto& each : current_->nodes) {
-    const auto found = peer_versions_.find(each.id);
-    const auto known = each.id == self                 ? current_->version
-                       : found != peer_versions_.end() ? found->second
-                                                       : 0;
+    // A peer that has sent no heartbeat yet counts as having no view.
+    std::uint64_t known = 0;
+    if (each.id == self)
+      known = current_->version;
+    else if (const auto found = peer_versions_.find(each.id); found != peer_versions_.end())
+      known = found->second;
     if (known < version) names.push_back(each.name);
   }
   return names;
@@ -109,6 +115,7 @@ view_ptr view_cell::current() const {
 bool view_cell::publish(cluster_view next) {
   const std::lock_guard lock{mutex_};
   if (next.version <= current_->version) return false;
+  // A view of generation 0 was built from the file, and is not committed.
   if (first_version_ == 0 && next.generation() > 0) first_version_ = next.version;
   current_ = std::make_shared<const cluster_view>(std::move(next));
   return true;

@@ -51,7 +51,7 @@ bool distrusted_addresses::agrees_with(const cluster_view& view) const {
   for (const auto& each : view.nodes) {
     const auto listed = listed_.find(each.id);
     if (listed != listed_.end() && listed->second != each.address) return false;
-    names_a_peer = names_a_peer || listed != listed_.end() || seeds_.contains(each.address);
+    if (listed != listed_.end() || seeds_.contains(each.address)) names_a_peer = true;
   }
   return names_a_peer;
 }
@@ -60,15 +60,20 @@ status distrusted_addresses::follow(disk& storage, const cluster_view& view) {
   const auto* own = view.find(self_);
   const bool has_moved = own != nullptr && !own->address.empty() && own->address != own_address_;
   std::unique_lock lock{mutex_};
+
+  // A node that may be a copy trusts only the addresses that its file or a peer has confirmed.
   if (has_moved && !agrees_with(view))
     for (const auto& each : view.nodes) {
       const auto listed = listed_.find(each.id);
-      if (each.id == self_ || confirmed_.contains(each.address) ||
-          (listed != listed_.end() && listed->second == each.address))
-        continue;
-      if (addresses_.insert(each.address).second) has_unstored_ = true;
+      const bool is_listed_there = listed != listed_.end() && listed->second == each.address;
+      if (each.id == self_ || is_listed_there || confirmed_.contains(each.address)) continue;
+      const bool is_new = addresses_.insert(each.address).second;
+      if (is_new) has_unstored_ = true;
     }
-  if (!std::exchange(has_unstored_, false)) return done{};
+  if (!has_unstored_) return done{};
+
+  // Write without the mutex, so that contains() never waits for the disk.
+  has_unstored_ = false;
   const std::vector<std::string> all{addresses_.begin(), addresses_.end()};
   lock.unlock();
   const auto stored = store_distrusted_addresses(storage, all);

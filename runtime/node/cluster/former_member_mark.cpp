@@ -38,9 +38,9 @@ std::uint64_t excluding_version(const cluster_view& view, const std::string& nam
                                 std::uint64_t own_version) {
   if (std::ranges::count(view.removed_nodes, name) > 0) return view.version;
   const auto* holder = view.find(node_id_of(name));
-  return holder != nullptr && own_version != 0 && own_version < holder->joined_at
-             ? holder->joined_at
-             : 0;
+  if (holder == nullptr || own_version == 0) return 0;
+  // The current holder of the name has had the view of its join from its start.
+  return own_version < holder->joined_at ? holder->joined_at : 0;
 }
 
 bool is_replaced_in(const cluster_view& next, const cluster_view& own, node_id node) {
@@ -81,6 +81,7 @@ std::uint64_t open_directory_id(disk& storage, random_source& random) {
   // A node with a full disk must still start, so a failure only keeps the original's id.
   if (stored->is_copy) {
     const auto original = stored->content.getDirectoryId();
+    // The new id repeats a part of the original's, by which descends_from_directory() knows it.
     (void)renew_directory_id(storage, original,
                              (original << id_part_bits) | (random.next() & id_part_mask));
   }

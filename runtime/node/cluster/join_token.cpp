@@ -33,6 +33,7 @@ std::string format_join_token(const token_parts& token) {
 }
 
 result<token_parts> parse_join_token(std::string_view text) {
+  // Split at the dots. White space may come from a file, or from a wrapped line.
   std::vector<std::string> parts(1);
   for (const char c : text) {
     if (c == '.')
@@ -46,8 +47,11 @@ result<token_parts> parse_join_token(std::string_view text) {
   const auto is_suffix = [](const std::string& part) {
     return part.size() == revoked_suffix_digits;
   };
-  if (parts.size() >= 3 && is_valid_node_name(parts[0]) && is_256_bits(parts[1]) &&
-      is_256_bits(parts[2]) && std::all_of(parts.begin() + 3, parts.end(), is_suffix))
+
+  // The cluster, the hash of the authority and the secret come first. Any suffixes follow.
+  const bool has_required_parts = parts.size() >= 3 && is_valid_node_name(parts[0]) &&
+                                  is_256_bits(parts[1]) && is_256_bits(parts[2]);
+  if (has_required_parts && std::all_of(parts.begin() + 3, parts.end(), is_suffix))
     return token_parts{parts[0], parts[1], parts[2], {parts.begin() + 3, parts.end()}};
   return failure{errc::invalid_config,
                  "the join token is malformed; pass the whole last line that `nodes token` prints"};

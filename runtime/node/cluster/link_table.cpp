@@ -10,9 +10,12 @@ void link_table::record(node_id reporter, std::vector<node_id> unheard, std::vec
 }
 
 bool link_table::update(time_point now, duration delay) {
+  // Count for each node the reporters that do not hear it. If all are deaf to it, it is down.
   std::map<node_id, std::size_t> deaf_reporters;
   for (const auto& [reporter, unheard] : unheard_by_)
     for (const auto each : unheard) ++deaf_reporters[each];
+
+  // Collect the links that look cut now. One that did so before keeps its start time.
   std::map<link, time_point> suspected;
   const auto suspect = [&](const link& ends) {
     const auto known = suspected_since_.find(ends);
@@ -25,13 +28,17 @@ bool link_table::update(time_point now, duration delay) {
     for (const auto each : deaf_to(reporter)) suspect(std::minmax(reporter, each));
   }
   suspected_since_ = std::move(suspected);
+
+  // A link counts for both of its ends once it has looked cut for `delay`.
   std::map<node_id, unsigned> counts;
   for (const auto& [ends, since] : suspected_since_) {
     if (now - since < delay) continue;
     ++counts[ends.first];
     ++counts[ends.second];
   }
-  return std::exchange(counts_, counts) != counts;
+  const bool has_changed = counts != counts_;
+  counts_ = std::move(counts);
+  return has_changed;
 }
 
 std::vector<node_id> link_table::reporters_deaf_to(node_id node) const {
@@ -43,6 +50,7 @@ std::vector<node_id> link_table::reporters_deaf_to(node_id node) const {
 
 std::vector<node_id> link_table::deaf_to(node_id node) const {
   auto deaf = reporters_deaf_to(node);
+  // A node that is heard directly has reported for itself.
   if (const auto found = relayed_.find(node); found != relayed_.end())
     for (const auto each : found->second)
       if (!is_running(each)) deaf.push_back(each);

@@ -5,6 +5,7 @@
 namespace understudy {
 
 peer configured_peer(const node_config& node) {
+  // A port of 0 means that the node has no such address.
   const auto text_of = [](const endpoint& at) { return at.port == 0 ? "" : to_string(at); };
   std::map<std::string, std::string> frontends;
   for (const auto& [key, address] : node.frontends) frontends[key] = to_string(address);

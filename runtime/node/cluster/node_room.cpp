@@ -10,23 +10,28 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
   to.setMayHaveClients(room.may_have_clients);
   auto list = to.initReplicas(static_cast<unsigned>(room.replicas.size()));
   for (unsigned i = 0; const auto& [key, size] : room.replicas) {
-    list[i].setKey(key.value);
-    list[i].setData(static_cast<std::uint64_t>(size.data));
-    list[i].setMemory(static_cast<std::uint64_t>(size.memory));
-    list[i++].setDisk(static_cast<std::uint64_t>(size.disk));
+    auto entry = list[i++];
+    entry.setKey(key.value);
+    entry.setData(static_cast<std::uint64_t>(size.data));
+    entry.setMemory(static_cast<std::uint64_t>(size.memory));
+    entry.setDisk(static_cast<std::uint64_t>(size.disk));
   }
 }
 
 node_room read_room(message::NodeRoom::Reader from) {
+  // The planner adds up the sizes of many replicas, so their bound is far below that of a disk.
   constexpr std::uint64_t disk_bytes_max = unlimited_room;
   const auto size_of = [](std::uint64_t bytes) {
-    return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 44));
+    constexpr std::uint64_t replica_bytes_max = std::uint64_t{1} << 44;
+    return static_cast<std::int64_t>(std::min(bytes, replica_bytes_max));
   };
   node_room room{std::clamp(from.getMemoryRoom(), -unlimited_room, unlimited_room),
                  {{std::min(from.getDiskTotal(), disk_bytes_max),
                    std::min(from.getDiskAvailable(), disk_bytes_max)},
                   size_of(from.getDiskLogReserve())}};
   room.may_have_clients = from.getMayHaveClients();
+
+  // The message omits the largest replica, which follows from the list.
   for (const auto each : from.getReplicas()) {
     room.replicas[{each.getKey()}] = {size_of(each.getData()), size_of(each.getMemory()),
                                       size_of(each.getDisk())};

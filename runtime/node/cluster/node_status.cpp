@@ -24,8 +24,7 @@ std::vector<node_status> node_status_table::snapshot() const {
 
 void node_status_table::put(const node_status& info) {
   std::lock_guard lock{mutex_};
-  auto same = [&](const node_status& m) { return m.node == info.node; };
-  auto it = std::find_if(nodes_.begin(), nodes_.end(), same);
+  const auto it = std::ranges::find(nodes_, info.node, &node_status::node);
   if (it == nodes_.end())
     nodes_.push_back(info);
   else

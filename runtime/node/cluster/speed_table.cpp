@@ -16,6 +16,8 @@ std::vector<node_id> speed_table::fastest_of(std::vector<node_id> nodes) const {
   constexpr std::chrono::milliseconds zone_jitter{1};
   const auto is_impaired = [this](node_id each) { return of(each).is_impaired; };
   if (!std::ranges::all_of(nodes, is_impaired)) std::erase_if(nodes, is_impaired);
+
+  // Keep the nodes that are at most twice as far as the nearest one, or are not measured yet.
   auto nearest = duration::max();
   for (const auto each : nodes)
     if (const auto time = of(each).round_trip; time > duration{}) nearest = std::min(nearest, time);
@@ -28,6 +30,7 @@ bool speed_table::replace(std::map<node_id, node_speed> speeds) {
   const auto flags = [](const node_speed& each) {
     return std::tuple{each.is_impaired, each.is_distant, each.is_much_faster};
   };
+  // of() takes the mutex, so the comparison precedes the lock.
   const bool has_changed = std::ranges::any_of(
       speeds, [&](const auto& each) { return flags(each.second) != flags(of(each.first)); });
   const std::lock_guard lock{mutex_};

@@ -54,6 +54,7 @@ void write_assignment(const assignment& from, message::ClusterView::Assignment::
   write_ids(from.previous, to.initPrevious(list_size(from.previous)));
   write_ids(from.retiring, to.initRetiring(list_size(from.retiring)));
   to.setJoiningDisk(from.joining_disk);
+  // The list alternates between the id of a node and the version that has added it.
   auto added = to.initAddedAt(2 * list_size(from.added_at));
   for (unsigned i = 0; const auto& [node, version] : from.added_at) {
     added.set(i++, node.value);
@@ -98,6 +99,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .file_hash = from.getFileHash()};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
+
+  // The message has the priorities in its nodes. The view keeps those that differ from the default.
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
@@ -150,8 +153,9 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setFileHash(node.file_hash);
   auto frontends = to.initFrontends(static_cast<unsigned>(node.frontends.size()));
   for (unsigned i = 0; const auto& [key, address] : node.frontends) {
-    frontends[i].setKey(key);
-    frontends[i++].setAddress(address);
+    auto entry = frontends[i++];
+    entry.setKey(key);
+    entry.setAddress(address);
   }
 }
 
@@ -252,13 +256,16 @@ std::string encode_view(const cluster_view& view) {
   write_names(view.revoked_keys, to.initRevokedKeys(list_size(view.revoked_keys)));
   auto revoked = to.initRevokedNames(static_cast<unsigned>(view.revoked_names.size()));
   for (unsigned position = 0; const auto& [name, until_ms] : view.revoked_names) {
-    revoked[position].setName(name);
-    revoked[position++].setUntilMillis(until_ms);
+    auto entry = revoked[position++];
+    entry.setName(name);
+    entry.setUntilMillis(until_ms);
   }
   to.setAuthorityId(view.authority_id);
   to.setAreMovesPaused(view.are_moves_paused);
   to.setSchemas(view_data(view.schemas.get()));
   to.setFileHash(view.file_hash);
+
+  // A view has many small numbers and empty fields, which packing removes.
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());
@@ -281,7 +288,9 @@ status store_view(disk& storage, const cluster_view& view, const std::string& fi
   const auto bytes = encode_view(view);
   const auto stored = replace_file(storage, file, view_checksum(bytes) + bytes);
   if (!stored || file != view_file) return stored;
-  // On a full disk, the space of the previous file suffices for the smaller size.
+
+  // Reserve the space for the next view, with room to grow. On a full disk, the space of the
+  // previous file suffices for the smaller size.
   constexpr std::size_t growth_bytes = 16u << 10;
   if (!reserve_replacement(storage, file, 2 * bytes.size() + growth_bytes))
     (void)reserve_replacement(storage, file, bytes.size() + sizeof(XXH64_canonical_t));
@@ -294,6 +303,7 @@ result<cluster_view> load_view(disk& storage, const std::string& file) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     auto content = read_whole_file(storage, file, view_file_bytes_max);
     if (!content) return content.error();
+    // The file is the checksum, followed by the encoded view.
     const auto bytes = std::string_view{*content}.substr(std::min(checksum_bytes, content->size()));
     if (content->starts_with(view_checksum(bytes))) return decode_view(bytes);
   }

@@ -44,6 +44,7 @@ bool crash_ledger::add(const crash_record& crash, time_point now) {
     return true;
   }
 
+  // The crash is new, and replaces the note that its handler was blocking the node.
   relayed_.erase(crash.node);
   auto next = *crashes_;
   next.insert(std::ranges::lower_bound(next, crash.at, {}, &crash_record::at), crash);
@@ -54,6 +55,7 @@ bool crash_ledger::add(const crash_record& crash, time_point now) {
   if (std::ranges::count_if(next, has_same_kind) > crashes_per_kind_max)
     next.erase(std::ranges::find_if(next, has_same_kind));
   publish(std::move(next));
+  // A crash that is older than all others may itself have been pushed out.
   return std::ranges::any_of(*crashes_, is_same);
 }
 
@@ -98,8 +100,11 @@ std::ptrdiff_t crash_ledger::count_crashes(work_id work) const {
 }
 
 crash_verdict crash_ledger::verdict(work_id work, const clock& time, duration extra_wait) {
-  if (const auto count = count_crashes(work); count != 1)
-    return count == 0 ? crash_verdict::run : crash_verdict::park;
+  const auto count = count_crashes(work);
+  if (count == 0) return crash_verdict::run;
+  if (count > 1) return crash_verdict::park;
+
+  // The work has crashed one node. The first call fixes the time of the second attempt.
   const std::lock_guard lock{mutex_};
   const auto now = time.now();
   const auto attempt_at =
@@ -127,8 +132,10 @@ void crash_ledger::append_relayed_handlers(std::vector<blocking_handler>& out, c
   const auto now = time.now();
   std::erase_if(relayed_, [now](const auto& each) { return now >= each.second.expires_at; });
   has_relayed_handlers_ = !relayed_.empty();
-  for (const auto& [node, each] : relayed_)
-    out.emplace_back(each.handler).length = now - each.started_at;
+  for (const auto& [node, each] : relayed_) {
+    auto& added = out.emplace_back(each.handler);
+    added.length = now - each.started_at;
+  }
 }
 
 namespace {
@@ -160,6 +167,7 @@ std::optional<parked_request> check_blocked_peers(const node_context& node,
   });
   if (blocking.empty()) return std::nullopt;
 
+  // Ask the pause rules as if each blocked peer had crashed just now.
   const auto now = node.ports.clock->now();
   auto evidence = *node.crashes->all();
   for (const auto& each : blocking)
@@ -177,6 +185,7 @@ std::optional<parked_request> check_blocked_peers(const node_context& node,
 }  // namespace
 
 std::optional<parked_request> check_parked(const node_context& node, const running_work& request) {
+  // Every request passes here, so the usual case of no crash and no blocked peer stays cheap.
   if (node.crashes->has_crashed_requests())
     if (auto parked = check_crashes(node, request)) return parked;
   auto blocking = node.ports.busy_heartbeat->blocking_handlers();

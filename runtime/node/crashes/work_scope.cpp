@@ -39,6 +39,7 @@ work_scope::~work_scope() {
 }
 
 void unscoped_work::begin() {
+  // The pointer changes first, so that a signal never finds work that has been released.
   thread_local unscoped_work_owner owner;
   latest_unscoped_work = this;
   owner.owned = shared_from_this();

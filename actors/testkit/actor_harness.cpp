@@ -63,6 +63,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
                                                spawn_scripted_nodes)) {
   set_job_duration(options.job_duration);
   for (const auto& name : options.other_nodes) set_reachable(name, true);
+
+  // Start the parts of a node that the actor depends on.
   auto& host = simulation_->node(node_);
   host.spawn([](caf::actor_system& system, const node_ptr& context) {
     return spawn_job_runner(system, context, {});
@@ -70,6 +72,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   host.spawn([this](caf::actor_system& system, const node_ptr& context) {
     return spawn_actor_proxy(system, context, {{receiver_.name}});
   });
+
+  // A connection needs its socket before it starts.
   if (dynamic_cast<connection*>(object.get()) != nullptr) connect();
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
@@ -80,6 +84,7 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
 
 void actor_harness::connect() {
   auto& host = simulation_->node(node_);
+  // Accept one client. The socket waits in `socket_` until the tested actor is spawned.
   server_ = std::move(*socket_server::open(host.context(), {}, {{"alone"}, /*idle_bytes=*/1}));
   server_->start(host.root(), [this](std::shared_ptr<accepted_socket> accepted) {
     socket_ = std::move(accepted);
@@ -95,21 +100,34 @@ const simulated_connection& actor_harness::client() const {
 }
 
 void actor_harness::run_client(const std::function<void(const simulated_connection&)>& f) {
-  is_running_ ? f(client()) : run_simulation([&] { f(client()); });
+  // A callback of the test may run inside the simulation, which must not be entered twice.
+  if (is_running_)
+    f(client());
+  else
+    run_simulation([&] { f(client()); });
 }
 
 caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                              std::shared_ptr<actor> object,
                                              const alone_options& options) {
+  // The actor gets a context of its own, so that only its log lines are recorded.
   const auto context = std::make_shared<node_context>(*node);
   context->ports.log = std::make_shared<log_line_recorder>(node->ports.log, log_lines_);
+
+  // Spawn the host for this kind of actor. The harness is the transport of the actor's calls.
   call_transport* transport = this;
-  auto spawned =
-      socket_ ? spawn_connection(system, context, receiver_, std::move(object), socket_, *transport)
-      : options.is_singleton ? system.spawn<lone_singleton_host>(
-                                   context, receiver_, std::move(object), options.start, transport)
-                             : spawn_plain_actor(system, context, receiver_, std::move(object),
-                                                 transport, options.start);
+  caf::actor spawned;
+  if (socket_) {
+    spawned = spawn_connection(system, context, receiver_, std::move(object), socket_, *transport);
+  } else if (options.is_singleton) {
+    spawned = system.spawn<lone_singleton_host>(context, receiver_, std::move(object),
+                                                options.start, transport);
+  } else {
+    spawned =
+        spawn_plain_actor(system, context, receiver_, std::move(object), transport, options.start);
+  }
+
+  // stop() ends the actor with one of these two reasons. Any other reason is a failure.
   spawned->attach_functor([this, &system](const caf::error& reason) {
     if (reason != caf::exit_reason::user_shutdown && reason != caf::exit_reason::kill)
       failure_ = exit_reason_text(system, reason);
@@ -123,11 +141,15 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
                                                 std::shared_ptr<capnp::MessageBuilder> body,
                                                 std::chrono::milliseconds timeout) {
   check_timeout(timeout);
+
+  // Waiting for the result advances virtual time.
   auto result = std::make_shared<call_state>([this](call_state& awaited) {
     run_simulation([&] {
       (void)simulation_->run_until([&] { return awaited.is_complete(); }, 2 * call_timeout_max);
     });
   });
+
+  // The request goes through the node's proxy, as it would in a cluster.
   auto& host = simulation_->node(node_);
   const auto send = [&] {
     const auto proxy = host.context()->registry->find(actor_proxy_key());
@@ -136,7 +158,10 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     };
     start_actor_call(proxy, receiver_.name, {type, body, complete, {.timeout = timeout}});
   };
-  is_running_ ? send() : run_simulation([&] { host.call(send); });
+  if (is_running_)
+    send();
+  else
+    run_simulation([&] { host.call(send); });
   return result;
 }
 
@@ -152,10 +177,14 @@ void actor_harness::set_reachable(const std::string& name, bool is_reachable) {
   if (name == node_) throw std::invalid_argument{"the actor's own node " + name + " never changes"};
   auto& host = simulation_->node(node_);
   const auto send = [&] { post(host.root(), scripted_node_change{name, is_reachable}); };
-  is_running_ ? send() : run_simulation([&] { host.call(send); });
+  if (is_running_)
+    send();
+  else
+    run_simulation([&] { host.call(send); });
 }
 
 void actor_harness::stop() {
+  // Like a supervisor, ask the actor to stop, and kill it if it still runs after the timeout.
   simulation_->after(stop_timeout_, [this] {
     if (auto& host = simulation_->node(node_); host.running())
       host.call([&] { kill_now(tested_); });
@@ -168,6 +197,8 @@ void actor_harness::stop() {
 
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
+
+  // An invalid call is rejected through its result, and not by an exception.
   try {
     check_timeout(request.options.timeout);
     check_address(request.to);
@@ -178,6 +209,8 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
     return result;
   }
   schedule_timeout(result, request.options);
+
+  // The probe's response, or its report of a failure, completes the call in the actor's context.
   const auto respond = [this, result](bool is_done, const std::string& content,
                                       const std::string& code) {
     run_in_actor([result, is_done, content, code] {
@@ -205,6 +238,8 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
   } catch (const rejected& e) {
     throw std::invalid_argument{e.what()};
   }
+
+  // The probe has one function for each type of query, so chain this watch to the earlier ones.
   auto& publish = probes_.at(read.to)->publish[read.type_id];
   publish = [this, watch, earlier_watches = publish](const std::string& state) {
     if (earlier_watches) earlier_watches(state);
@@ -217,6 +252,8 @@ void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
   const auto& node = *simulation_->node(node_).context();
   const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(
       options.timeout.count() > 0 ? options.timeout : node.timing.request_timeout);
+
+  // A read changes nothing, so only a write has an unknown outcome after a timeout.
   const call_outcome ended{options.read_only ? outcome_kind::rejected : outcome_kind::unknown,
                            message::Reason::TIMED_OUT,
                            "request timed out after " + std::to_string(timeout.count()) +
@@ -226,8 +263,10 @@ void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
 
 void actor_harness::run_in_actor(std::function<void()> f) {
   const auto send = [&] { post(tested_, task{f}); };
-  if (is_running_) return send();
-  run_simulation([&] { simulation_->node(node_).call(send); });
+  if (is_running_)
+    send();
+  else
+    run_simulation([&] { simulation_->node(node_).call(send); });
 }
 
 void actor_harness::run_simulation(const std::function<void()>& step) {
@@ -235,8 +274,10 @@ void actor_harness::run_simulation(const std::function<void()>& step) {
   const auto done = kj::defer([this] { is_running_ = false; });
   step();
   simulation_->run_for({});
-  if (const auto failure = std::exchange(failure_, std::nullopt))
-    throw actor_failure{"the actor " + receiver_.name + " has failed: " + *failure};
+
+  // Report each failure once, from the function during which it happened.
+  const auto failure = std::exchange(failure_, std::nullopt);
+  if (failure) throw actor_failure{"the actor " + receiver_.name + " has failed: " + *failure};
   if (const auto& host = simulation_->node(node_); !host.running())
     throw actor_failure{"a handler of the actor " + receiver_.name + " has not returned"};
 }

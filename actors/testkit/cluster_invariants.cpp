@@ -24,9 +24,15 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
   const auto view = replica.view();
   auto& group = group_of(view.service);
   auto& previous = replica_at(group, node);
+
+  // Only leader-leader and leaderless replicas report a digest of their entries.
   if (view.entries_digest != 0) return check_convergence(group, previous, view, replica);
+
+  // The commit index may be lower after a restart, so a reopened replica starts a new record.
   if (previous.start_count != start_count || previous.opened_at != view.opened_at)
     previous = {node, start_count, view.opened_at, view.epoch, view.commit_index, 0, time, {}};
+
+  // While the replica runs, its epoch and its commit index never decrease.
   if (view.epoch < previous.epoch)
     return "the replica's epoch went back from " + std::to_string(previous.epoch.value) + " to " +
            std::to_string(view.epoch.value);
@@ -37,14 +43,17 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
   const auto voters = view.members.first(view.voters);
   if (!std::ranges::equal(previous.voters, voters))
     previous.voters.assign(voters.begin(), voters.end());
+
+  // Each epoch has one leader, and a deposed leader steps down in time.
   if (view.role == "leader")
     if (auto violation = check_leader(group, node, view)) return violation;
   // A test client can cause checks on a paused node.
   if (paused) previous.checked_at = time;
   if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
-  return view.commit_index > previous.commit
-             ? check_entries(group, previous, replica, view.commit_index)
-             : std::nullopt;
+
+  // Compare the newly committed entries with those of the other replicas.
+  if (view.commit_index <= previous.commit) return std::nullopt;
+  return check_entries(group, previous, replica, view.commit_index);
 }
 
 std::optional<std::string> cluster_invariants::check_convergence(group_state& group,
@@ -52,15 +61,18 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
                                                                  const inspected_replica& view,
                                                                  const inspectable& replica) {
   if (view.role == "merging") return std::nullopt;  // The records are ahead of the entries.
-  if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest)
-    return std::nullopt;
+  if (previous.entries == view.entries_digest) return std::nullopt;
+  previous.entries = view.entries_digest;
+
   // Computing a state digest reads all records, so only a sample of states is checked. The sample
   // depends only on the entries, so all replicas check the same states.
   const auto sample_period = view.applied_index.value / full_check_entries + 1;
   if ((view.entries_digest >> 1) % sample_period != 0) return std::nullopt;
+
+  // The first replica that reaches this set of entries defines the expected records.
   const auto digest = replica.state_digest();
-  if (group.state_digests.emplace(view.entries_digest, digest).first->second == digest)
-    return std::nullopt;
+  const auto expected = group.state_digests.emplace(view.entries_digest, digest).first->second;
+  if (digest == expected) return std::nullopt;
   return "divergence: another replica held different records after applying the same entries";
 }
 
@@ -71,8 +83,9 @@ std::optional<std::string> cluster_invariants::check_leader(group_state& group,
   if (known == group.leaders.end()) {
     if (view.elected_after_loss) discard_lost_entries(group, view);
     group.leaders.emplace(view.epoch, node);
+    return std::nullopt;
   }
-  if (known == group.leaders.end() || known->second == node) return std::nullopt;
+  if (known->second == node) return std::nullopt;
   return "epoch " + std::to_string(view.epoch.value) + " has two leaders, this one and " +
          known->second;
 }
@@ -81,8 +94,10 @@ std::optional<std::string> cluster_invariants::check_stale_leader(const group_st
                                                                   replica_state& previous,
                                                                   const inspected_replica& view,
                                                                   duration time) const {
-  const auto elapsed =
-      std::min(time - std::exchange(previous.checked_at, time), check_interval_max);
+  // A long gap between two checks was a pause, during which the leader could not step down.
+  const auto elapsed = std::min(time - previous.checked_at, check_interval_max);
+  previous.checked_at = time;
+
   const bool is_stale = view.role == "leader" && view.epoch < group.leaders.rbegin()->first;
   previous.stale_leader_time = is_stale ? previous.stale_leader_time + elapsed : duration{0};
   if (previous.stale_leader_time <= stale_leader_max_) return std::nullopt;
@@ -110,11 +125,15 @@ std::optional<std::string> cluster_invariants::check_entries(group_state& group,
   if (group.entry_digests.size() < commit.value) group.entry_digests.resize(commit.value, 0);
   while (previous.commit < commit) {
     previous.commit = previous.commit.next();
+
+    // Timestamps never decrease along the log.
     const auto entry_ms = replica.entry_time_ms(previous.commit).value_or(previous.last_entry_ms);
     if (entry_ms < previous.last_entry_ms)
       return "entry " + std::to_string(previous.commit.value) +
              " has an earlier timestamp than the previous entry";
     previous.last_entry_ms = entry_ms;
+
+    // The first replica that reports an entry defines the expected digest at its index.
     const auto digest = replica.entry_digest(previous.commit);
     if (!digest) continue;
     auto& known = group.entry_digests[previous.commit.value - 1];

@@ -9,6 +9,15 @@
 #include <stdexcept>
 
 namespace understudy {
+namespace {
+
+/// The pause before the operator sends a command again, through the next node.
+constexpr std::chrono::milliseconds operator_retry_delay{100};
+
+/// How often wait_for_moves() looks for pending work.
+constexpr std::chrono::milliseconds pending_work_interval{50};
+
+}  // namespace
 
 elastic_operator::elastic_operator(simulation& sim, node_program program)
     : sim_(sim), program_(std::move(program)) {
@@ -29,6 +38,7 @@ status elastic_operator::init(std::string_view name) {
 }
 
 void elastic_operator::join(const std::string& name, const std::string& zone, bool as_witness) {
+  // On each start, a node without a stored view gets the newest one before its program runs.
   const auto start_with_view = [this](caf::actor_system& system, const starting_node_ptr& node) {
     if (newest_->find(node->id) == nullptr)
       throw std::runtime_error{node->name + " is not a member of the cluster"};
@@ -39,6 +49,8 @@ void elastic_operator::join(const std::string& name, const std::string& zone, bo
     }
     return program_(system, node);
   };
+
+  // Ask the controller to add the node, and start the node once a view lists it.
   auto& added = sim_.add_node(name, start_with_view, /*is_member=*/false);
   const peer joining{.id = added.id(), .name = name, .zone = zone, .is_witness = as_witness};
   repeat(
@@ -64,6 +76,8 @@ void elastic_operator::set_membership(const std::string& name, node_membership n
       [this, name, next] {
         const auto* found = newest_->find(node_id_of(name));
         if (found != nullptr) return found->membership == next;
+
+        // A node that has already left completes the command too.
         return std::ranges::count(newest_->removed_nodes, name) > 0;
       });
 }
@@ -87,9 +101,12 @@ void elastic_operator::take_node_changes(fault_plan& plan) {
 void elastic_operator::repeat(command_writer fill, std::function<bool()> is_done,
                               std::size_t attempt) {
   ++pending_commands_;
-  sim_.after(std::chrono::milliseconds{attempt == 0 ? 0 : 100}, [this, fill, is_done, attempt] {
+  const auto delay = attempt == 0 ? std::chrono::milliseconds{0} : operator_retry_delay;
+  sim_.after(delay, [this, fill, is_done, attempt] {
     --pending_commands_;
     if (is_done()) return;
+
+    // The reply is ignored, because `is_done` sees the result in the cluster view.
     auto& host = sim_.node(sim_.nodes()[attempt % sim_.nodes().size()]);
     if (const auto context = host.context(); context && !host.paused())
       host.call([&] { send_cluster_command(*context, fill, [](auto) {}); });
@@ -100,6 +117,8 @@ void elastic_operator::repeat(command_writer fill, std::function<bool()> is_done
 std::string elastic_operator::describe_pending_work() {
   if (newest_->is_provisional) return "the first view is not committed";
   if (pending_commands_ > 0) return "the controller has not accepted a join, drain or removal";
+
+  // Each running node must have the newest view, and no node may still be leaving.
   metadata::absences absent;
   for (const auto& each : newest_->nodes) {
     const auto& context = sim_.node(each.name).context();
@@ -108,6 +127,8 @@ std::string elastic_operator::describe_pending_work() {
       return each.name + " has an older view";
     if (each.membership == node_membership::leaving) return each.name + " has not left";
   }
+
+  // No partition may be moving, or have a retiring replica on a running node.
   for (const auto& [group, placement] : newest_->placements)
     for (std::size_t i = 0; i < placement.partitions.size() && !newest_->is_dropped(group); ++i) {
       const auto& row = placement.partitions[i];
@@ -115,6 +136,8 @@ std::string elastic_operator::describe_pending_work() {
       if (row.is_moving() || std::ranges::any_of(row.retiring, is_running))
         return "partition " + std::to_string(i) + " of " + group + " is moving";
     }
+
+  // The planner must have nothing left to do.
   const auto planned = metadata::plan_moves(*newest_, absent);
   return planned.moves.empty() ? "" : "the planner proposes a move of " + planned.moves[0].group;
 }
@@ -122,7 +145,7 @@ std::string elastic_operator::describe_pending_work() {
 bool elastic_operator::wait_for_moves(duration limit) {
   const auto deadline = sim_.now() + limit;
   do {
-    sim_.run_for(std::chrono::milliseconds{50});
+    sim_.run_for(pending_work_interval);
     if (describe_pending_work().empty()) return true;
   } while (sim_.now() < deadline);
   return false;
@@ -133,7 +156,10 @@ std::optional<std::string> elastic_operator::check_views() {
     auto& host = sim_.node(name);
     if (!host.context()) continue;
     const auto current = host.context()->view();
-    if (std::exchange(checked_[name], current) == current) continue;
+
+    // This runs after every event, so check each view of a node only once.
+    if (checked_[name] == current) continue;
+    checked_[name] = current;
     if (auto violation = check_view(host, current)) return violation;
   }
   return std::nullopt;
@@ -143,10 +169,15 @@ std::optional<std::string> elastic_operator::check_view(sim::node& host, const v
   if (current->version > newest_->version) newest_ = current;
   if (current->is_provisional) return std::nullopt;
   const auto subject = "version " + std::to_string(current->version) + " of the cluster view";
-  if (*versions_.try_emplace(current->version, current).first->second != *current) {
+
+  // The first copy of each version is the reference for all nodes.
+  const auto& first_copy = versions_.try_emplace(current->version, current).first->second;
+  if (*first_copy != *current) {
     has_forked_ = true;
     return host.name() + " and another node disagree about " + subject;
   }
+
+  // A node that used a view before storing it could go back to an older view after a crash.
   const auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(host.disk()));
   if (auto stored = load_view(*disk); stored && stored->version < current->version)
     return host.name() + " uses " + subject + " before it has stored that version";

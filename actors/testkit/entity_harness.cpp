@@ -65,11 +65,12 @@ class entity_harness::partition final : public entities::dispatch_environment {
     return name == entity.name ? &entity : nullptr;
   }
   entities::receiver_name locate(const outgoing_message& message) override {
+    // Remember the types and the class, because a stored message carries only their ids and name.
     schemas_[message.type.getProto().getId()] = message.type;
     if (message.may_stay_open) open_types_.insert(message.type.getProto().getId());
-    return {service_,
-            classes_.try_emplace(class_name(message.receiver_class), message.receiver_class)
-                .first->first};
+    const auto known =
+        classes_.try_emplace(class_name(message.receiver_class), message.receiver_class).first;
+    return {service_, known->first};
   }
   std::optional<std::uint32_t> partition_of(entities::receiver_name,
                                             std::string_view) const override {
@@ -96,21 +97,28 @@ class entity_harness::partition final : public entities::dispatch_environment {
   /// Runs the queued deliveries and everything that is due until `end_ms`, unless a caller is
   /// already doing that.
   void settle(std::int64_t end_ms) {
-    if (std::exchange(is_settling_, true)) return;
+    if (is_settling_) return;
+    is_settling_ = true;
     const auto done = kj::defer([this] { is_settling_ = false; });
+
+    // An entity that keeps itself busy while time stands still would hang the test.
     const auto steps_per_instant_max = 200'000 + due_.size();
-    for (std::size_t steps = 0;
-         !deliveries_.empty() || (!due_.empty() && due_.begin()->first <= end_ms); ++steps) {
+    const auto has_due_work = [&] { return !due_.empty() && due_.begin()->first <= end_ms; };
+    for (std::size_t steps = 0; !deliveries_.empty() || has_due_work(); ++steps) {
       if (steps == steps_per_instant_max)
         throw std::runtime_error{
             "the entity sends messages without end, or a timer keeps setting itself without a "
             "delay"};
+
+      // Deliveries take no time, so they come before any timer.
       if (!deliveries_.empty()) {
         const auto next = std::move(deliveries_.front());
         deliveries_.pop_front();
         next();
         continue;
       }
+
+      // Advance the time to the earliest due work, and run it.
       const auto next = due_.extract(due_.begin());
       if (next.key() > records.time_ms) steps = 0;
       records.time_ms = std::max(records.time_ms, next.key());
@@ -141,35 +149,45 @@ class entity_harness::partition final : public entities::dispatch_environment {
   std::vector<std::string> log_lines;
 
  private:
+  /// Does what a node does once a hidden record is committed. The work is only queued here, because
+  /// the handler that writes the record is still running.
   void on_put(const entities::hidden_key& at, const std::string& value, bool is_new) {
     const std::string name{at.name};
     switch (at.section) {
       case section::message:
-        return deliveries_.push_back([this, name, value] {
+        deliveries_.push_back([this, name, value] {
           hidden.erase(section::message, name);
           deliver(value);
         });
+        break;
       case section::effect:
         if (is_new) deliveries_.push_back([this, name] { start_attempt(name); });
-        return;
+        break;
       case section::timer:
       case section::procedure:
-        return schedule(entities::scheduled_name(at.section, name), *stored_message{value});
+        schedule(entities::scheduled_name(at.section, name), *stored_message{value});
+        break;
       case section::reply:
-        return deliveries_.push_back([this, value] {
-          const stored_message kept{value};
-          const auto result = kept->getAnswer();
-          if (const auto call = open_calls.extract(kept->getRequest().getId().cStr()))
-            call.mapped()->complete(
-                result.isReply() ? call_outcome{.kind = outcome_kind::done,
-                                                .reply = std::string{text_of(result.getReply())}}
-                                 : call_outcome{.kind = outcome_kind::cancelled,
-                                                .text = result.getRejection(),
-                                                .code = kept->getErrorCode()});
-        });
-      case section::dead: return describe_dead_letter(*stored_message{value});
-      default: return;
+        deliveries_.push_back([this, value] { complete_open_call(value); });
+        break;
+      case section::dead: describe_dead_letter(*stored_message{value}); break;
+      default: break;
     }
+  }
+
+  /// Passes the stored reply `bytes` to the test's call that waits for it, if there is one.
+  void complete_open_call(const std::string& bytes) {
+    const stored_message kept{bytes};
+    const auto result = kept->getAnswer();
+    const auto call = open_calls.extract(kept->getRequest().getId().cStr());
+    if (!call) return;
+    if (result.isReply())
+      call.mapped()->complete(call_outcome{.kind = outcome_kind::done,
+                                           .reply = std::string{text_of(result.getReply())}});
+    else
+      call.mapped()->complete(call_outcome{.kind = outcome_kind::cancelled,
+                                           .text = result.getRejection(),
+                                           .code = kept->getErrorCode()});
   }
 
   /// A replaced or cancelled timer stays in `due_`, and the dispatcher ignores it.
@@ -181,6 +199,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
       due_.emplace(work.getDueMillis(), name);
   }
 
+  /// Records the text with which execute() fails the test.
   void describe_dead_letter(message::StoredMessage::Reader letter) {
     if (letter.getStep() == entities::no_function)
       return;  // finished() has shown the abandoned flow.
@@ -189,10 +208,11 @@ class entity_harness::partition final : public entities::dispatch_environment {
       return;
     }
     const auto kind = entities::kind_of(letter);
-    const std::string subject = kind == entities::work_kind::timer ? "the timer "
-                                : kind == entities::work_kind::answer
-                                    ? "the answer to "
-                                    : "without an answer handler, the rejected message ";
+    std::string subject = "without an answer handler, the rejected message ";
+    if (kind == entities::work_kind::timer)
+      subject = "the timer ";
+    else if (kind == entities::work_kind::answer)
+      subject = "the answer to ";
     dead_letter_ = subject + schema_of(letter).getShortDisplayName().cStr() +
                    " would become a dead letter: " + letter.getFailure().cStr();
   }
@@ -224,6 +244,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
            open_types_.contains(sent.getType());
   }
 
+  /// Marks the probe's request as cancelled, and answers the sender in the probe's place.
   void cancel_at_probe(std::uint64_t ticket) {
     const auto request = probed_requests_.extract(ticket);
     if (!request) return;
@@ -235,60 +256,88 @@ class entity_harness::partition final : public entities::dispatch_environment {
     });
   }
 
+  /// Delivers a message that the entity has sent, either to the entity itself or to a probe.
   void deliver(const std::string& bytes) {
     const stored_message sent{bytes};
-    if (sent->getReceiver().getName().cStr() == entity.name &&
-        text_of(sent->getReceiver().getKey()) == key)
-      return execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
-    if (entities::is_cancellation(*sent)) return cancel_at_probe(sent->getTicket());
-    awaited_answers += sent->getWantsAnswer() ? 1u : 0u;
-    show_to_probe(
-        *sent, [this, bytes](bool is_done, const std::string& content, const std::string& code) {
-          const stored_message answered{bytes};
-          if (may_be_cancelled(*answered) && probed_requests_.erase(answered->getTicket()) == 0)
-            return;
-          execute([&](entities::dispatcher&) {
-            if (!answered->getWantsAnswer())
-              return is_done ? void() : void(hidden.add_dead_letter(1, *answered, content));
-            --awaited_answers;
-            hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
-              is_done ? answer.getAnswer().setReply(data_of(content))
-                      : answer.getAnswer().setRejection(content);
-              answer.setErrorCode(code);
-              answer.setReplyType(expected_reply_type(*answered));
-            });
+    const bool is_for_self = sent->getReceiver().getName().cStr() == entity.name &&
+                             text_of(sent->getReceiver().getKey()) == key;
+    if (is_for_self) {
+      execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
+    } else if (entities::is_cancellation(*sent)) {
+      cancel_at_probe(sent->getTicket());
+    } else {
+      if (sent->getWantsAnswer()) ++awaited_answers;
+      show_to_probe(
+          *sent, [this, bytes](bool is_done, const std::string& content, const std::string& code) {
+            on_probe_response(bytes, is_done, content, code);
           });
-          settle();
-        });
+    }
   }
 
+  /// Passes a probe's response to the stored message `bytes` back to the entity.
+  void on_probe_response(const std::string& bytes, bool is_done, const std::string& content,
+                         const std::string& code) {
+    const stored_message answered{bytes};
+
+    // If the entity has cancelled the request, cancel_at_probe() has answered it already.
+    if (may_be_cancelled(*answered)) {
+      const bool was_open = probed_requests_.erase(answered->getTicket()) > 0;
+      if (!was_open) return;
+    }
+
+    execute([&](entities::dispatcher&) {
+      // A rejection that no handler receives becomes a dead letter.
+      if (!answered->getWantsAnswer()) {
+        if (!is_done) (void)hidden.add_dead_letter(1, *answered, content);
+        return;
+      }
+
+      --awaited_answers;
+      hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
+        if (is_done)
+          answer.getAnswer().setReply(data_of(content));
+        else
+          answer.getAnswer().setRejection(content);
+        answer.setErrorCode(code);
+        answer.setReplyType(expected_reply_type(*answered));
+      });
+    });
+    settle();
+  }
+
+  /// Shows one attempt of the effect `name` to its probe, unless the effect has ended.
   void start_attempt(const std::string& name) {
     const stored_message pending{hidden.get(section::effect, name)};
     if (!pending.exists()) return;
+
+    // A reply or a rejection ends the effect.
     const auto respond = [this, name, type = expected_reply_type(*pending)](
                              bool is_done, const std::string& content, const std::string& code) {
       capnp::MallocMessageBuilder request;
       auto result = request.initRoot<message::OutboxRequest>().initFinishEffect();
       result.setKey(data_of(name));
-      is_done ? result.setReply(data_of(content)) : result.setFailure(content);
+      if (is_done)
+        result.setReply(data_of(content));
+      else
+        result.setFailure(content);
       result.setErrorCode(code);
       result.setReplyType(type);
       execute([&](entities::dispatcher& handlers) { handlers.effects().finish(result); });
       settle();
     };
-    show_to_probe(*pending, respond,
-                  [this, name, attempt = pending->getAttempts() + 1](const std::string& text) {
-                    capnp::MallocMessageBuilder request;
-                    auto failure = request.initRoot<message::OutboxRequest>().initFailEffect();
-                    failure.setKey(data_of(name));
-                    failure.setAttempt(attempt);
-                    failure.setFailure(text);
-                    execute([&](entities::dispatcher& handlers) {
-                      handlers.effects().fail_attempt(failure);
-                    });
-                    deliveries_.push_back([this, name] { start_attempt(name); });
-                    settle();
-                  });
+
+    // A failed attempt is counted, and the next attempt follows without a delay.
+    const auto fail = [this, name, attempt = pending->getAttempts() + 1](const std::string& text) {
+      capnp::MallocMessageBuilder request;
+      auto failure = request.initRoot<message::OutboxRequest>().initFailEffect();
+      failure.setKey(data_of(name));
+      failure.setAttempt(attempt);
+      failure.setFailure(text);
+      execute([&](entities::dispatcher& handlers) { handlers.effects().fail_attempt(failure); });
+      deliveries_.push_back([this, name] { start_attempt(name); });
+      settle();
+    };
+    show_to_probe(*pending, respond, fail);
   }
 
   const std::string service_ = "alone";
@@ -324,6 +373,8 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyP
                                               .body = body,
                                               .caller = &caller,
                                               .accepts_late_reply = true});
+
+  // The handler replies at once, or keeps the request open, or rejects it.
   capnp::MallocMessageBuilder reply{64};
   try {
     self.execute([&](entities::dispatcher& handlers) {
@@ -346,6 +397,8 @@ bool entity_harness::cancel(const std::shared_ptr<call_state>& call) try {
   const auto open =
       std::ranges::find_if(self.open_calls, [&](const auto& each) { return each.second == call; });
   if (open == self.open_calls.end()) return true;
+
+  // A cancellation resumes the open request, in the name of its original caller.
   const stored_message stored{self.hidden.get(
       section::request, entities::owner_name(self.entity.name, self.key) + open->first)};
   const auto request = entities::make_invoke({.entity = self.entity.name,
@@ -382,6 +435,8 @@ raw_page entity_harness::rows(capnp::StructSchema row, std::string_view name) {
   });
   if (declared == self.entity.tables.end())
     throw std::logic_error{self.entity.name + " lists no such table in `tables`"};
+
+  // The summary maps the table's name to its id, which is the prefix of the keys of its rows.
   raw_page page;
   const auto summary = self.summary();
   for (const auto table : summary->getTables()) {
@@ -414,10 +469,8 @@ bool entity_harness::has_forgotten_request() const {
 std::string entity_harness::current_step() const {
   const auto summary = partition_->summary();
   const auto steps = summary->getFlow().getSteps();
-  return summary->getFlow().getPhase() == message::Flow::Phase::RUNNING
-             ? entities::shown_step_name(partition_->entity,
-                                         steps[steps.size() - 1].getName().cStr())
-             : "";
+  if (summary->getFlow().getPhase() != message::Flow::Phase::RUNNING) return "";
+  return entities::shown_step_name(partition_->entity, steps[steps.size() - 1].getName().cStr());
 }
 
 const std::vector<std::string>& entity_harness::log_lines() const {

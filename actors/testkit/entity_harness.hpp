@@ -21,8 +21,8 @@ class entity_harness {
   /// Runs the handler for `body`. The call is complete unless the handler keeps the request open.
   std::shared_ptr<call_state> call(std::uint64_t type, capnp::AnyPointer::Reader body,
                                    const principal& caller);
-  /// Fires the timers that become due within `length`, each at its due time.
   bool cancel(const std::shared_ptr<call_state>& call);
+  /// Fires the timers that become due within `length`, each at its due time.
   void advance(std::chrono::milliseconds length);
 
   // The Readers of these functions point into copies, which live as long as this object.

@@ -23,10 +23,13 @@ std::optional<std::string> find_flow_violation(message::Flow::Reader flow) {
     const bool is_undone = step.getStatus() == status::UNDONE;
     if (flow.getPhase() == phase::SUCCEEDED && step.getStatus() != status::DONE)
       return "has succeeded without completing the step " + name;
+
+    // Steps are undone in reverse order, so the undo of an earlier step implies that this step has
+    // been undone or given up.
     const bool is_given_up =
         step.getStatus() == status::NOT_UNDONE && flow.getPhase() != phase::FAILED;
-    if ((flow.getPhase() == phase::FAILED || has_earlier_undo) && !is_undone && !is_given_up)
-      return "has not undone the step " + name;
+    const bool must_be_undone = flow.getPhase() == phase::FAILED || has_earlier_undo;
+    if (must_be_undone && !is_undone && !is_given_up) return "has not undone the step " + name;
     has_earlier_undo |= is_undone || step.getStatus() == status::UNDOING;
   }
   return std::nullopt;
@@ -37,6 +40,8 @@ bool is_reply_to(const record_change& change, std::string_view name,
                  message::StoredMessage::Reader open) {
   const auto hidden = entities::hidden_key::parse(change.key);
   if (!hidden || !change.value) return false;
+
+  // A client's reply is a stored record, and an entity's reply is an answer in the outbox.
   if (hidden->section == entities::section::reply) return hidden->name == name;
   if (hidden->section != entities::section::message || !open.getWantsAnswer()) return false;
   const entities::stored_message sent{*change.value};
@@ -51,18 +56,21 @@ void message_checker::check_open_requests(const commit_event& event) {
   for (const auto& change : event.changes) {
     const auto hidden = entities::hidden_key::parse(change.key);
     if (!hidden || violation_) continue;
+
+    // The entry that stores a reply must also erase the request.
     const auto request_key =
         entities::hidden_key{hidden->partition, section::request, hidden->name}.stored();
     if (hidden->section == section::reply && change.value && event.records.get(request_key))
       violation_ = "the request " + quote_key(hidden->name) + " is still open after its reply";
+
+    // The entry that erases a request must also store its reply, if anyone waits for one.
     const auto known = open_requests_.find({std::string{event.service}, request_key});
-    if (hidden->section != section::request || change.value || known == open_requests_.end())
-      continue;
+    const bool erases_request = hidden->section == section::request && !change.value;
+    if (!erases_request || known == open_requests_.end()) continue;
     const entities::stored_message open{known->second};
-    if ((open->getWantsAnswer() || open->getRequest().hasCaller()) &&
-        std::ranges::none_of(event.changes, [&](const auto& each) {
-          return is_reply_to(each, hidden->name, *open);
-        }))
+    const bool expects_reply = open->getWantsAnswer() || open->getRequest().hasCaller();
+    const auto is_reply = [&](const auto& each) { return is_reply_to(each, hidden->name, *open); };
+    if (expects_reply && std::ranges::none_of(event.changes, is_reply))
       violation_ = "the request " + quote_key(hidden->name) + " has ended without a reply";
   }
 }
@@ -89,17 +97,23 @@ void message_checker::observe_record(const commit_event& event, std::string_view
   const auto hidden = entities::hidden_key::parse(key);
   if (!hidden || violation_) return;
   const auto part = hidden->section;
+
+  // Keep each open request, because the change that erases it carries no value.
   if (part == section::request)
     open_requests_[{std::string{event.service}, std::string{key}}] = value;
   if (part == section::summary)
     if (const auto wrong =
             find_flow_violation(entities::stored_record<message::EntitySummary>(value)->getFlow()))
       violation_ = "the entity " + quote_key(hidden->name) + " " + *wrong;
-  if (part != section::tail && part != section::head && part != section::inbox) return;
+
+  // The remaining checks concern the positions of a channel between two leader-follower partitions.
+  const bool is_position = part == section::tail || part == section::head || part == section::inbox;
+  if (!is_position) return;
   const auto other = entities::channel_name::parse(hidden->name);
   const auto* other_service = context_of(event.node).entity_host->find_service(other.service);
   if (other_service == nullptr || other_service->is_multi_writer) return;
 
+  // The sender stores the tail and the head of a channel, and the receiver stores the inbox.
   auto from = fmt::format("{}/{}", event.service, event.partition.index);
   auto to = other.group();
   if (part == section::inbox) std::swap(from, to);
@@ -111,10 +125,14 @@ void message_checker::observe_record(const commit_event& event, std::string_view
     if (part == section::inbox) known.handled = std::max(known.handled, number);
     return;
   }
+
+  // The sender may erase only messages whose handling is committed.
   if (part == section::head && number > known.handled)
     violation_ =
         fmt::format("{} has erased message {}, but {} has committed the handling of only {}", from,
                     number, to, known.handled);
+
+  // The receiver may handle only committed messages, and each of them exactly once.
   if (part != section::inbox) return;
   if (number > known.sent)
     violation_ = fmt::format("{} has handled message {}, but {} has committed only {}", to, number,

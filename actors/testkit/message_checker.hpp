@@ -12,8 +12,7 @@
 ///
 /// - An open request ends in the same entry as its one reply, and never without a reply.
 /// - When a flow has succeeded, each started step is done. When a flow has failed, each started
-/// step
-///   is undone, in reverse order, and after all its answers have arrived.
+///   step is undone, in reverse order, and after all its answers have arrived.
 
 #include <understudy/commit_hook.hpp>
 

@@ -37,7 +37,10 @@ requires std::is_enum_v<Enum>
 void PrintTo(const Enum& value, std::ostream* out) {
   const auto names = Schema::from<Enum>().getEnumerants();
   const auto index = static_cast<unsigned>(value);
-  index < names.size() ? *out << names[index].getProto().getName().cStr() : *out << index;
+  if (index < names.size())
+    *out << names[index].getProto().getName().cStr();
+  else
+    *out << index;
 }
 
 }  // namespace schemas

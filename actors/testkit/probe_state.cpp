@@ -18,7 +18,10 @@ void probed_message::respond(bool is_done, const std::string& content, const std
     throw std::logic_error{
         std::string{type_.getShortDisplayName().cStr()} +
         " already has a response; in a simulated cluster, respond inside probe::on()"};
-  std::exchange(on_response_, nullptr)(is_done, content, code);
+
+  // Clear the handler first, so that the message counts as answered while the handler runs.
+  const auto on_response = std::exchange(on_response_, nullptr);
+  on_response(is_done, content, code);
 }
 
 void probe_state::receive(const message_ptr& received) {
@@ -29,6 +32,7 @@ void probe_state::receive(const message_ptr& received) {
 }
 
 probe_state::message_ptr probe_state::take(capnp::StructSchema expected) {
+  // In a simulated cluster, the message may still be on its way.
   if (wait_until) wait_until([this] { return !messages.empty(); });
   const auto expectation = name + " expected the message " + expected.getShortDisplayName().cStr();
   if (messages.empty()) throw std::runtime_error{expectation + ", but received nothing"};
@@ -44,10 +48,15 @@ const std::shared_ptr<probe_state>& probe_table::at(const call_address& address)
   const std::string class_id = address.receiver_class == nullptr ? "" : address.receiver_class;
   auto& found = probes_[{class_id, address.key}];
   if (found) return found;
-  const auto name = class_id.empty() ? address.key
-                                     : class_name(class_id) +
-                                           (address.key.empty() ? "" : "[" + address.key + "]");
-  return found = std::make_shared<probe_state>(probe_state{"the probe of " + name});
+
+  // Name the probe for error messages: `ann`, `account` or `account[ann]`.
+  std::string name = address.key;
+  if (!class_id.empty()) {
+    name = class_name(class_id);
+    if (!address.key.empty()) name += "[" + address.key + "]";
+  }
+  found = std::make_shared<probe_state>(probe_state{"the probe of " + name});
+  return found;
 }
 
 probe_state* probe_table::find_effect(const std::string& class_id) {

@@ -29,12 +29,15 @@ struct simulated_client::connection {
 
   void complete(request_sequence sequence, const understudy::outcome& result) {
     if (auto call = pending.extract(sequence.value))
-      return call.mapped()->complete(call_outcome::copy_of(result));
-    if (submitting) early_rejections.emplace_back(sequence, result);
+      call.mapped()->complete(call_outcome::copy_of(result));
+    else if (submitting)
+      early_rejections.emplace_back(sequence, result);
   }
   void on_disconnect() {
     client.reset();
     transport.reset();
+
+    // The node may have passed the requests on before it went down.
     const call_outcome lost{outcome_kind::unknown, message::Reason::NONE,
                             "the client's node went down"};
     for (auto& [sequence, call] : std::exchange(pending, {})) call->complete(lost);
@@ -44,6 +47,8 @@ struct simulated_client::connection {
 
 namespace {
 
+/// The client's actor on the node. It is a template only because simulated_client::connection is
+/// private.
 template <class Connection>
 class client_actor final : public node_actor {
  public:
@@ -112,6 +117,9 @@ std::size_t simulated_client::pending_count() const {
 
 void simulated_client::connect() {
   if (connection_ && connection_->client) return;
+
+  // This is the first call, or the node has gone down since the last one. Each actor gets a new
+  // name, so that it receives no reply to its predecessor.
   connection_ = std::make_shared<connection>();
   const auto name = "client/" + service_ + "/" + std::to_string(client_index_) + "/" +
                     std::to_string(++connection_count_);
@@ -143,6 +151,7 @@ void simulated_client::queue(call_list calls, std::function<void()> send) {
   queued_->insert(queued_->end(), calls.begin(), calls.end());
   sim::queue_event(
       node_, [weak = std::weak_ptr{queued_}, calls = std::move(calls), send = std::move(send)] {
+        // The client may have been destroyed meanwhile.
         const auto queued = weak.lock();
         if (!queued) return;
         for (const auto& each : calls) std::erase(*queued, each);
@@ -152,6 +161,8 @@ void simulated_client::queue(call_list calls, std::function<void()> send) {
 
 std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_request request) {
   auto started = make_call(std::max(request.options.timeout, {}));
+
+  // The simulation runs one node at a time, so a call from inside an actor has to wait.
   if (sim::is_inside_actor(node_))
     queue({started}, [this, started, request] { send_call(started, request); });
   else
@@ -163,6 +174,8 @@ void simulated_client::send_call(const std::shared_ptr<detail::call_state>& star
                                  detail::call_request request) {
   if (reject_if_down({started})) return;
   connect();
+
+  // Register the call, so that it completes as unknown if the node goes down.
   const auto number = ++connection_->addressed_count;
   connection_->addressed.emplace(number, started);
   node_.call([&] {
@@ -178,10 +191,12 @@ void simulated_client::send_call(const std::shared_ptr<detail::call_state>& star
 void simulated_client::start_watch(std::shared_ptr<detail::watch_state> watch) {
   if (!node_.running())
     throw std::invalid_argument{"cannot watch from " + node_.name() + ", which is down"};
-  if (sim::is_inside_actor(node_))
-    return queue({}, [this, watch] {
+  if (sim::is_inside_actor(node_)) {
+    queue({}, [this, watch] {
       if (node_.running()) start_watch(watch);
     });
+    return;
+  }
   connect();
   node_.call([&] { connection_->transport->start_watch(std::move(watch)); });
 }
@@ -196,6 +211,8 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     send_batch(calls, builders, options);
     return calls;
   }
+
+  // Inside an actor, the batch has to wait for an event of its own.
   // The builders may refer to the caller's stack, so they must run now.
   std::vector<request_builder> copies;
   for (const auto& build : builders) {
@@ -216,17 +233,20 @@ void simulated_client::send_batch(const call_list& calls, std::span<const reques
   if (calls.empty() || reject_if_down(calls)) return;
   connect();
   node_.call([&] {
+    const auto build = [&](std::size_t i, message::Request::Builder out) { builders[i](out); };
+    // The partition depends on the body, so routing builds a scratch copy of the request.
+    const auto route = [&](std::size_t i) {
+      capnp::MallocMessageBuilder memory;
+      auto request = memory.initRoot<message::Request>();
+      builders[i](request);
+      return partitions_.route(request.getType(), request.asReader().getBody());
+    };
     connection_->submitting = true;
-    const auto first = connection_->client->submit(
-        builders.size(), [&](std::size_t i, message::Request::Builder out) { builders[i](out); },
-        [&](std::size_t i) {
-          capnp::MallocMessageBuilder memory;
-          auto request = memory.initRoot<message::Request>();
-          builders[i](request);
-          return partitions_.route(request.getType(), request.asReader().getBody());
-        },
-        128, options);
+    const auto first = connection_->client->submit(builders.size(), build, route, 128, options);
     connection_->submitting = false;
+
+    // The sequence numbers are known only now. Register the calls, and then complete those that
+    // were rejected during submit().
     for (std::size_t i = 0; i < calls.size(); ++i)
       connection_->pending.emplace(first.value + i, calls[i]);
     for (const auto& [sequence, result] : std::exchange(connection_->early_rejections, {}))

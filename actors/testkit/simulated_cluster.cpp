@@ -26,6 +26,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// Returns the names a to z, and then za to zz, so that the names sort in the order of the nodes.
 std::vector<std::string> node_names(std::size_t count) {
   constexpr std::size_t letters = 26;
   if (count == 0 || count > 2 * letters)
@@ -55,6 +56,7 @@ std::string first_service(const app& application) {
   return application.services.empty() ? "" : application.services.front().name();
 }
 
+/// Returns a factory that gives every node a copy of `application`.
 app_factory shared_app_factory(const app& application) {
   for (const auto& each : application.services)
     if (each.has_captures())
@@ -66,6 +68,8 @@ app_factory shared_app_factory(const app& application) {
   return [application] { return application; };
 }
 
+/// Returns a program that calls `factory` on each start of a node, so that nothing in memory
+/// survives a crash.
 node_program per_start_program(const app_factory& factory, const app& first,
                                const cluster_config& config) {
   (void)make_program(first, config);  // Report errors now, not when a node starts.
@@ -79,6 +83,7 @@ partitioning first_service_partitioning(const app& application, std::uint32_t pa
                                       : make_partitioning(application.services.front(), partitions);
 }
 
+/// Throws std::invalid_argument, with the known names, unless `actors` contains `name`.
 void require_actor(const std::map<std::string, bool>& actors, const std::string& name) {
   if (actors.contains(name)) return;
   std::string known;
@@ -99,6 +104,8 @@ void run_on_probe(detail::probe_state& target, const detail::handler_info& handl
         else
           rejection.emplace(content, code);
       });
+
+  // The response handler refers to this stack frame, so the probe cannot respond later.
   const auto close = kj::defer([&] { attempt->close(); });
   run.reply.initRoot<message::Empty>();
   try {
@@ -130,6 +137,8 @@ struct simulated_cluster::instruments {
           has_receivers = true;
           if (receiver.kind == detail::receiver_kind::effect) intercept(self, receiver);
         }
+
+      // The message checker sees each commit before the application's own hook does.
       if (has_receivers)
         application.on_commit = [self,
                                  own_hook = application.on_commit](const commit_event& event) {
@@ -140,18 +149,24 @@ struct simulated_cluster::instruments {
     };
   }
 
+  /// Lets a probe, if the test has one for `effect`, run in place of the effect's handlers.
   static void intercept(const std::shared_ptr<instruments>& self, detail::receiver_info& effect) {
     for (auto& handler : effect.handlers)
       handler.run = [self, class_id = effect.class_id,
                      original = handler](detail::invocation& run) {
         auto* target = self->probes.find_effect(class_id);
-        return target == nullptr ? original.run(run) : run_on_probe(*target, original, run);
+        if (target == nullptr)
+          original.run(run);
+        else
+          run_on_probe(*target, original, run);
       };
   }
 };
 
 cluster_config simulated_config(const std::string& service, const cluster_options& options) {
   cluster_config config;
+
+  // The last nodes are the witnesses.
   if (2 * options.witnesses >= options.nodes && options.witnesses > 0)
     throw std::invalid_argument{"fewer than half of the nodes may be witnesses"};
   for (const auto& name : node_names(options.nodes)) {
@@ -166,6 +181,8 @@ cluster_config simulated_config(const std::string& service, const cluster_option
     if (config.find_node(name) == nullptr)
       throw std::invalid_argument{"priorities names " + name + ", but the nodes are a to " +
                                   config.nodes.back().name};
+
+  // The test's options configure the first service.
   if (options.reads != read_policy{} && (!traits_of(options.replication).has_read_policy ||
                                          options.reads.mode == read_policy::kind::linearizable))
     throw std::invalid_argument{"reads needs leaderless replication, which is never linearizable"};
@@ -179,7 +196,12 @@ cluster_config simulated_config(const std::string& service, const cluster_option
          .partitions = options.partitions,
          .replicas = options.replicas,
          .client_coordinated = options.clients_coordinate});
-  config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
+
+  // Keep the log small, so that a short run also rolls segments and takes snapshots.
+  constexpr unsigned small_log_bytes = 256u << 10;
+  config.log.segment_bytes = small_log_bytes;
+  config.log.snapshot_bytes = small_log_bytes;
+  config.log.retain_bytes = small_log_bytes;
   if (options.configure) options.configure(config);
   return config;
 }
@@ -238,12 +260,16 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
   if (!service_.empty())
     for (std::uint32_t i = 0; i < partitions_.count; ++i)
       groups_.push_back(group_name(service_, {i, partitions_.count}));
+
+  // The simulation runs these checks after every event.
   sim_.add_check("application", [this] { return failures_->take_violation(); });
   sim_.add_replica_check(
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
         return invariants_->check_replica(host.name(), host.start_count(), replica, sim_.now(),
                                           host.paused());
       });
+
+  // The fault player asks which disks it may destroy, and which node leads.
   sim_.set_disk_loss_guard([this](const std::string& name) { return may_lose_disk(name); });
   sim_.set_leader_locator([this] { return locate_leader(); });
 }
@@ -265,9 +291,11 @@ std::string simulated_cluster::locate_leader() const {
 
 simulated_cluster::~simulated_cluster() {
   if (!record_) return;
-  record_->timeline = sim_.timeline().text(200);
-  record_->trace_hash =
-      record_->trace_hash * 31 + sim_.trace_hash();  // A test may have two clusters.
+  constexpr std::size_t timeline_lines = 200;
+  record_->timeline = sim_.timeline().text(timeline_lines);
+
+  // A test may have two clusters, so combine the hashes.
+  record_->trace_hash = record_->trace_hash * 31 + sim_.trace_hash();
 }
 
 void simulated_cluster::allow_failure(std::string text) {
@@ -330,6 +358,7 @@ std::shared_ptr<detail::probe_state> simulated_cluster::probe_at(
 }
 
 std::uint64_t simulated_cluster::dead_letter_count() const {
+  // The replicas of a partition hold the same dead letters, so take the highest count of each.
   std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> highest;
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
@@ -390,6 +419,7 @@ std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::repli
 }
 
 const inspectable* simulated_cluster::leader_replica(std::uint32_t partition) const {
+  // A deposed leader may not have stepped down yet, so the highest epoch wins.
   const inspectable* newest = nullptr;
   for (const auto& [name, replica] : replicas(partition))
     if (replica->view().role == "leader" &&
@@ -419,7 +449,8 @@ std::string simulated_cluster::leader(std::uint32_t partition) const {
   understudy::epoch newest;
   for (const auto& [name, replica] : replicas(partition)) {
     const auto view = replica->view();
-    if (view.role != "leader" || (!found.empty() && view.epoch <= newest)) continue;
+    const bool is_newest = found.empty() || view.epoch > newest;
+    if (view.role != "leader" || !is_newest) continue;
     newest = view.epoch;
     found = name;
   }
@@ -456,6 +487,7 @@ void simulated_cluster::request_leadership_transfer(std::string_view name,
 }
 
 bool simulated_cluster::transfer_leadership(std::string_view name, duration limit) {
+  // A request can be lost or refused, so repeat it until the deadline.
   const auto deadline = now() + limit;
   while (leader() != name && now() < deadline) {
     request_leadership_transfer(name);
@@ -475,10 +507,14 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
   auto running = replicas(partition);
   const auto group = members(partition);
   const auto suffix = partitions_.count > 1 ? " of " + groups_[partition] : "";
+
+  // Each member must be running.
   for (const auto& name : group) {
     const auto is_on_node = [&](const auto& each) { return each.first == name; };
     if (std::ranges::none_of(running, is_on_node)) return name + " has no running replica" + suffix;
   }
+
+  // Only members that keep records are compared. They must have applied equally many entries.
   std::erase_if(running, [&](const auto& each) {
     return std::ranges::find(group, each.first) == group.end();
   });
@@ -523,16 +559,20 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
 }
 
 void simulated_cluster::run_safety_phase() {
+  // Reject a fault that names an unknown actor before the run begins.
   auto faults = plan_;
   for (const auto& each : faults.faults)
     if (instruments_ && !each.actor.empty() && !each.actor.starts_with("frontend "))
       require_actor(actors_, each.actor);
+
+  // The operator performs the joins and removals, and the simulation all other faults.
   operator_->take_node_changes(faults);
   sim_.play(std::move(faults));
   sim_.run_for(plan_.length);
 }
 
 void simulated_cluster::run_liveness_phase(duration limit) {
+  // Without faults, the cluster must finish its moves, elect leaders, and converge.
   sim_.heal_all();
   if (has_metadata_group() && !wait_for_moves(3 * limit))
     sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
@@ -540,6 +580,8 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
   await_actors(deadline);
   await_agreement(deadline);
+
+  // Delivering the remaining messages adds entries, so the replicas must agree once more.
   if (describe_pending_messages().empty()) return;
   if (!advance_until([this] { return describe_pending_messages().empty(); }, deadline - now()))
     sim_.fail("all faults are healed, but " + describe_pending_messages());
@@ -613,6 +655,8 @@ bool simulated_cluster::other_replicas_agree(const std::string& name,
   std::erase_if(others, [&](const auto& each) { return each.first == name; });
   if (others.empty()) return false;
   const auto first = others.front().second->view();
+
+  // Each other member must be running, and serve with the same entries.
   const auto is_covered = [&](node_id member) {
     return member == node_id_of(name) || std::ranges::any_of(others, [&](const auto& each) {
              return node_id_of(each.first) == member;
@@ -639,18 +683,20 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
     return is_first_service && newest->find(node) != nullptr && newest->find(node)->is_witness;
   };
   return !configurations.empty() && std::ranges::all_of(configurations, [&](const auto& voters) {
+    // Count the voters that would have no usable disk.
     std::size_t lost = 0;
     for (const auto voter : voters)
       for (const auto& other : sim_.nodes())
         if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, log)))
           ++lost;
+
     // At least this many members of any majority keep records. One of their disks must survive.
     const auto witnesses = static_cast<std::size_t>(std::ranges::count_if(voters, is_witness));
     const auto full_replicas = voters.size() / 2 + 1 - std::min(witnesses, voters.size() / 2);
     const auto tolerated = (voters.size() - 1) / 2;
-    return !voters.empty() &&
-           lost <=
-               (is_witness(node_id_of(name)) ? tolerated : std::min(tolerated, full_replicas - 1));
+    if (voters.empty()) return false;
+    if (is_witness(node_id_of(name))) return lost <= tolerated;
+    return lost <= std::min(tolerated, full_replicas - 1);
   });
 }
 

@@ -44,21 +44,29 @@ std::string seed_failure::report(const std::string& replay_command) const {
 
 std::optional<seed_failure> run_seed(const cluster_options& options,
                                      const checked_scenario& scenario, std::size_t shrink_runs) {
+  // Each run leaves its timeline and its trace hash in `record`.
+  const auto record = std::make_shared<run_record>();
   auto run_options = options;
-  const auto record = run_options.record = std::make_shared<run_record>();
+  run_options.record = record;
   const auto run = [&](const fault_plan& plan) {
     *record = {};
     run_options.plan = plan;
     return scenario(run_options);
   };
+
+  // Run the plan that the seed generates.
   const auto original = fault_plan_of(options);
   const auto outcome = run(original);
   if (!outcome) return std::nullopt;
   seed_failure failure{options.seed, original, original.faults.size(), *outcome, record->timeline};
+
+  // Shrinking is meaningful only if the same plan fails in the same way each time.
   const auto trace_hash = record->trace_hash;
   for (int i = 0; i < repetitions && failure.is_reproducible; ++i)
     failure.is_reproducible = run(original) && record->trace_hash == trace_hash;
   if (!failure.is_reproducible) return failure;
+
+  // Shrink the plan, and keep the message and the timeline of the last run that failed.
   const auto fails = [&](const fault_plan& plan) {
     const auto error = run(plan);
     if (!error) return false;

@@ -55,12 +55,14 @@ constexpr failover_option active_passive_option{
 bool is_supported(const replication_option& replication, const failover_option& failover) {
   // A virtual IP address follows a replica, and an actor has none.
   if (!replication.replication) return failover.failover == failover_pattern::active_active;
+
+  const bool is_active_passive = failover.failover == failover_pattern::active_passive;
+  if (replication.clients_coordinate && is_active_passive) return false;
+
   const auto& unsupported = traits_of(*replication.replication).rejected_keys;
-  return !(replication.clients_coordinate &&
-           failover.failover == failover_pattern::active_passive) &&
-         std::ranges::none_of(unsupported, [&](const auto& each) {
-           return each.key == "failover" && each.value == failover.name;
-         });
+  return std::ranges::none_of(unsupported, [&](const auto& each) {
+    return each.key == "failover" && each.value == failover.name;
+  });
 }
 
 std::vector<combination> all_combinations() {
@@ -80,6 +82,7 @@ std::vector<combination> all_combinations() {
 }  // namespace
 
 const std::vector<combination>& combinations() {
+  // The list is never destroyed, so references to it stay valid while the process exits.
   static const auto& all = *new auto(all_combinations());
   return all;
 }

@@ -62,11 +62,14 @@ void skip_unfit_plans(std::vector<named_plan>& plans, std::size_t nodes) {
 /// Applies the command-line options, and the files that the options name, to `spec`. Throws
 /// std::invalid_argument with a one-line message if a file is invalid.
 experiment resolve_experiment(const command_options& args, experiment spec) {
+  // Start from the file, if there is one.
   if (!args.config.empty()) {
     auto loaded = load_experiment(args.config, spec);
     if (!loaded) throw std::invalid_argument{loaded.error().text};
     spec = std::move(*loaded);
   }
+
+  // --plan and --faults each replace the list of fault plans.
   if (!args.plan.empty()) {
     auto plan = load_named_plan(args.plan);
     if (!plan) throw std::invalid_argument{plan.error().text};
@@ -78,6 +81,8 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
       return std::ranges::find(args.faults, each.name) == args.faults.end();
     });
   }
+
+  // The other options override single settings.
   if (!args.only.empty()) spec.name_filters = args.only;
   spec.nodes = args.nodes.value_or(spec.nodes);
   spec.seed = args.seed.value_or(spec.seed);
@@ -97,7 +102,8 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
 /// Otherwise prints a new line after each tenth of `total`.
 void print_progress(std::size_t finished, std::size_t total) {
   const bool terminal = isatty(STDERR_FILENO) == 1;
-  if (!terminal && finished * 10 / total == (finished - 1) * 10 / total) return;
+  const bool begins_next_tenth = finished * 10 / total != (finished - 1) * 10 / total;
+  if (!terminal && !begins_next_tenth) return;
   std::cerr << (terminal ? "\r" : "") << finished << " of " << total << " runs"
             << (terminal && finished < total ? "" : "\n");
 }
@@ -155,6 +161,8 @@ std::string footer() {
 
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
+
+  // What to run.
   command.add_option("--config", args->config,
                      "TOML file with nodes, clients and faults (docs/reference/testing.md)");
   auto* plan =
@@ -172,6 +180,8 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   command.add_option("--seed", args->seed, "First seed (1)");
   command.add_option("--seeds", args->seeds, "Number of seeds per row and plan (1)")
       ->check(CLI::Range(1, 10'000));
+
+  // How the clients behave, and how their requests are judged.
   command.add_option("--within", args->within_ms, "Latency target, in ms (100)")
       ->check(CLI::Range(1, 60'000));
   command.add_option("--timeout", args->timeout_ms, "Request timeout of the clients, in ms (1000)")
@@ -181,6 +191,8 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
                   "Time without a reply after which a client switches to the next node, in ms "
                   "(250)")
       ->check(CLI::Range(1, 60'000));
+
+  // How to run and to report.
   command.add_option("--jobs", args->jobs, "Number of parallel runs (default: number of CPUs)")
       ->check(CLI::Range(1u, 4096u));
   command.add_option(

@@ -6,6 +6,7 @@
 namespace understudy::sim {
 
 void event_queue::push(duration time, event e) {
+  // Store the event in a slot, which is a reused one if possible.
   std::uint32_t slot;
   if (free_slots_.empty()) {
     slot = static_cast<std::uint32_t>(slots_.size());
@@ -15,6 +16,8 @@ void event_queue::push(duration time, event e) {
     free_slots_.pop_back();
     slots_[slot] = std::move(e);
   }
+
+  // The sequence number keeps events with the same time in the order of insertion.
   heap_.push_back({time, next_sequence_++, slot});
   std::push_heap(heap_.begin(), heap_.end(), later_first{});
 }
@@ -36,6 +39,8 @@ std::vector<event> event_queue::take_if(const std::function<bool(const event&)>&
     free_slots_.push_back(each.slot);
     return true;
   });
+
+  // Erasing from the middle has broken the heap order.
   std::make_heap(heap_.begin(), heap_.end(), later_first{});
   return taken;
 }

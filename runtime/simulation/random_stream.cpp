@@ -8,6 +8,8 @@ namespace understudy::sim {
 
 namespace {
 
+/// Advances `state`, and returns the next output of splitmix64. The constants are those of the
+/// reference implementation.
 std::uint64_t splitmix(std::uint64_t& state) {
   state += 0x9e3779b97f4a7c15u;
   auto z = state;
@@ -19,10 +21,14 @@ std::uint64_t splitmix(std::uint64_t& state) {
 }  // namespace
 
 random_stream::random_stream(std::uint64_t seed) {
+  // Expand the seed with splitmix64, as the authors of xoshiro recommend. Similar seeds then give
+  // unrelated states.
   for (auto& word : state_) word = splitmix(seed);
 }
 
 std::uint64_t random_stream::next() {
+  // One step of xoshiro256**: scramble a word of the state into the result, and then advance the
+  // state.
   auto& s = state_;
   const auto result = std::rotl(s[1] * 5, 7) * 9;
   const auto shifted = s[1] << 17;
@@ -37,8 +43,9 @@ std::uint64_t random_stream::next() {
 
 duration random_stream::between(duration low, duration high) {
   if (high <= low) return low;
-  return low + duration{static_cast<std::int64_t>(
-                   between(std::uint64_t{0}, static_cast<std::uint64_t>((high - low).count())))};
+  const auto span = static_cast<std::uint64_t>((high - low).count());
+  const auto offset = between(std::uint64_t{0}, span);
+  return low + duration{static_cast<std::int64_t>(offset)};
 }
 
 bool random_stream::bernoulli(double probability) {
@@ -53,6 +60,7 @@ random_stream seed_tree::stream(std::string_view name) const {
 }
 
 seed_tree seed_tree::branch(std::string_view name) const {
+  // The arbitrary constant gives a branch another seed than the stream with the same name.
   return seed_tree{derive(name) ^ 0x5bf0363563a6d9e1u};
 }
 

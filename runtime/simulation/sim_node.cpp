@@ -39,6 +39,7 @@ node::node(world& sim, std::size_t index, std::string name, node_program program
       executor_random_(seeds_.stream("executor")),
       clock_(sim.now()),
       disk_(std::make_unique<disk_image>(seeds_.stream("disk"))) {
+  // The work items that a hung disk has blocked continue once the disk responds again.
   disk_->on_unhang([this] {
     if (incarnation_) incarnation_->executor->resume_parked();
   });
@@ -47,6 +48,7 @@ node::node(world& sim, std::size_t index, std::string name, node_program program
 node::~node() = default;
 
 const node_ptr& node::context() const {
+  // The caller gets a reference, so the null pointer must outlive every node.
   static const auto& none = *new node_ptr{};
   return incarnation_ ? incarnation_->context : none;
 }
@@ -64,6 +66,7 @@ std::vector<const inspectable*> node::replicas() const {
 }
 
 std::shared_ptr<incarnation> node::make_incarnation(const starting_node_ptr& context) {
+  // The simulator's state of the process.
   auto process = std::make_shared<incarnation>();
   process->sim = &world_;
   process->node_index = static_cast<std::uint32_t>(index_);
@@ -73,12 +76,18 @@ std::shared_ptr<incarnation> node::make_incarnation(const starting_node_ptr& con
   process->disk = std::make_shared<disk_access>(*disk_);
   process->disk_errors_at_start = disk_->stats().errors;
   process->executor = std::make_shared<executor_port>(process, executor_random_, *disk_);
+
+  // The node's identity and configuration. Setting the lowest bit keeps the incarnation from being
+  // 0.
   context->cluster = world_.options().cluster;
   context->name = foreign_ ? foreign_->claimed_name : name_;
   context->id = id_;
   context->incarnation = lifecycle_random_.next() | 1;
   context->views->publish({.nodes = world_.members()});
   context->timing = world_.options().timing;
+
+  // The ports. Each start has its own random stream, so that the draws of one process do not affect
+  // the next.
   context->ports = make_process_ports(
       process,
       std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))));
@@ -101,14 +110,23 @@ void node::start() {
     restart_pending_ = stopping_;
     return;
   }
+
+  // The machine's monotonic clock starts at an arbitrary value, as after a real boot.
   using std::chrono::seconds;
   clock_.boot(lifecycle_random_.between(seconds{1}, seconds{100'000}));
   exit_message_.clear();
-  paused_ = stopping_ = restart_pending_ = powered_off_ = false;
-  stall_started_at_ = last_busy_heartbeat_ = std::nullopt;
+  paused_ = false;
+  stopping_ = false;
+  restart_pending_ = false;
+  powered_off_ = false;
+  stall_started_at_.reset();
+  last_busy_heartbeat_.reset();
+
   auto starting = std::make_shared<node_context>();
   incarnation_ = make_incarnation(starting);
   world_.log_event("start " + name_);
+
+  // Run the program. A program that fails to start counts as a root actor that has exited.
   auto process = incarnation_;
   run_iteration([&] {
     try {
@@ -154,6 +172,7 @@ void node::restart_empty() {
 }
 
 void node::pause() {
+  // A pause may replace a stall: a stopped process sends no busy heartbeats either.
   if (!incarnation_ || (paused_ && !stall_started_at_)) return;
   world_.log_event("pause " + name_);
   paused_ = true;
@@ -169,13 +188,18 @@ void node::stall() {
 
 std::optional<duration> node::last_busy_heartbeat() const {
   if (!incarnation_) return std::nullopt;
+
+  // A handler is taking time through simulate_work().
   if (const auto until = incarnation_->busy_heartbeats_until; until && !paused_)
     return std::max(last_busy_heartbeat_, std::optional{std::min(world_.now(), *until)});
+
+  // A stalled process sends busy heartbeats for at most `stall_timeout`.
   if (!stall_started_at_) return last_busy_heartbeat_;
   return std::min(world_.now(), *stall_started_at_ + world_.options().timing.stall_timeout);
 }
 
 void node::end_stall() {
+  // Keep the time of the last busy heartbeat, which is computed from the start of the stall.
   last_busy_heartbeat_ = last_busy_heartbeat();
   stall_started_at_.reset();
 }
@@ -203,12 +227,14 @@ void node::freeze(crash_cause cause) {
 }
 
 void node::abort_frozen(const running_work& work, crash_cause cause) {
-  const auto description = name_ + " aborts, because the handler " +
-                           (work.handler != nullptr ? work.handler : "without a label") +
+  const std::string handler = work.handler != nullptr ? work.handler : "without a label";
+  const auto description = name_ + " aborts, because the handler " + handler +
                            (cause == crash_cause::HANG ? " has not returned" : " has crashed");
   exit_message_ = description;
   world_.log_event(description, severity::event);
   if (const auto& report = world_.options().on_failure) report("node " + description);
+
+  // Record which work has caused the crash, while the disk port is still open.
   if (work.subject.kind != work_subject::category::none) record_crash(work, cause);
   terminate(exit_kind::process_crash);
   schedule_restart();
@@ -216,6 +242,7 @@ void node::abort_frozen(const running_work& work, crash_cause cause) {
 
 /// Does the work of the live_crash_recorder, and of the busy heartbeats.
 void node::record_crash(const running_work& work, crash_cause cause) {
+  // Append the crash to the node's crash file.
   crash_entry entry{.node = id_,
                     .incarnation = context()->incarnation,
                     .wall_ms = clock_.wall_ms(),
@@ -228,8 +255,10 @@ void node::record_crash(const running_work& work, crash_cause cause) {
   (void)replace_file(storage, crash_file_name,
                      (earlier ? *earlier : "") + std::string{entry.bytes()});
 
+  // Announce the crash to each running node of this cluster that is reachable.
   for (const auto& peer : world_.nodes()) {
-    if (!peer->running() || !peer->incarnation_->alive || peer->foreign() || foreign()) continue;
+    const bool is_alive = peer->running() && peer->incarnation_->alive;
+    if (!is_alive || peer->foreign() || foreign()) continue;
     if (world_.network().is_cut(index_, peer->index())) continue;
     const auto& receiver = *peer->context();
     auto crash = entry.to_record(*receiver.ports.clock);
@@ -248,6 +277,7 @@ void node::request_stop() {
   if (!incarnation_) return;
   world_.log_event("stop " + name_);
   stopping_ = true;
+  // A paused process could not handle the request.
   resume();
   auto root = incarnation_->root;
   run_iteration([&] { caf::anon_send_exit(root, caf::exit_reason::user_shutdown); });
@@ -288,11 +318,14 @@ bool node::run_until(const std::function<bool()>& done, duration limit) {
 }
 
 void node::run_iteration(const std::function<void()>& f) {
+  // Hold the process, because the iteration may end it.
   auto process = incarnation_;
   world_.run_iteration(*process, f);
   if (!process->alive) return;
-  if (process->root_exited) return handle_root_exit();
-  world_.check_replicas(*this);
+  if (process->root_exited)
+    handle_root_exit();
+  else
+    world_.check_replicas(*this);
 }
 
 void node::handle_root_exit() {
@@ -300,8 +333,13 @@ void node::handle_root_exit() {
   const auto graceful = process->graceful_exit && stopping_;
   exit_message_ = "ended: " + process->exit_reason;
   world_.log_event(name_ + " " + exit_message_, graceful ? severity::info : severity::warning);
-  if (const auto& report = world_.options().on_failure; report && !graceful && !has_cause_to_exit())
+
+  // An exit that neither the test nor a fault has caused points to a bug.
+  const auto& report = world_.options().on_failure;
+  if (report && !graceful && !has_cause_to_exit())
     report("node " + name_ + " has exited: " + process->exit_reason);
+
+  // Kill the test's own actors. Any actor that remains is one that the root has leaked.
   for (const auto& actor : std::exchange(process->extra_actors, {}))
     world_.run_iteration(*process, [&] { caf::anon_send_exit(actor, caf::exit_reason::kill); });
   if (process->live_actors != 0)
@@ -312,22 +350,38 @@ void node::handle_root_exit() {
 
 bool node::has_cause_to_exit() {
   if (foreign_) return true;
+
+  // With a disk that no fault has touched, the only cause is the node's removal from the cluster.
   auto& last_excused = world_.last_excused_start[name_];
-  if (start_count_ > last_excused && disk_->stats().errors == incarnation_->disk_errors_at_start)
+  const bool has_disk_errors = disk_->stats().errors != incarnation_->disk_errors_at_start;
+  if (start_count_ > last_excused && !has_disk_errors)
     return !check_membership(*incarnation_->context->ports.disk);
+
   last_excused = start_count_ + 1;  // The next process finds the same files.
   return true;
 }
 
 void node::schedule_restart() {
+  // A node that the test has stopped stays down, unless start() was called during the shutdown.
+  if (stopping_ && !restart_pending_) return;
   const auto restart_delay = restart_pending_ ? duration{1} : world_.options().restart_delay;
-  if ((stopping_ && !restart_pending_) || restart_delay <= duration{0}) return;
+  if (restart_delay <= duration{0}) return;
+
   world_.schedule_call(restart_delay, [this, start = start_count_] {
+    // The test may have started the node meanwhile.
     if (start_count_ == start) this->start();
   });
 }
 
 namespace {
+
+/// Returns true if `peer` would try to connect to `ended` now, and would get the refusal.
+bool would_see_refusal(world& sim, const node& peer, const node& ended) {
+  if (!peer.running() || peer.paused() || peer.foreign()) return false;
+  if (peer.context()->observed->links.is_running(ended.id())) return false;
+  return !sim.network().is_cut(peer.index(), ended.index()) &&
+         !sim.network().is_cut(ended.index(), peer.index());
+}
 
 /// Tells the running nodes that the port of `ended` refuses connections. A real node learns that at
 /// once. Here the news comes after the heartbeat timeout, so that a failover must work without it.
@@ -335,13 +389,11 @@ void schedule_refusals(world& sim, const node& ended) {
   const auto& times = sim.options().timing;
   sim.schedule_call(
       times.heartbeat_timeout + times.heartbeat, [&sim, &ended, start = ended.start_count()] {
+        // Only the kernel of a machine that has power, and no new process, refuses connections.
         if (ended.start_count() != start || ended.powered_off() || ended.foreign()) return;
         for (std::size_t i = 0; i < sim.nodes().size(); ++i) {
           auto& peer = *sim.nodes()[i];
-          if (!peer.running() || peer.paused() || peer.foreign() ||
-              peer.context()->observed->links.is_running(ended.id()) ||
-              sim.network().is_cut(i, ended.index()) || sim.network().is_cut(ended.index(), i))
-            continue;
+          if (!would_see_refusal(sim, peer, ended)) continue;
           if (const auto monitor = peer.context()->registry->find(monitor_key()))
             peer.call([&] { post(monitor, link_down{ended.id(), /*refused=*/true}); });
         }
@@ -351,18 +403,25 @@ void schedule_refusals(world& sim, const node& ended) {
 }  // namespace
 
 void node::terminate(exit_kind kind) {
+  // Cut the process off. From here on, its ports do nothing.
   auto process = incarnation_;
   process->died_at = clock_.now();
   process->alive = false;
+
+  // A graceful exit completes the disk work items, and a crash interrupts them.
   if (kind == exit_kind::graceful)
     process->executor->drain();
   else
     process->executor->crash();
   process->disk->close();
+
+  // The node is down. The frames that have waited for the process are dropped.
   incarnation_.reset();
   paused_ = false;
   powered_off_ = kind == exit_kind::power_loss;
   world_.requeue(*process, std::exchange(deferred_events_, {}));
+
+  // Kill the actors, and release all that could keep an actor alive.
   world_.run_iteration(*process, [&] {
     if (process->root) caf::anon_send_exit(process->root, caf::exit_reason::kill);
     for (const auto& actor : process->extra_actors)
@@ -374,8 +433,14 @@ void node::terminate(exit_kind kind) {
     world_.run_iteration(*process, [&] { process->caf_timers.clear(); });
   process->executor.reset();
   process->context.reset();
-  if (kind == exit_kind::power_loss) disk_->lose_unsynced();
-  if (kind != exit_kind::power_loss) schedule_refusals(world_, *this);
+
+  // After a power loss, the page cache is gone. Otherwise the kernel lives on and refuses
+  // connections.
+  if (kind == exit_kind::power_loss)
+    disk_->lose_unsynced();
+  else
+    schedule_refusals(world_, *this);
+
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
                 " are still alive after the node terminated");
@@ -390,10 +455,14 @@ std::vector<std::string> running_actors(const node& target) {
 
 bool crash_actor(node& target, std::string_view name) {
   const bool is_running = std::ranges::count(running_actors(target), name) > 0;
-  if (const auto& context = target.context(); !is_running && context &&
-                                              context->entity_host->has_app() &&
-                                              !context->entity_host->find_actor(name))
-    throw std::invalid_argument{target.name() + " has no plain actor named " + std::string{name}};
+
+  // A name that the program does not have is a mistake in the test.
+  if (const auto& context = target.context(); !is_running && context) {
+    const auto& host = *context->entity_host;
+    if (host.has_app() && !host.find_actor(name))
+      throw std::invalid_argument{target.name() + " has no plain actor named " + std::string{name}};
+  }
+
   if (!is_running || target.paused()) return false;
   const auto address = target.incarnation_->observer->actors().find(name)->second;
   target.world_.log_event("crash the actor " + std::string{name} + " on " + target.name());

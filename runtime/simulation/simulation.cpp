@@ -8,10 +8,13 @@
 namespace understudy {
 
 simulation::simulation(simulation_options options, node_program program) {
+  // Copy what is needed below, because the options move into the world.
   const auto names = options.nodes;
   const auto start = options.auto_start;
   world_ = std::make_unique<sim::world>(std::move(options));
-  for (const auto& name : names) world_->add_node(name, program, true);
+
+  // Add all nodes before any of them starts, because a starting node reads the list of members.
+  for (const auto& name : names) world_->add_node(name, program, /*is_member=*/true);
   if (!start) return;
   for (auto& each : world_->nodes()) each->start();
 }
@@ -71,6 +74,7 @@ fault_plan simulation::run_with_faults(intensity level, duration length) {
 }
 
 fault_plan simulation::run_with_faults(const generator_options& generator) {
+  // The plan lists no faults, so play() generates all of them.
   auto plan = play({{}, generator.length, generator});
   run_for(generator.length);
   heal_all();

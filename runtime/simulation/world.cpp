@@ -41,6 +41,7 @@ world::world(simulation_options options)
 }
 
 world::~world() {
+  // Kill the nodes first, so that no actor outlives the ports that it uses.
   const auto failed_before = failed_;
   for (auto& each : nodes_) {
     try {
@@ -82,6 +83,7 @@ std::string world::leader() const {
 
 node& world::add_foreign_node(const std::string& name, node_program program,
                               foreign_identity identity) {
+  // A foreign node is not in `names_`, so that tests and fault plans do not see it.
   nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), false,
                                           std::move(identity)));
   network_.grow(nodes_.size());
@@ -107,6 +109,7 @@ void world::schedule_frame(std::uint32_t from, std::uint32_t to, duration delay,
 
 void world::schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver,
                            task work) {
+  // The delay is measured on the node's clock, which may run faster or slower than virtual time.
   queue_.push(now_ + process.clock->virtual_delay(local_delay),
               {.kind = event_kind::timer,
                .to = process.node_index,
@@ -135,8 +138,9 @@ void world::requeue(const incarnation& process, std::vector<event> deferred) {
 
 void world::drop_frames_of(const incarnation& process) {
   const auto is_lost = [&](const event& each) {
-    return !each.payload.empty() && ((each.to == process.node_index && each.has_arrived) ||
-                                     (each.from == process.node_index && each.sent_at > now_));
+    const bool has_waited = each.to == process.node_index && each.has_arrived;
+    const bool is_unsent = each.from == process.node_index && each.sent_at > now_;
+    return !each.payload.empty() && (has_waited || is_unsent);
   };
   for (const auto& each : queue_.take_if(is_lost))
     network_.on_dropped(each.from, each.to, each.payload, each.sent_at > now_);
@@ -144,7 +148,12 @@ void world::drop_frames_of(const incarnation& process) {
 
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
-  events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
+
+  // Events that keep scheduling each other without a delay would never reach `limit`.
+  if (queue_.next_time() == now_)
+    ++events_at_current_time_;
+  else
+    events_at_current_time_ = 0;
   if (events_at_current_time_ > iteration_steps_max)
     fail("livelock: zero-delay timers prevent virtual time from advancing");
   now_ = queue_.next_time();
@@ -164,22 +173,38 @@ void world::dispatch(event e) {
 
 void world::dispatch_to_node(node& target, event& e) {
   auto* process = target.current_incarnation();
-  auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::caf_timer ||
-                              e.kind == event_kind::disk_work;
-  if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
+
+  // Timers and disk work end with the process that has started them. Frames reach any process.
+  const bool bound_to_incarnation = e.kind == event_kind::timer ||
+                                    e.kind == event_kind::caf_timer ||
+                                    e.kind == event_kind::disk_work;
+  const bool is_same_process = process != nullptr && process->start_count == e.start_count;
+  if (bound_to_incarnation && !is_same_process) return;
+
+  // The event waits while the process is paused, or busy with a handler that takes time.
   e.has_arrived = true;
-  if (target.paused()) return target.defer(std::move(e));
-  if (process != nullptr && now_ < process->busy_until)
-    return queue_.push(process->busy_until, std::move(e));
+  if (target.paused()) {
+    target.defer(std::move(e));
+    return;
+  }
+  if (process != nullptr && now_ < process->busy_until) {
+    queue_.push(process->busy_until, std::move(e));
+    return;
+  }
+
   switch (e.kind) {
-    case event_kind::frame: return network_.on_arrival(e.from, e.to, std::move(e.payload), false);
+    case event_kind::frame:
+      network_.on_arrival(e.from, e.to, std::move(e.payload), /*damaged=*/false);
+      break;
     case event_kind::damaged_frame:
-      return network_.on_arrival(e.from, e.to, std::move(e.payload), true);
-    case event_kind::timer: return fire_timer(target, e);
-    case event_kind::caf_timer: return fire_caf_timers(target, *process);
+      network_.on_arrival(e.from, e.to, std::move(e.payload), /*damaged=*/true);
+      break;
+    case event_kind::timer: fire_timer(target, e); break;
+    case event_kind::caf_timer: fire_caf_timers(target, *process); break;
     case event_kind::disk_work:
-      return target.run_iteration([&] { process->executor->finish_item(e.from); });
-    case event_kind::call: return;
+      target.run_iteration([&] { process->executor->finish_item(e.from); });
+      break;
+    case event_kind::call: break;  // dispatch() runs calls itself.
   }
 }
 
@@ -198,6 +223,8 @@ void world::fire_timer(node& target, event& e) {
 void world::schedule_caf_wakeup(incarnation& process) {
   const auto deadline = process.caf_timers.next_deadline();
   if (!deadline || !process.alive) return;
+
+  // Convert the deadline from the node's clock to virtual time.
   const auto local_now = process.clock->now();
   const auto local_delay =
       std::clamp<time_point>(*deadline, local_now, local_now + caf_wakeup_delay_max) - local_now;
@@ -236,6 +263,7 @@ void world::check_replicas(node& target) {
   try {
     for (const auto* replica : target.context()->ports.inspector->take_dirty()) {
       replica->check_invariants();
+      // A foreign node belongs to another cluster, so it is not compared with our replicas.
       if (target.foreign()) continue;
       for (const auto& check : hooks_.replica_checks)
         if (auto violation = check(target, *replica))
@@ -256,6 +284,7 @@ bool world::run_until(const std::function<bool()>& done, duration limit) {
   const auto end = now_ + std::min(limit, duration::max() / 2);  // Prevents an overflow.
   while (!done()) {
     if (step(end)) continue;
+    // No further event is due in time. `done()` may depend on the time, so ask once more.
     now_ = end;
     return done();
   }
@@ -278,8 +307,13 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
     now_ = event_time;
     running_process = nullptr;
   });
+
+  // Let coverage marks and CAF's clock refer to this simulation and this process.
   const coverage_scope coverage_guard{coverage_};
   const stepped_timers::scope clock_guard{system_, process.caf_timers, process.clock->now()};
+
+  // All nodes share one actor system, so the change in its number of actors belongs to this
+  // process.
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
   f();
   const auto steps = run_actors(process);
@@ -293,15 +327,27 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
 }
 
 void world::spend_time(incarnation& process, duration length) {
-  if (process.blocking_time != nullptr) return (void)(*process.blocking_time += length);
+  // An effect or a job has its own thread, and so does not hold up the event loop.
+  if (process.blocking_time != nullptr) {
+    *process.blocking_time += length;
+    return;
+  }
   if (!process.alive) throw handler_frozen{};
+
+  // Run ahead of the simulation, but only until the handler would time out.
   const auto started_at = process.handler_started_at.value_or(now_);
   const auto limit = started_at + process.context->timing.handler_timeout();
-  now_ = process.busy_until = std::min(now_ + length, limit);
-  if (now_ - iteration_started_at_ > 2 * options_.timing.heartbeat)
+  now_ = std::min(now_ + length, limit);
+  process.busy_until = now_;
+
+  // An event loop that is blocked for long sends busy heartbeats, for at most `stall_timeout`.
+  const auto blocked_threshold = 2 * options_.timing.heartbeat;
+  if (now_ - iteration_started_at_ > blocked_threshold)
     process.busy_heartbeats_until =
         std::min(now_, iteration_started_at_ + options_.timing.stall_timeout);
-  if (process.handler_started_at && now_ - started_at > 2 * options_.timing.heartbeat) {
+
+  // These heartbeats name a slow handler. Its new entry replaces its earlier one and all past ones.
+  if (process.handler_started_at && now_ - started_at > blocked_threshold) {
     std::erase_if(process.slow_handlers, [&](const auto& each) {
       return each.until < iteration_started_at_ || each.from == started_at;
     });
@@ -338,7 +384,10 @@ void world::log(const incarnation& process, severity level, std::string message,
   timeline_entry entry{now_, process.name, level, std::move(message)};
   for (const auto& each : fields) entry.fields.emplace(each.name, each.value);
   entry.name = level == severity::event ? entry.field("event") : name;
-  is_call ? timeline_.add_call(std::move(entry)) : timeline_.add(std::move(entry));
+  if (is_call)
+    timeline_.add_call(std::move(entry));
+  else
+    timeline_.add(std::move(entry));
 }
 
 void world::report_violation(std::string message) {

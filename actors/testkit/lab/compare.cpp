@@ -25,10 +25,13 @@ bool supports(const understudy::service& target, const combination& combo) {
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
   for (const auto& each : combinations()) {
+    // The experiment must provide a service or an actor that can run under this combination.
     const bool has_code =
         each.is_stateful() ? spec.service != nullptr : spec.stateless_actor.has_value();
     if (!has_code) continue;
     if (each.is_stateful() && !supports(spec.service(), each)) continue;
+
+    // Without filters, all such combinations are selected.
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
@@ -72,6 +75,9 @@ class runner {
       row.by_plan.resize(spec.fault_plans.size());
       row.sample_runs.resize(spec.fault_plans.size());
     }
+
+    // Each combination has one run that measures its resource usage, and one for each plan and
+    // seed.
     run_count_ = combinations_.size() * (1 + spec.fault_plans.size() * spec.seeds);
   }
 
@@ -91,14 +97,18 @@ class runner {
     const auto run_index = number / combinations_.size();
     if (run_index == 0) {
       const auto cost = measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
-      return update_row([&](comparison_row& row) { row.total.usage.merge_max(cost); }, combo_index);
+      update_row([&](comparison_row& row) { row.total.usage.merge_max(cost); }, combo_index);
+      return;
     }
+
     const auto plan = (run_index - 1) % spec_.fault_plans.size();
     const auto seed = (run_index - 1) / spec_.fault_plans.size();
     auto record = run_one(combo_index, plan, spec_.seed + seed);
     const auto summary = summarize(record, spec_.latency_target);
     // The observed write IDs take much memory and are not needed after summarize().
     for (auto& each : record.requests) each.observed_writes = {};
+
+    // The report draws the timeline of the first seed only, so only that record is kept.
     update_row(
         [&](comparison_row& row) {
           row.by_plan[plan] += summary;
@@ -107,6 +117,7 @@ class runner {
         combo_index);
   }
 
+  /// Runs one simulation. A failure gets the names of the combination and the plan, and the seed.
   run_record run_one(std::size_t combo_index, std::size_t plan, std::uint64_t seed) const {
     const auto& faults = spec_.fault_plans[plan].plan;
     try {
@@ -118,6 +129,7 @@ class runner {
     }
   }
 
+  /// Adds the result of a finished run to its row by calling `f`, and reports the progress.
   template <class F>
   void update_row(F f, std::size_t combo_index) {
     const std::lock_guard lock{mutex_};
@@ -146,8 +158,10 @@ void validate_experiment(const experiment& spec) {
                                   !spec.stateless_actor->is_singleton();
   if (spec.stateless_actor && !is_each_node_actor)
     throw std::invalid_argument{"stateless_actor must come from on_each_node()"};
-  if ((spec.service && spec.load.requests().empty()) ||
-      (spec.stateless_actor && spec.stateless_load.requests().empty()))
+
+  const bool lacks_service_load = spec.service && spec.load.requests().empty();
+  const bool lacks_actor_load = spec.stateless_actor && spec.stateless_load.requests().empty();
+  if (lacks_service_load || lacks_actor_load)
     throw std::invalid_argument{
         "the workload has no requests: call reads() or writes() on the workload, or add an [[ask]] "
         "table to the file"};
@@ -163,6 +177,8 @@ void validate_experiment(const experiment& spec) {
 const workload::request_spec& workload::sample(random_source& random) const {
   std::uint64_t total = 0;
   for (const auto& each : requests_) total += each.weight;
+
+  // Draw a point in the sum of the weights, and find the request whose share contains it.
   auto remaining = random.between(1, std::max<std::uint64_t>(total, 1));
   for (const auto& each : requests_) {
     if (remaining <= each.weight) return each;

@@ -11,6 +11,7 @@ namespace understudy::compare {
 
 namespace {
 
+/// Returns the positive duration at `key`, or `fallback` if the key is absent.
 duration duration_or(const toml_reader& reader, const char* key, duration fallback) {
   if (!reader.has(key)) return fallback;
   const auto text = reader.string(key);
@@ -20,12 +21,14 @@ duration duration_or(const toml_reader& reader, const char* key, duration fallba
   return *parsed;
 }
 
+/// Reads the table `[compare]` into `spec`. An absent key keeps its value.
 void read_clients(const toml_reader& reader, experiment& spec) {
   reader.allow_only(
       {"nodes", "clients", "interval", "within", "timeout", "silence", "only", "seeds"});
   spec.nodes = static_cast<std::size_t>(
       reader.integer_or("nodes", 1, 26, static_cast<std::int64_t>(spec.nodes)));
   auto& clients = spec.clients;
+
   clients.count =
       static_cast<std::uint32_t>(reader.integer_or("clients", 1, 10'000, clients.count));
   clients.interval = duration_or(reader, "interval", clients.interval);
@@ -63,11 +66,13 @@ fault_plan read_faults(const toml_reader& reader) {
 result<experiment> load_experiment(const std::string& file, const experiment& fallback) {
   return load_toml(file, [&](const toml_reader& reader) {
     reader.allow_only({"compare", "ask", "racks", "length", "fault", "generate"});
+
+    // Each part of the file replaces the corresponding part of `fallback`.
     auto spec = fallback;
     if (const auto table = reader.table("compare")) read_clients(*table, spec);
     if (reader.has("ask")) spec.load = read_workload(reader, spec.service());
-    if (reader.has("fault") || reader.has("generate") || reader.has("length"))
-      spec.fault_plans = {{file, "the faults of " + file, read_faults(reader)}};
+    const bool has_plan = reader.has("fault") || reader.has("generate") || reader.has("length");
+    if (has_plan) spec.fault_plans = {{file, "the faults of " + file, read_faults(reader)}};
     return spec;
   });
 }

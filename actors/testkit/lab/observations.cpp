@@ -11,6 +11,7 @@
 namespace understudy::compare {
 
 void role_log::close_span(std::size_t node, duration time) {
+  // A node has no role before its first sample.
   if (!current_[node].name.empty())
     spans_.push_back({node, current_[node].name, current_[node].since, time});
 }
@@ -40,6 +41,7 @@ std::vector<fault_span> fault_spans(const fault_plan& plan) {
 
 status collect_journaled_writes(disk& node_disk, const std::string& service,
                                 load_generator& generator, std::set<write_ref>& out) {
+  // Only a tracked request carries a write ID.
   const loss_visitor visit{
       .on_loss =
           [&](const loss& lost) {
@@ -48,6 +50,8 @@ status collect_journaled_writes(disk& node_disk, const std::string& service,
             out.insert(generator.identify_write(body.getRoot<message::TrackedRequest>()));
           },
       .on_update = [](const loss_update&) {}};
+
+  // Each replication pattern keeps its journals in a directory of its own, so search them all.
   for (const auto& pattern : all_patterns()) {
     const auto directories = loss_directories(node_disk, pattern.directory(service));
     if (!directories) return directories.error();

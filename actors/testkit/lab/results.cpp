@@ -20,11 +20,14 @@ duration find_longest_outage(const std::vector<request_record>& requests) {
   };
   std::map<std::uint32_t, client_activity> clients;
   for (const auto& each : requests) {
+    // Collect the period in which each client was sending, and the times of its replies.
     auto& activity = clients[each.client];
     activity.first = std::min(activity.first, each.started_at);
     activity.last = std::max(activity.last, each.started_at);
     if (each.is_answered()) activity.reply_times.push_back(each.completed_at);
   }
+
+  // Find the longest gap. The client's last request ends the last gap.
   duration longest{0};
   for (auto& [name, activity] : clients) {
     std::ranges::sort(activity.reply_times);
@@ -49,12 +52,14 @@ std::pair<duration, duration> fault_window(const std::vector<fault_span>& faults
   return {from, to};
 }
 
+/// Returns true if the final state of the records contains `write`.
 bool survived(const std::map<std::uint32_t, write_id_set>& final_writes,
               const request_record& write) {
   const auto it = final_writes.find(write.key);
   return it != final_writes.end() && it->second.contains(write.write_id);
 }
 
+/// Returns the value at `quantile` by the nearest-rank method, or 0 if `sorted` is empty.
 duration quantile_of(const std::vector<duration>& sorted, double quantile) {
   if (sorted.empty()) return duration{0};
   const auto rank = std::ceil(quantile * static_cast<double>(sorted.size()));
@@ -74,6 +79,8 @@ void count_reads(const run_record& run, results& summary) {
   for (const auto& each : run.requests)
     if (each.operation == kind::write && each.is_answered() && survived(run.final_writes, each))
       surviving[each.key].push_back(&each);
+
+  // A read is as stale as the oldest write that it missed.
   for (const auto& each : run.requests) {
     if (each.operation != kind::read || !each.is_answered()) continue;
     ++summary.reads;
@@ -86,26 +93,42 @@ void count_reads(const run_record& run, results& summary) {
   }
 }
 
+/// Returns true if `later` completed after `earlier`, and neither write has observed the other.
+bool is_later_conflicting_write(const request_record& earlier, const request_record& later) {
+  return earlier.completed_at < later.completed_at &&
+         !earlier.observed_writes.contains(later.write_id) &&
+         !later.observed_writes.contains(earlier.write_id);
+}
+
+/// Counts the acknowledged writes that conflict with a later write to the same record.
 std::uint64_t count_conflicts(const std::vector<request_record>& requests) {
   std::map<std::uint32_t, std::vector<const request_record*>> writes;
   for (const auto& each : requests)
     if (each.operation == kind::write && each.is_answered()) writes[each.key].push_back(&each);
   std::uint64_t count = 0;
-  for (const auto& [key, key_writes] : writes)
-    count += static_cast<std::uint64_t>(
-        std::ranges::count_if(key_writes, [&key_writes = key_writes](const auto* one) {
-          return std::ranges::any_of(key_writes, [one](const auto* other) {
-            return one->completed_at < other->completed_at &&
-                   !one->observed_writes.contains(other->write_id) &&
-                   !other->observed_writes.contains(one->write_id);
-          });
-        }));
+  for (const auto& [key, key_writes] : writes) {
+    for (const auto* write : key_writes) {
+      const auto conflicts = [write](const request_record* other) {
+        return is_later_conflicting_write(*write, *other);
+      };
+      if (std::ranges::any_of(key_writes, conflicts)) ++count;
+    }
+  }
   return count;
+}
+
+/// Returns when `request` ran, relative to the faults that lasted from `from` to `to`.
+phase fault_phase_of(const request_record& request, duration from, duration to) {
+  if (request.completed_at < from) return phase::before;
+  if (request.started_at > to) return phase::after;
+  return phase::during;
 }
 
 }  // namespace
 
 void write_id_set::add(std::uint64_t id) {
+  // Extend the range that ends just before `id`. A duplicate gets a range of its own, so that
+  // duplicate_count() finds it as an overlap.
   const auto preceding = std::ranges::find(id_ranges, id - 1, &id_range::last);
   if (preceding != id_ranges.end() && !contains(id))
     preceding->last = id;
@@ -145,19 +168,20 @@ results summarize(const run_record& run, duration latency_target) {
   summary.usage = run.usage;
   summary.requests = run.requests.size();
   summary.longest_outage = find_longest_outage(run.requests);
+
+  // Availability and latency count only the answered requests.
   const auto [from, to] = fault_window(run.faults);
   for (const auto& each : run.requests) {
     if (!each.is_answered()) continue;
     ++summary.answered;
-    summary.within_target += each.completed_at - each.started_at <= latency_target ? 1 : 0;
-    summary.writes += each.operation == kind::write ? 1 : 0;
-    const auto fault_phase = each.completed_at < from ? phase::before
-                             : each.started_at > to   ? phase::after
-                                                      : phase::during;
-    summary.latencies[static_cast<std::size_t>(fault_phase)].push_back(each.completed_at -
-                                                                       each.started_at);
+    const auto latency = each.completed_at - each.started_at;
+    if (latency <= latency_target) ++summary.within_target;
+    if (each.operation == kind::write) ++summary.writes;
+    summary.latencies[static_cast<std::size_t>(fault_phase_of(each, from, to))].push_back(latency);
   }
   for (auto& each : summary.latencies) std::ranges::sort(each);
+
+  // Consistency: stale reads, and lost, duplicated and conflicting writes.
   count_reads(run, summary);
   for (const auto i : lost_writes(run)) {
     ++summary.lost;

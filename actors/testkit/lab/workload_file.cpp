@@ -28,6 +28,7 @@ class body_template {
          position = text.find('{', position + 1)) {
       range found;
       const auto end = read_range(text.substr(position), found);
+      // Most braces belong to the JSON text, and start no placeholder.
       if (end == 0) continue;
       found.prefix = text.substr(from, position - from);
       ranges_.push_back(std::move(found));
@@ -45,6 +46,7 @@ class body_template {
 
  private:
   struct range {
+    /// The literal text between the previous placeholder and this one.
     std::string prefix;
     std::uint64_t min = 0, max = 0;
   };
@@ -56,8 +58,8 @@ class body_template {
     const auto low = std::from_chars(text.data() + 1, end, out.min);
     if (low.ec != std::errc{} || !std::string_view{low.ptr, end}.starts_with("..")) return 0;
     const auto high = std::from_chars(low.ptr + 2, end, out.max);
-    if (high.ec != std::errc{} || high.ptr == end || *high.ptr != '}' || out.max < out.min)
-      return 0;
+    const bool is_closed = high.ec == std::errc{} && high.ptr != end && *high.ptr == '}';
+    if (!is_closed || out.max < out.min) return 0;
     return static_cast<std::size_t>(high.ptr + 1 - text.data());
   }
 
@@ -80,6 +82,8 @@ body_generator read_body(const toml_reader& reader, capnp::StructSchema schema) 
   const auto fill = [body, schema](capnp::AnyPointer::Builder out, random_source& random) {
     return from_json(body.render(random), out.initAs<capnp::DynamicStruct>(schema));
   };
+
+  // Render the body once now, so that an error names the line in the file.
   sim::random_stream trial_random{1};
   capnp::MallocMessageBuilder trial;
   if (const auto filled = fill(trial.getRoot<capnp::AnyPointer>(), trial_random); !filled)
@@ -95,12 +99,16 @@ unsigned read_share(const toml_reader& reader) {
 /// Reads the call of an entity, or the read of an entity's state if the table has no `request`.
 workload::request_spec read_entity_call(const toml_reader& reader, const service& target) {
   reader.allow_only({"entity", "key", "request", "body", "share"});
+
+  // Find the entity type and the template of its key.
   const auto name = reader.string("entity");
   const auto entity = std::ranges::find(target.receivers(), name, &detail::receiver_info::name);
   if (entity == target.receivers().end() || entity->kind != detail::receiver_kind::entity)
     reader.fail("entity", target.name() + " has no entity type " + name);
   const body_template key{reader.string("key")};
   if (reader.string("key").empty()) reader.fail("key", "the key of an entity must not be empty");
+
+  // Like a client, the workload reaches only public requests and a public state.
   const detail::handler_info* handler = nullptr;
   if (reader.has("request")) {
     handler = entity->find_public(reader.string("request"));
@@ -109,21 +117,23 @@ workload::request_spec read_entity_call(const toml_reader& reader, const service
   } else if (!entity->public_state) {
     reader.fail("entity", "the state of " + name + " is private; name a request");
   }
+
+  // The type 0 reads the state.
   const auto type = handler ? handler->type() : 0;
   const auto body = handler ? read_body(reader, handler->request) : nullptr;
-  return {
-      capnp::typeId<understudy::message::Invoke>(),
-      handler && !handler->is_read_only ? request_record::kind::write : request_record::kind::read,
-      read_share(reader),
-      [name, key, type, body](capnp::AnyPointer::Builder out, random_source& random) {
-        auto call = out.initAs<understudy::message::Invoke>();
-        call.setEntity(name);
-        call.setKey(data_of(key.render(random)));
-        call.setType(type);
-        if (body) body(call.getBody(), random);
-      }};
+  const bool is_write = handler && !handler->is_read_only;
+  return {capnp::typeId<understudy::message::Invoke>(),
+          is_write ? request_record::kind::write : request_record::kind::read, read_share(reader),
+          [name, key, type, body](capnp::AnyPointer::Builder out, random_source& random) {
+            auto call = out.initAs<understudy::message::Invoke>();
+            call.setEntity(name);
+            call.setKey(data_of(key.render(random)));
+            call.setType(type);
+            if (body) body(call.getBody(), random);
+          }};
 }
 
+/// Reads one `[[ask]]` table, which names either an entity or a request of the service.
 workload::request_spec read_request_spec(const toml_reader& reader, const service& target) {
   if (reader.has("entity") || target.requests().empty()) return read_entity_call(reader, target);
   reader.allow_only({"request", "body", "reads", "share"});

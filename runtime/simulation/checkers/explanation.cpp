@@ -8,9 +8,11 @@ namespace understudy::checkers {
 
 namespace {
 
+/// An explanation shows the last linearized operations, and the first ones that found no place.
 constexpr std::size_t linearized_shown_max = 6;
 constexpr std::size_t unplaced_shown_max = 12;
 
+/// Formats the operations `indices[from]` to `indices[to - 1]`, one on each line.
 std::string format_operations(const history& hist, const std::vector<std::size_t>& indices,
                               std::size_t from, std::size_t to) {
   std::string text;
@@ -37,6 +39,8 @@ std::string explain(const history& hist, const std::string& key, const search_re
   if (search.verdict == verdict::undecided)
     return text + "undecided: " + search.undecided_reason + " reached\n";
   text += "no sequential order of the operations matches their results\n";
+
+  // Show how far the search has come, and then where it got stuck.
   const auto total = search.linearized.size();
   const auto shown = std::min(total, linearized_shown_max);
   text += "  the longest linearization found has " + std::to_string(total) + " operations" +

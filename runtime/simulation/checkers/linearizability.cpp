@@ -31,6 +31,8 @@ linearizability_result check_linearizable(const history& hist, object_model mode
   return check_keys(hist, [&](const std::vector<std::size_t>& subset) {
     const auto states = make_object_states(hist, subset, model, hist.event_count());
     const auto outcome = search_frontier(*states, limits);
+
+    // The fast search gives only a verdict, so a counterexample takes further searches.
     if (outcome.verdict == verdict::not_linearizable)
       return find_counterexample(hist, subset, model, outcome.blocked);
     search_result found;

@@ -8,12 +8,14 @@ namespace understudy::checkers {
 
 namespace {
 
+/// An explanation lists at most this many requests of each kind.
 constexpr std::size_t listed_max = 20;
 
 std::string format_value(const std::string& text) {
   return to_text(history_value{text});
 }
 
+/// Returns a line such as `2 LABEL: "x" "y"`, or an empty string if there are no names.
 std::string format_list(const char* label, const std::vector<std::string>& names) {
   if (names.empty()) return {};
   auto line = std::to_string(names.size()) + " " + label + ":";
@@ -33,7 +35,9 @@ const std::string* first_difference(const replica_contents& a, const replica_con
   if (in_a == a.end() && in_b == b.end()) return nullptr;
   if (in_a == a.end()) return &in_b->first;
   if (in_b == b.end()) return &in_a->first;
-  return &std::min(in_a->first, in_b->first) == &in_a->first ? &in_a->first : &in_b->first;
+
+  // Either the values of one key differ, or the smaller key is missing from the other replica.
+  return in_b->first < in_a->first ? &in_b->first : &in_a->first;
 }
 
 }  // namespace
@@ -42,9 +46,13 @@ reconciliation_result reconcile(const request_outcomes& outcomes,
                                 const std::vector<std::string>& applied) {
   std::map<std::string, std::size_t> apply_counts;
   for (const auto& name : applied) ++apply_counts[name];
+
+  // Each acknowledged request must have been applied.
   reconciliation_result result;
   for (const auto& name : outcomes.acknowledged)
     if (!apply_counts.contains(name)) result.lost.push_back(name);
+
+  // Each applied request must have been applied once, and must not have been rejected.
   for (const auto& [name, count] : apply_counts) {
     if (count > 1) result.duplicated.push_back(name);
     if (!outcomes.acknowledged.contains(name) && !outcomes.unknown.contains(name))
@@ -58,6 +66,8 @@ reconciliation_result reconcile(const request_outcomes& outcomes,
 
 convergence_result check_convergence(const std::map<std::string, replica_contents>& replicas) {
   if (replicas.empty()) return {};
+
+  // Equality is transitive, so compare each replica with the first one only.
   const auto& [first, contents] = *replicas.begin();
   for (const auto& [name, other] : replicas) {
     const auto* key = first_difference(contents, other);

@@ -16,6 +16,18 @@ namespace understudy::compare {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+/// How long wait_until_serving() waits for replies before it asks the silent nodes again.
+constexpr std::chrono::milliseconds serving_probe_interval = 200ms;
+
+/// The pause before a request goes to the next node.
+constexpr std::chrono::milliseconds next_node_delay = 1ms;
+/// The pause once every node has been tried, because the cluster then needs time to recover.
+constexpr std::chrono::milliseconds next_round_delay = 20ms;
+
+}  // namespace
+
 load_generator::load_generator(client_transport& transport, const combination& combo,
                                const understudy::service& service, const workload& load,
                                client_options options, random_source& random)
@@ -26,12 +38,15 @@ load_generator::load_generator(client_transport& transport, const combination& c
       options_(options),
       random_(random),
       last_reply_at_(options.count) {
+  // Spread the clients evenly over the nodes.
   for (std::uint32_t i = 0; i < options_.count; ++i)
     current_node_.push_back(i % transport_.node_count());
 }
 
 void load_generator::start() {
   started_at_ = transport_.now();
+
+  // Stagger the clients across one interval, so that they do not send in bursts.
   for (std::uint32_t i = 0; i < options_.count; ++i)
     schedule_next(i, started_at_ + options_.interval * i / options_.count);
 }
@@ -57,6 +72,9 @@ std::shared_ptr<tracked_request> load_generator::make_request(const workload::re
   const auto payload = std::make_shared<tracked_request>();
   payload->type = spec.type;
   payload->body = capnp::messageToFlatArray(message);
+
+  // Find the key under which the write ID is stored: that of the entity, or of the one record that
+  // the request names. All other requests share the empty key.
   if (spec.type == capnp::typeId<understudy::message::Invoke>()) {
     const auto call = body.asReader().getAs<understudy::message::Invoke>();
     payload->key = std::string{call.getEntity()} + '/' + std::string{text_of(call.getKey())};
@@ -69,6 +87,7 @@ std::shared_ptr<tracked_request> load_generator::make_request(const workload::re
 }
 
 bool load_generator::wait_until_serving(duration limit) {
+  // Shared with the callbacks, because a reply may arrive after this function has returned.
   const auto serving = std::make_shared<std::set<std::size_t>>();
   const auto deadline = transport_.now() + limit;
   while (transport_.now() < deadline) {
@@ -78,8 +97,8 @@ bool load_generator::wait_until_serving(duration limit) {
                         [serving, node](const node_reply& reply) {
                           if (reply.code == node_reply::kind::done) serving->insert(node);
                         });
-    if (transport_.run_until([&] { return serving->size() == transport_.node_count(); }, 200ms))
-      return true;
+    const auto all_serve = [&] { return serving->size() == transport_.node_count(); };
+    if (transport_.run_until(all_serve, serving_probe_interval)) return true;
   }
   return false;
 }
@@ -94,11 +113,15 @@ void load_generator::issue_request(std::uint32_t client) {
   if (combo_.is_stateful()) {
     request.operation = spec.operation;
     request.key = intern_key(payload->key);
-    if (request.operation == request_record::kind::write)
-      request.write_id =
-          (std::uint64_t{client} + 1) << 32u | ++write_counts_[{request.key, client}];
+    if (request.operation == request_record::kind::write) {
+      // The upper half of an ID names the client, and the lower half counts its writes to this key.
+      const auto write_count = ++write_counts_[{request.key, client}];
+      request.write_id = (std::uint64_t{client} + 1) << 32u | write_count;
+    }
     payload->write_id = request.write_id;
   }
+
+  // The timeout covers all attempts of the request.
   pending_[request_index].payload = payload;
   transport_.after(options_.timeout, [this, request_index] { on_timeout(request_index); });
   send(request_index);
@@ -112,7 +135,9 @@ void load_generator::send(std::size_t request_index) {
     if (!holder) return;  // No node holds the virtual IP address, so the request will time out.
     current_node_[request.client] = *holder;
   }
-  pending.sent_to = request.node = current_node_[request.client];
+
+  request.node = current_node_[request.client];
+  pending.sent_to = request.node;
   pending.sent_at = transport_.now();
   ++pending.attempts;
   transport_.send(
@@ -124,9 +149,11 @@ void load_generator::send(std::size_t request_index) {
 
 void load_generator::on_reply(std::size_t request_index, const node_reply& reply) {
   const auto pending = pending_.find(request_index);
-  if (pending == pending_.end()) return;
+  if (pending == pending_.end()) return;  // The request has timed out.
   auto& request = requests_[request_index];
   using kind = node_reply::kind;
+
+  // An error from the handler is an answer too: the service was available.
   if (reply.code == kind::done || reply.code == kind::handler_failed) {
     if (pending->second.sent_to == current_node_[request.client])
       last_reply_at_[request.client] = transport_.now();
@@ -134,17 +161,23 @@ void load_generator::on_reply(std::size_t request_index, const node_reply& reply
     // A write that changed no record stores no write ID and must not be counted as lost.
     if (request.operation == request_record::kind::write && !reply.changed)
       request.operation = request_record::kind::other;
-    return complete(request_index, request_outcome::done);
+    complete(request_index, request_outcome::done);
+    return;
   }
-  if (reply.code == kind::unknown && !options_.retry_unknown)
-    return complete(request_index, request_outcome::unknown);
+
+  // Retrying a request that may have been executed could execute it twice.
+  if (reply.code == kind::unknown && !options_.retry_unknown) {
+    complete(request_index, request_outcome::unknown);
+    return;
+  }
+
+  // Try the next node.
   if (reply.code == kind::rejected) ++pending->second.rejections;
   switch_node(request.client, pending->second.sent_to);
-  // Back off once every node has been tried, because the cluster needs time to recover.
-  transport_.after(pending->second.attempts < transport_.node_count() ? 1ms : 20ms,
-                   [this, request_index] {
-                     if (pending_.contains(request_index)) send(request_index);
-                   });
+  const bool has_tried_all = pending->second.attempts >= transport_.node_count();
+  transport_.after(has_tried_all ? next_round_delay : next_node_delay, [this, request_index] {
+    if (pending_.contains(request_index)) send(request_index);
+  });
 }
 
 void load_generator::complete(std::size_t request, request_outcome outcome) {
@@ -192,6 +225,8 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
   // Shared with the callbacks, because a reply may arrive after this function has returned.
   const auto progress = std::make_shared<read_progress>();
   const auto deadline = transport_.now() + limit;
+
+  // Each round asks the next node for the keys that are still missing, and waits for all replies.
   for (std::size_t node = 0; progress->write_ids.size() < keys_.size();
        node = (node + 1) % transport_.node_count()) {
     for (std::uint32_t key = 0; key < keys_.size() && progress->in_flight < concurrent_reads_max;

@@ -87,7 +87,14 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   record<Record> stored{records, write_ids_key(request.getKey())};
   auto ids = read_write_ids(stored.read().getWriteIds());
   set_write_ids(reply, ids);
-  if (request.getType() == 0) return records.read_only();
+
+  // A request without a type only reads the write IDs.
+  if (request.getType() == 0) {
+    records.read_only();
+    return;
+  }
+
+  // Run the service's own handler, and watch whether it changes a record.
   const auto* type = inner.find(request.getType());
   if (type == nullptr) throw rejected{"the service has no such request"};
   change_detecting_view view{records};
@@ -97,6 +104,8 @@ void execute_tracked(const understudy::service& inner, record_view& records,
   const auto bytes = capnp::messageToFlatArray(inner_reply);
   reply.setBody(bytes.asBytes());
   reply.setChanged(view.changed());
+
+  // Store the ID in the same atomic change as the effect of the write.
   if (!view.changed() || request.getWriteId() == 0) return;
   ids.add(request.getWriteId());
   set_write_ids(stored.edit(), ids);
@@ -112,6 +121,7 @@ bool has_mergeable_records(const understudy::service& inner) {
   });
 }
 
+/// Returns a copy of `inner` with a further record kind and a handler for TrackedRequest.
 template <class Record>
 understudy::service wrap_service(const understudy::service& inner) {
   auto outer = inner;  // The copy keeps the service's record kinds and merge functions.
@@ -143,6 +153,8 @@ void write(const tracked_request& from, message::TrackedRequest::Builder to) {
 
 understudy::service with_write_tracking(const understudy::service& inner) {
   if (const auto error = inner.validate(); !error.empty()) throw std::invalid_argument{error};
+
+  // The IDs must share the fate of the effects: if concurrent writes merge, so do their IDs.
   return has_mergeable_records(inner) ? wrap_service<message::MergedWriteIds>(inner)
                                       : wrap_service<message::WriteIds>(inner);
 }

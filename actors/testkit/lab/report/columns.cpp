@@ -3,6 +3,7 @@
 namespace understudy::compare {
 
 const std::vector<column_info>& column_descriptions() {
+  // The list is never destroyed, so references to it stay valid while the process exits.
   static const auto& all = *new std::vector<column_info>{
       {"answered", "share of requests that received a reply before the timeout (--timeout)"},
       {"<=100ms", "share of requests that received a reply within the latency target (--within)"},

@@ -13,8 +13,11 @@ namespace understudy::compare {
 
 namespace {
 
+/// The number of time buckets in a timeline, whatever the length of the run.
 constexpr std::size_t bucket_count = 200;
+/// The report lists at most this many lost writes of a run, with this many bytes of each key.
 constexpr std::size_t lost_shown_max = 100;
+constexpr std::size_t lost_key_bytes_max = 60;
 
 /// Quotes `text` as a JSON string that is safe inside an HTML script element. Replaces DEL and
 /// non-ASCII bytes with "?".
@@ -22,7 +25,9 @@ std::string json_string(std::string_view text) {
   std::string json = "\"";
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
+    const bool is_special_in_json = c == '"' || c == '\\' || byte < 0x20;
+    const bool is_special_in_html = c == '<' || c == '>' || c == '&';
+    if (is_special_in_json || is_special_in_html)
       json += fmt::format("\\u{:04x}", byte);
     else
       json += byte < 0x7f ? c : '?';
@@ -30,6 +35,7 @@ std::string json_string(std::string_view text) {
   return json + '"';
 }
 
+/// Returns a JSON array with `write(element)` for each element of `list`.
 template <class List, class Write>
 std::string json_array(List&& list, Write write) {
   std::string json = "[";
@@ -40,7 +46,11 @@ std::string json_array(List&& list, Write write) {
   return json + "]";
 }
 
+// The overloads of json_of() write the data that page.js reads. It is a JavaScript literal, so the
+// keys need no quotes.
+
 std::string json_of(const results& value) {
+  // Formats three percentiles, either of one phase or, without an argument, of the whole run.
   const auto latency = [&](auto... fault_phase) {
     return fmt::format("[{:.3f},{:.3f},{:.3f}]", to_ms(value.percentile(0.5, fault_phase...)),
                        to_ms(value.percentile(0.99, fault_phase...)),
@@ -69,6 +79,7 @@ struct time_bucket {
   std::vector<duration> latencies = {};
 };
 
+/// Sorts the requests of `run` into buckets by their start time.
 std::vector<time_bucket> bucketize(const run_record& run, duration latency_target) {
   std::vector<time_bucket> buckets(bucket_count);
   for (const auto& each : run.requests) {
@@ -76,13 +87,20 @@ std::vector<time_bucket> bucketize(const run_record& run, duration latency_targe
     const auto index =
         each.started_at.count() * static_cast<std::int64_t>(bucket_count) / run.length.count();
     auto& bucket = buckets[static_cast<std::size_t>(index)];
-    if (!each.is_answered()) {
-      ++(each.outcome == request_outcome::rejected ? bucket.rejected : bucket.unknown);
-      continue;
+    if (each.outcome == request_outcome::rejected) {
+      ++bucket.rejected;
+    } else if (!each.is_answered()) {
+      ++bucket.unknown;
+    } else {
+      const auto latency = each.completed_at - each.started_at;
+      bucket.latencies.push_back(latency);
+      if (latency > latency_target)
+        ++bucket.slow;
+      else
+        ++bucket.done;
     }
-    bucket.latencies.push_back(each.completed_at - each.started_at);
-    ++(bucket.latencies.back() > latency_target ? bucket.slow : bucket.done);
   }
+
   for (auto& each : buckets) {
     if (each.latencies.empty()) continue;
     std::ranges::sort(each.latencies);
@@ -111,17 +129,20 @@ std::string json_of(const std::vector<time_bucket>& buckets) {
 }
 
 std::string json_of(const run_record& run, duration latency_target) {
+  // List only the first lost writes, but report how many there are.
   auto lost = lost_writes(run);
   const auto count = lost.size();
   lost.resize(std::min(count, lost_shown_max));
   const auto lost_list = json_array(lost, [&](std::size_t i) {
     const auto& each = run.requests[i];
-    return fmt::format("[{:.3f},{},{},{},{:.1f},{}]", to_seconds(each.started_at), each.client,
-                       json_string(std::string_view{run.keys[each.key]}.substr(0, 60)),
-                       json_string(run.node_names[each.node]),
-                       to_ms(each.completed_at - each.started_at),
-                       run.journaled.contains({each.key, each.write_id}) ? 1 : 0);
+    return fmt::format(
+        "[{:.3f},{},{},{},{:.1f},{}]", to_seconds(each.started_at), each.client,
+        json_string(std::string_view{run.keys[each.key]}.substr(0, lost_key_bytes_max)),
+        json_string(run.node_names[each.node]), to_ms(each.completed_at - each.started_at),
+        run.journaled.contains({each.key, each.write_id}) ? 1 : 0);
   });
+
+  // The timeline shows the role of each node, and the outcomes of the requests.
   const auto nodes = json_array(run.role_spans, [](const node_span& each) {
     return fmt::format("[{},{},{:.2f},{:.2f}]", each.node, json_string(each.role),
                        to_seconds(each.from), to_seconds(each.to));
@@ -146,10 +167,13 @@ std::string json_of(const labeled_choice& value) {
 }
 
 std::string json_of(const comparison& result, const std::string& setup_text) {
+  // The faults of each plan are taken from the runs of the first row.
   std::string plans;
   for (std::size_t i = 0; i < result.fault_plans.size(); ++i)
     plans +=
         (i == 0 ? "" : ",\n") + json_of(result.fault_plans[i], result.rows.front().sample_runs[i]);
+
+  // Each row has its totals, its results for each plan, and one timeline for each plan.
   const auto rows = json_array(result.rows, [&](const comparison_row& each) {
     const auto runs = json_array(each.sample_runs, [&](const run_record& run) {
       return json_of(run, result.latency_target);
@@ -161,6 +185,8 @@ std::string json_of(const comparison& result, const std::string& setup_text) {
         json_string(each.name), json_of(each.replication_label), json_of(each.failover_label),
         each.is_stateful, json_of(each.total.usage), json_of(each.total), by_plan, runs);
   });
+
+  // The glossary explains the columns.
   const auto terms = json_array(column_descriptions(), [](const column_info& each) {
     return "[" + json_string(each.name) + "," + json_string(each.description) + "]";
   });
@@ -176,6 +202,8 @@ void replace_placeholder(std::string& page, std::string_view placeholder, std::s
 
 std::string to_html(const comparison& result, const std::string& setup_text) {
   std::string page{data_file("report/page.html")};
+
+  // Each call replaces the first occurrence of its placeholder.
   replace_placeholder(page, "@script@", data_file("report/page.js"));
   replace_placeholder(page, "@data@", json_of(result, setup_text));
   replace_placeholder(page, "@style@", data_file("report/page.css"));

@@ -12,14 +12,17 @@ namespace understudy::compare {
 
 namespace {
 
+/// Returns the width of the first column, which holds the names of the rows and the table's title.
 std::size_t name_width(const comparison& result) {
-  std::size_t width = 33;
+  constexpr std::size_t title_width = 33;
+  std::size_t width = title_width;
   for (const auto& row : result.rows) width = std::max(width, row.name.size());
   return width;
 }
 
 /// Returns the table of availability, latency and consistency, totaled over all fault plans.
 std::string summary_table(const comparison& result, std::size_t width) {
+  // The header has one line of names and one of units.
   const auto target_header = fmt::format("<={:.0f}ms", to_ms(result.latency_target));
   auto text = fmt::format(
       "{:{}} {:>8} {:>8} {:>6} {:>5} {:>6} {:>6} {:>6} {:>7} {:>5} {:>9} {:>10} {:>9}\n", "", width,
@@ -34,12 +37,15 @@ std::string summary_table(const comparison& result, std::size_t width) {
                         percent(summary.within_target, summary.requests),
                         to_seconds(summary.longest_outage), to_ms(summary.percentile(0.5)),
                         to_ms(summary.percentile(0.99)), to_ms(summary.percentile(0.999)));
-    text += row.is_stateful ? fmt::format(" {:6.2f} {:7.2f} {:5} {:9} {:10} {:9}\n",
-                                          percent(summary.stale_reads, summary.reads),
-                                          to_seconds(summary.staleness_max), summary.lost,
-                                          summary.journaled, summary.duplicated, summary.conflicts)
-                            : fmt::format(" {:>6} {:>7} {:>5} {:>9} {:>10} {:>9}\n", "-", "-", "-",
-                                          "-", "-", "-");
+
+    // A stateless actor has no records, so the consistency columns do not apply.
+    if (row.is_stateful)
+      text += fmt::format(" {:6.2f} {:7.2f} {:5} {:9} {:10} {:9}\n",
+                          percent(summary.stale_reads, summary.reads),
+                          to_seconds(summary.staleness_max), summary.lost, summary.journaled,
+                          summary.duplicated, summary.conflicts);
+    else
+      text += fmt::format(" {:>6} {:>7} {:>5} {:>9} {:>10} {:>9}\n", "-", "-", "-", "-", "-", "-");
   }
   return text;
 }
@@ -51,20 +57,22 @@ std::string outage_table(const comparison& result, std::size_t width) {
   for (const auto& plan : result.fault_plans)
     text += fmt::format(" {:>{}}", plan.name, plan.name.size());
   text += '\n';
+
+  // Each column is as wide as the name of its plan.
   for (const auto& row : result.rows) {
     text += fmt::format("{:{}}", row.name, width);
     for (std::size_t i = 0; i < result.fault_plans.size(); ++i) {
       const auto& summary = row.by_plan[i];
-      text += fmt::format(
-          " {:>{}}",
-          fmt::format("{}{:.2f}", summary.lost > 0 ? "!" : "", to_seconds(summary.longest_outage)),
-          result.fault_plans[i].name.size());
+      const auto cell =
+          fmt::format("{}{:.2f}", summary.lost > 0 ? "!" : "", to_seconds(summary.longest_outage));
+      text += fmt::format(" {:>{}}", cell, result.fault_plans[i].name.size());
     }
     text += '\n';
   }
   return text;
 }
 
+/// Returns the table of latency percentiles before, during and after the faults.
 std::string latency_table(const comparison& result, std::size_t width) {
   auto text = fmt::format("{:{}} {:^20}  {:^20}  {:^20}\n", "latency, ms", width,
                           "before the faults", "during", "after");
@@ -72,21 +80,26 @@ std::string latency_table(const comparison& result, std::size_t width) {
   for (std::size_t i = 0; i < phase_count; ++i)
     text += fmt::format("{} {:>6} {:>6} {:>6}", i == 0 ? "" : " ", "p50", "p99", "p99.9");
   text += '\n';
+
+  // A phase without answered requests shows dashes.
   for (const auto& row : result.rows) {
     text += fmt::format("{:{}}", row.name, width);
     for (std::size_t i = 0; i < phase_count; ++i) {
-      text += i == 0 ? "" : " ";
-      for (const auto quantile : {0.5, 0.99, 0.999})
-        text += row.total.latencies[i].empty()
-                    ? fmt::format(" {:>6}", "-")
-                    : fmt::format(" {:6.1f}",
-                                  to_ms(row.total.percentile(quantile, static_cast<phase>(i))));
+      if (i > 0) text += " ";
+      for (const auto quantile : {0.5, 0.99, 0.999}) {
+        if (row.total.latencies[i].empty())
+          text += fmt::format(" {:>6}", "-");
+        else
+          text +=
+              fmt::format(" {:6.1f}", to_ms(row.total.percentile(quantile, static_cast<phase>(i))));
+      }
     }
     text += '\n';
   }
   return text;
 }
 
+/// Returns the table of disk, memory and network usage.
 std::string usage_table(const comparison& result, std::size_t width) {
   auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}\n", "resource usage", width,
                           "nodes", "disk KiB", "memory KiB", "sent/write", "syncs/write");
@@ -111,6 +124,7 @@ std::string column_help() {
   constexpr std::size_t indent = 17, width = 100;
   std::string text;
   for (const auto& [name, description] : column_descriptions()) {
+    // Print the name, and wrap the description with a hanging indent.
     auto line = fmt::format("  {:{}}", name, indent - 2);
     std::istringstream words{description};
     for (std::string word; words >> word;) {

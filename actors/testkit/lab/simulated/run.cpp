@@ -29,6 +29,8 @@ node_program program_of(const experiment& spec, const combination& combo, vip_tr
                         bool track_writes) {
   auto config = simulated_config();
   if (!combo.is_stateful()) return make_program(stateless_app(spec), config);
+
+  // Configure the service with the patterns of this combination.
   const auto& factory = spec.service;
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
@@ -39,6 +41,8 @@ node_program program_of(const experiment& spec, const combination& combo, vip_tr
   if (combo.uses_vip())
     service.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   config.services.push_back(std::move(service));
+
+  // Each start of a node creates the service anew, so that nothing in memory survives a crash.
   const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
     return addresses.make_manager(node);
   };
@@ -76,6 +80,8 @@ class simulated_testbed {
         const auto holders = addresses_.holders();
         return holders.empty() ? cluster_.leader() : holders.front();
       });
+
+    // Let the cluster settle before the traffic is counted.
     cluster_.advance(1s);
     cluster_.network().set_observer(
         [this](const sim::frame_event& frame) { bytes_sent_ += frame.bytes; });
@@ -112,6 +118,7 @@ bool is_partitioned(simulated_cluster& cluster, std::size_t node) {
   return !can_send || !can_receive;
 }
 
+/// Returns the label of `node` in the timeline of the report.
 std::string role_of(simulated_cluster& cluster, const combination& combo, std::size_t node) {
   const auto& host = cluster.node(cluster.nodes()[node]);
   if (!host.running()) return "down";
@@ -123,6 +130,7 @@ std::string role_of(simulated_cluster& cluster, const combination& combo, std::s
   return is_partitioned(cluster, node) ? role + ", partitioned" : role;
 }
 
+/// Returns the writes that the loss journals of all nodes list.
 std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
   std::set<write_ref> journaled;
   auto& cluster = testbed.cluster();
@@ -145,6 +153,8 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
   simulated_testbed testbed{spec, combo, plan, seed, load, combo.is_stateful()};
   auto& cluster = testbed.cluster();
   run_record record;
+
+  // Sample the role of each node, for the timeline.
   const auto started_at = cluster.now();
   const auto roles = std::make_shared<role_log>(spec.nodes);
   cluster.run_every(10ms, [&cluster, combo, started_at, roles] {
@@ -152,6 +162,8 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
       roles->record(i, role_of(cluster, combo, i), cluster.now() - started_at);
     return true;
   });
+
+  // Play the faults under load.
   testbed.clients().start();
   cluster.run_safety_phase();
   testbed.clients().stop();
@@ -159,6 +171,9 @@ run_record run_simulated(const experiment& spec, const combination& combo, const
   record.role_spans = roles->finish(cluster.now() - started_at);
   record.node_names = cluster.nodes();
   record.faults = fault_spans(cluster.plan());
+
+  // Heal the cluster, and let the pending requests end. The records then show which writes have
+  // survived.
   cluster.network().set_observer({});
   cluster.world().heal_all();
   cluster.advance(spec.clients.timeout + 5s);
@@ -177,12 +192,16 @@ resource_usage measure_simulated_usage(const experiment& spec, const combination
   constexpr auto length = 2s;
   const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
   simulated_testbed testbed{spec, combo, {}, seed, load, false};
+
+  // Returns the bytes sent and the disk syncs during one period.
   const auto measure_period = [&] {
     const auto sent = testbed.bytes_sent(), syncs = testbed.syncs();
     testbed.cluster().advance(length);
     return std::pair{static_cast<double>(testbed.bytes_sent() - sent),
                      static_cast<double>(testbed.syncs() - syncs)};
   };
+
+  // An idle cluster sends heartbeats, so measure it first, and subtract its share below.
   const auto idle = measure_period();
   testbed.clients().start();
   const auto busy = measure_period();

@@ -31,7 +31,8 @@ std::optional<std::size_t> simulated_transport::vip_holder(std::uint32_t client)
   for (const auto& name : addresses_.holders()) {
     const auto index = static_cast<std::size_t>(std::ranges::find(cluster_.nodes(), name) -
                                                 cluster_.nodes().begin());
-    if (is_reachable(home_node(client), index) && (!found || is_listening(index))) found = index;
+    if (!is_reachable(home_node(client), index)) continue;
+    if (!found || is_listening(index)) found = index;
   }
   return found;
 }
@@ -55,6 +56,8 @@ simulated_transport::call simulated_transport::call_actor(std::size_t node,
       .body = body,
       .callback = [state](call_outcome ended) { state->complete(std::move(ended)); },
       .node = std::string{detail::any_node}};
+
+  // A node whose proxy is not running rejects the call.
   auto& host = cluster_.node(cluster_.nodes()[node]);
   host.call([&] {
     if (const auto proxy = host.context()->registry->find(actor_proxy_key()))
@@ -90,45 +93,68 @@ void simulated_transport::submit(std::uint32_t client, std::size_t node,
                                  std::shared_ptr<const tracked_request> request,
                                  reply_callback callback) {
   const auto& host = cluster_.node(cluster_.nodes()[node]);
+
+  // A request to a machine without power, or across a partition, is lost without a reply.
   if (host.powered_off() || !is_reachable(home_node(client), node)) return;
   // The request waits in the socket buffer of the paused process. The process executes the request
   // after resuming, even if the client has timed out by then.
-  if (host.paused())
-    return queue_while_paused(
+  if (host.paused()) {
+    queue_while_paused(
         node, [this, client, node, request = std::move(request), callback = std::move(callback)] {
           submit(client, node, request, callback);
         });
+    return;
+  }
+
+  // The reply can be lost in the same ways as the request.
   const auto send_reply = [this, client, node, &host,
                            callback = std::move(callback)](const node_reply& reply) {
     if (host.powered_off() || !is_reachable(node, home_node(client))) return;
     after(client_latency, [callback, reply] { callback(reply); });
   };
-  if (!is_listening(node)) return send_reply({node_reply::kind::rejected});
+
+  // The kernel refuses the connection if no process listens.
+  if (!is_listening(node)) {
+    send_reply({node_reply::kind::rejected});
+    return;
+  }
+
+  // Pass the request to the stateless actor or to the service.
   const auto on_outcome = [this, send_reply](const call& completed) {
     send_reply(to_reply(completed));
   };
-  if (!combo_.is_stateful()) return call_actor(node, *request).then(on_outcome);
+  if (!combo_.is_stateful()) {
+    call_actor(node, *request).then(on_outcome);
+    return;
+  }
   auto pending = connection(node, client).call_any([&](understudy::message::Request::Builder to) {
     if (track_writes_) {
       to.setType(capnp::typeId<message::TrackedRequest>());
-      return write(*request, to.getBody().initAs<message::TrackedRequest>());
+      write(*request, to.getBody().initAs<message::TrackedRequest>());
+    } else {
+      capnp::FlatArrayMessageReader body{request->body};
+      to.setType(request->type);
+      to.getBody().set(body.getRoot<capnp::AnyPointer>());
     }
-    capnp::FlatArrayMessageReader body{request->body};
-    to.setType(request->type);
-    to.getBody().set(body.getRoot<capnp::AnyPointer>());
   });
   pending.then(on_outcome);
 }
 
 void simulated_transport::queue_while_paused(std::size_t node, std::function<void()> request) {
   socket_backlog_[node].push_back(std::move(request));
+
+  // One poll serves the whole backlog, so only the first request starts it.
   if (socket_backlog_[node].size() == 1) wait_for_resume(node);
 }
 
 void simulated_transport::wait_for_resume(std::size_t node) {
   after(client_latency, [this, node] {
-    if (cluster_.node(cluster_.nodes()[node]).paused()) return wait_for_resume(node);
-    for (const auto& each : std::exchange(socket_backlog_[node], {})) each();
+    if (cluster_.node(cluster_.nodes()[node]).paused()) {
+      wait_for_resume(node);
+      return;
+    }
+    const auto backlog = std::exchange(socket_backlog_[node], {});
+    for (const auto& each : backlog) each();
   });
 }
 

@@ -63,7 +63,7 @@ status read_retry_headers(const http_request& request, const http_access& access
     if (options.idempotency_key == 0)
       return failure{errc::invalid_input, "Understudy-Retry-Age: needs an Idempotency-Key"};
   }
-  return {};
+  return done{};
 }
 
 /// Reads the query parameters `acknowledge`, `reads` and `after`, which select the consistency.
@@ -91,7 +91,7 @@ status read_consistency_parameters(const http_request& request, submit_options& 
     if (!apply_read_token(parameter->second, options.reads))
       return failure{errc::invalid_input,
                      "after: must be the Understudy-Index of an earlier response"};
-  return {};
+  return done{};
 }
 
 /// Returns the options that the headers and the query parameters of a call select.

@@ -89,15 +89,20 @@ class json_schema_writer {
 
   /// Returns a reference to the schema of `type`. Equal names of different structs get a number.
   openapi_node refer_to(capnp::StructSchema type, bool is_input) {
+    // Each struct is described only once in each direction.
     for (const auto& each : named_)
       if (each.type == type && each.is_input == is_input)
         return openapi_reference("schemas", each.name);
+
+    // The display name is FILE:NAME, and two files may use the same name.
     const std::string_view full = type.getProto().getDisplayName().cStr();
     const auto stem = std::string{full.substr(full.rfind(':') + 1)} + (is_input ? "Input" : "");
     auto name = stem;
     for (int number = 2; schemas_.contains(name); ++number) name = stem + std::to_string(number);
+
+    // Reserve the name before describing the fields, because the struct may contain itself.
     named_.push_back({type, is_input, name});
-    schemas_[name] = nullptr;  // The struct may contain itself.
+    schemas_[name] = nullptr;
     auto described = describe_struct(type, is_input);
     schemas_[name] = std::move(described);
     return openapi_reference("schemas", name);
@@ -112,36 +117,43 @@ class json_schema_writer {
 
   openapi_node describe_struct(capnp::StructSchema type, bool is_input) {
     openapi_node out{{"type", "object"}, {"properties", openapi_node::object()}};
-    std::string members;
+    std::string union_members;
     for (const auto field : type.getFields()) {
       const std::string name{json_format::name_of(field)};
       auto schema = describe_field(field, is_input);
-      if (schema.is_null()) continue;
+      if (schema.is_null()) continue;  // The field has no JSON form.
       out["properties"][name] = std::move(schema);
       if (json_format::is_union_member(field))
-        members += (members.empty() ? "" : ", ") + name;
+        union_members += (union_members.empty() ? "" : ", ") + name;
       else if (!is_input && is_always_written(field))
         out["required"].push_back(name);
     }
-    if (!members.empty()) out["description"] = "Has at most one of " + members + ".";
+    if (!union_members.empty()) out["description"] = "Has at most one of " + union_members + ".";
     if (is_input) out["additionalProperties"] = false;
     return out;
   }
 
+  /// Returns true if every reply has `field`. The encoder omits only a null pointer without a
+  /// default.
   static bool is_always_written(const capnp::StructSchema::Field& field) {
     const auto type = field.getType();
+    const bool is_pointer = type.isText() || type.isData() || type.isList() || type.isStruct();
     return field.getProto().isGroup() || field.getProto().getSlot().getHadExplicitDefault() ||
-           !(type.isText() || type.isData() || type.isList() || type.isStruct());
+           !is_pointer;
   }
 
   openapi_node describe_field(const capnp::StructSchema::Field& field, bool is_input) {
     using encoding = json_format::data_encoding;
     const auto type = field.getType();
     if (field.getProto().isGroup()) return describe_struct(type.asStruct(), is_input);
+
+    // An annotation of the field can turn its bytes into hexadecimal or Base64 text.
     if (const auto coded = json_format::encoding_of(field);
         type.isData() && coded != encoding::plain)
       return {{"type", "string"},
               {"contentEncoding", coded == encoding::hex ? "base16" : "base64"}};
+
+    // The active member of a union appears even if it is a null pointer.
     if (type.isStruct() && json_format::is_union_member(field))
       return {{"oneOf", {describe_type(type, is_input), openapi_node{{"type", "null"}}}}};
     return describe_type(type, is_input);
@@ -188,19 +200,24 @@ class json_schema_writer {
   std::vector<named_struct> named_;
 };
 
+/// Fills `openapi_frame` with the paths of the services.
 class openapi_writer {
  public:
   openapi_writer() {
+    // The frame omits what would repeat: a parameter's name, and its type if that is a string.
     for (auto& [name, parameter] : document_["components"]["parameters"].items()) {
       parameter["name"] = name;
       parameter.emplace("schema", openapi_node{{"type", "string"}});
     }
+
+    // Every error response has one of the same two bodies.
     const auto error = reply_schema<message::HttpError>();
     const auto outcome = reply_schema<message::HttpOutcome>();
     for (auto& [status, response] : document_["components"]["responses"].items())
       response["content"] = json_content({{"anyOf", {error, outcome}}});
   }
 
+  /// Adds the public requests and the entity types of a service.
   void add(const service& described, bool is_on_each_node) {
     const auto path = "/api/v1/services/" + described.name() + "/";
     for (const auto& each : described.requests()) {
@@ -228,43 +245,57 @@ class openapi_writer {
     return schemas_.refer_to(capnp::Schema::from<Document>(), false);
   }
 
+  /// Returns the parameters `further`, followed by those that every call of an entity takes.
+  static names with_caller(names further) {
+    further.insert(further.end(), {"key", "Understudy-Caller", "Understudy-Groups"});
+    return further;
+  }
+
   void add_entity(const std::string& path, const detail::receiver_info& entity) {
-    add_operation(path, "get", capnp::Schema::from<message::KeyList>(),
-                  {"prefix", "cursor", "limit"})["responses"]["200"]["content"]
-        .erase(capnp_content_type);
+    // The list of keys exists only as JSON.
+    auto& list = add_operation(path, "get", capnp::Schema::from<message::KeyList>(),
+                               {"prefix", "cursor", "limit"});
+    list["responses"]["200"]["content"].erase(capnp_content_type);
+
     if (entity.public_state)
       add_watch(add_operation(path + "/{key}", "get", entity.state, {"key", "reads", "after"}));
+
+    // Every public request has a POST. A read-only one also has a GET, which can be watched.
     for (const auto& each : entity.handlers) {
       if (!each.is_public) continue;
       const auto call = path + "/{key}/" + each.name();
-      const auto with_caller = [](names further) {
-        further.insert(further.end(), {"key", "Understudy-Caller", "Understudy-Groups"});
-        return further;
-      };
       auto& post = add_call(call, each.request, each.reply, with_caller({}));
       auto query = with_caller({"request", "reads", "after"});
       if (each.request.findFieldByName("cursor") != nullptr) query.emplace_back("cursor");
       if (each.is_read_only) add_watch(add_operation(call, "get", each.reply, query));
-      if (!each.has_responder) continue;
-      post["responses"]["202"] = {
-          {"description", "The request is open. A GET of the Location waits for the reply."},
-          {"content", json_content(reply_schema<message::AcceptedRequest>())}};
-      post["responses"]["410"] = {
-          {"description", "The request was executed, and then cancelled. No reply will follow."},
-          {"content", json_content(reply_schema<message::HttpOutcome>())}};
-      add_operation(call, "get", each.reply, with_caller({"id", "Prefer"}))["responses"] =
-          post["responses"];
-      auto& cancel = add_operation(call, "delete", each.reply, with_caller({"id", "Prefer"}));
-      cancel["description"] = "Cancels an open request, and waits like a GET. Safe to repeat.";
-      cancel["responses"]["202"] = post["responses"]["202"];
-      auto& last = cancel["responses"]["200"];
-      last["description"] = "The reply, or the outcome `cancelled` if there is no reply.";
-      last["content"].update(json_content(
-          {{"anyOf",
-            {schemas_.refer_to(each.reply, false), reply_schema<message::HttpOutcome>()}}}));
+      if (each.has_responder) add_late_reply(call, each.reply, post);
     }
   }
 
+  /// Describes how a client follows a request that `post` has left open.
+  void add_late_reply(const std::string& path, capnp::StructSchema reply, openapi_node& post) {
+    post["responses"]["202"] = {
+        {"description", "The request is open. A GET of the Location waits for the reply."},
+        {"content", json_content(reply_schema<message::AcceptedRequest>())}};
+    post["responses"]["410"] = {
+        {"description", "The request was executed, and then cancelled. No reply will follow."},
+        {"content", json_content(reply_schema<message::HttpOutcome>())}};
+
+    // A GET resumes the wait, and so has the same responses as the POST.
+    auto& resume = add_operation(path, "get", reply, with_caller({"id", "Prefer"}));
+    resume["responses"] = post["responses"];
+
+    // A DELETE may come too late, so its success has either the reply or the cancellation.
+    auto& cancel = add_operation(path, "delete", reply, with_caller({"id", "Prefer"}));
+    cancel["description"] = "Cancels an open request, and waits like a GET. Safe to repeat.";
+    cancel["responses"]["202"] = post["responses"]["202"];
+    auto& success = cancel["responses"]["200"];
+    success["description"] = "The reply, or the outcome `cancelled` if there is no reply.";
+    success["content"].update(json_content(
+        {{"anyOf", {schemas_.refer_to(reply, false), reply_schema<message::HttpOutcome>()}}}));
+  }
+
+  /// Like add_post(), with the parameters of a replicated service.
   openapi_node& add_call(const std::string& path, capnp::StructSchema request,
                          capnp::StructSchema reply, names parameters) {
     parameters.insert(parameters.end(), {"acknowledge", "reads", "after", "Idempotency-Key",
@@ -291,12 +322,17 @@ class openapi_writer {
   openapi_node& add_operation(const std::string& path, const std::string& method,
                               capnp::StructSchema reply, const names& parameters) {
     auto& operation = document_["paths"][path][method];
+
+    // Code generators name their functions after the id, so it must be an identifier.
     auto id = method + path.substr(std::string_view{"/api/v1/services"}.size());
     std::erase_if(id, [](char c) { return c == '{' || c == '}'; });
     std::ranges::replace(id, '/', '_');
     operation["operationId"] = id;
+
     for (const auto& each : parameters)
       operation["parameters"].push_back(openapi_reference("parameters", each));
+
+    // Besides its reply, each operation has all error responses of the frame.
     operation["responses"]["200"] = {{"description", "The reply."},
                                      {"content", json_content(schemas_.refer_to(reply, false))}};
     operation["responses"]["200"]["content"][capnp_content_type] = openapi_node::object();

@@ -28,6 +28,14 @@ using operator_filler = std::function<void(OperatorRequest::Builder)>;
 constexpr auto overload_backoff_min = 25ms;
 constexpr auto overload_backoff_max = 1s;
 
+/// The time after which a page is returned even if it is not full.
+constexpr auto page_time_max = 60ms;
+constexpr std::uint64_t page_size_default = 100;
+
+constexpr std::size_t broadcast_id_bytes_max = 64;
+/// The messages per second that a broadcast delivers in the whole service.
+constexpr std::uint64_t broadcast_rate_default = 1000;
+
 /// Makes the response 404. Any other `rejected` makes it 400.
 struct unknown_name : rejected {
   using rejected::rejected;
@@ -49,10 +57,11 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
         reply_(std::move(reply)),
         fill_(std::move(fill)),
         write_(std::move(write)) {
-    for (const auto& service : node_->entity_host->services())
-      for (std::uint32_t i = 0; i < service.partitions; ++i)
-        if (only != nullptr ? &service == only : service.has_entities())
-          places_.emplace_back(&service, i);
+    for (const auto& service : node_->entity_host->services()) {
+      const bool is_selected = only != nullptr ? &service == only : service.has_entities();
+      if (!is_selected) continue;
+      for (std::uint32_t i = 0; i < service.partitions; ++i) places_.emplace_back(&service, i);
+    }
     reply_.set_fallback(2 * node_->timing.request_timeout,
                         unknown_response("the node stopped or did not respond in time"));
   }
@@ -89,15 +98,20 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// Asks one partition after another from `cursor` on, until the page has `limit` results or has
   /// taken its time. Throws `rejected` for an invalid cursor.
   void ask_for_page(std::string_view cursor, std::uint32_t limit) {
+    // A cursor is PLACE-HEX: the partition at which to continue, and that partition's own cursor.
     const auto dash = std::min(cursor.find('-'), cursor.size());
     const auto digits = cursor.substr(std::min(dash + 1, cursor.size()));
     const auto inner = kj::decodeHex({digits.data(), digits.size()});
     std::size_t place = 0;
-    if (!cursor.empty() &&
-        (std::from_chars(cursor.data(), cursor.data() + dash, place).ptr != cursor.data() + dash ||
-         dash == 0 || dash == cursor.size() || place >= places_.size() || inner.hadErrors))
-      throw rejected{"cursor: must be the cursor of the previous page"};
-    deadline_ = node_->ports.clock->now() + 60ms;
+    if (!cursor.empty()) {
+      const char* place_end = cursor.data() + dash;
+      const auto parsed = std::from_chars(cursor.data(), place_end, place);
+      const bool has_place = dash != 0 && dash != cursor.size() && parsed.ptr == place_end;
+      if (!has_place || place >= places_.size() || inner.hadErrors)
+        throw rejected{"cursor: must be the cursor of the previous page"};
+    }
+
+    deadline_ = node_->ports.clock->now() + page_time_max;
     continue_page(place, {inner.begin(), inner.end()}, limit);
   }
 
@@ -110,7 +124,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     for (const auto i : selected)
       submit(i, {}, 0, [this, i, count = selected.size()](const call_outcome& result) {
         if (result.kind != outcome_kind::done) record_failure(i, result);
-        if (--waiting_ == 0) on_burst_ended(count);
+        --waiting_;
+        if (waiting_ == 0) on_burst_ended(count);
       });
   }
 
@@ -118,11 +133,18 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// drain.
   void on_burst_ended(std::size_t count) {
     duration pause{0};
-    if (overloaded_.size() >= count) pause = backoff{overload_backoff_min}.delay(backoff_count_++);
+    if (overloaded_.size() >= count) {
+      pause = backoff{overload_backoff_min}.delay(backoff_count_);
+      ++backoff_count_;
+    }
+
+    // Asking again helps only if overload is the sole obstacle, and if there is time left.
     auto& clock = *node_->ports.clock;
-    if (overloaded_.empty() || overloaded_.size() + replies_.size() < places_.size() ||
-        pause > overload_backoff_max || clock.now() + pause >= deadline_)
-      return conclude();
+    const bool has_other_failures = overloaded_.size() + replies_.size() < places_.size();
+    const bool is_out_of_time = pause > overload_backoff_max || clock.now() + pause >= deadline_;
+    if (overloaded_.empty() || has_other_failures || is_out_of_time) return conclude();
+
+    // The gateway runs the timer's task, which keeps the round on the event loop.
     const auto* service = places_[overloaded_.front()].first;
     clock.after(
         pause, node_->registry->find(gateway_key(service->name())),
@@ -139,23 +161,33 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
       failure_ = group_name(service->name(), {partition, service->partitions}) + ": " + result.text;
   }
 
+  /// Responds after the last burst.
   void conclude() {
     if (failure_.empty() || (tolerates_failures_ && !replies_.empty())) return respond(failure_);
+    // If no partition has carried the request out, and one has found it invalid, it is the client's
+    // fault.
     if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
     if (tolerates_failures_)
       return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
+
+    // Some partitions may have applied the change, so the outcome is unknown.
     reply_.send(unknown_response(
         fmt::format("{} of {} partitions have confirmed the request; repeat it to complete it ({})",
                     replies_.size(), places_.size(), failure_)));
   }
 
+  /// Asks the partition at `place` for up to `room` results after `cursor`, and goes on from there.
   void continue_page(std::size_t place, const std::string& cursor, std::uint32_t room) {
     submit(place, cursor, room, [this, place, room](const call_outcome& result) {
+      // An earlier partition of this page may have changed, and then the page is not simply
+      // rejected.
       if (result.kind != outcome_kind::done && may_have_written_)
         return reply_.send(
             unknown_response(result.text + "; repeat the request to complete it", result.reason));
       if (result.kind != outcome_kind::done)
         return reply_.send(rejected_response(result.reason, result.text));
+
+      // Stay at this partition while it has more results. Otherwise, go on to the next.
       const auto page = replies_.back().open();
       const auto rest = room - std::min(room, page->getKeys().size() + page->getWork().size());
       const auto next = page->hasCursor() ? place : place + 1;
@@ -166,6 +198,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     });
   }
 
+  /// Sends one request to the partition at `place`. Adds a reply to `replies_`, and calls `then`
+  /// with any outcome.
   void submit(std::size_t place, const std::string& cursor, std::uint32_t count_max,
               std::function<void(const call_outcome&)> then) {
     const auto* service = places_[place].first;
@@ -175,9 +209,14 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     request.setCursor(data_of(cursor));
     request.setCountMax(count_max);
     fill_(request);
+
+    // The schema lists the operations that only read first. An operator's change must survive a
+    // failover, whatever the service's default level is.
     submit_options options{.read_only = request.which() <= OperatorRequest::INSPECT};
     if (!options.read_only && !service->is_multi_writer)
       options.acknowledge = acknowledgement::quorum;
+
+    // The callback keeps the round alive, so `then` may capture `this`.
     const auto callback = [self = shared_from_this(), service, is_write = !options.read_only,
                            then = std::move(then)](call_outcome result) {
       self->may_have_written_ |= is_write && result.kind != outcome_kind::rejected;
@@ -189,6 +228,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
          execute_batch{{{capnp::typeId<OperatorRequest>(), std::move(body), callback, options}}});
   }
 
+  /// Builds and sends the response on the worker, because rendering is too slow for the event loop.
   void respond(std::string cursor) {
     reply_.run_on_worker([self = shared_from_this(), cursor = std::move(cursor)] {
       if (auto body = self->write_(self->replies_, cursor); !body.empty())
@@ -200,6 +240,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   http_reply reply_;
   operator_filler fill_;
   writer write_;
+  /// The selected partitions, each with its service. A *place* is a position in this list.
   std::vector<std::pair<const hosted_service*, std::uint32_t>> places_;
   std::vector<partition_reply> replies_;
   bool tolerates_failures_ = false;
@@ -212,6 +253,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   time_point deadline_;
 };
 
+/// Renders the keys of all `replies`, in ascending order and without duplicates.
 std::string key_list(const std::vector<partition_reply>& replies, const std::string& cursor) {
   std::set<std::string> keys;
   for (const auto& reply : replies)
@@ -234,6 +276,7 @@ std::string report_nothing(const std::vector<partition_reply>&, const std::strin
   return "{}";
 }
 
+/// Returns true if a partition's summary has pending work or a rule for `receiver`.
 bool mentions_receiver(const std::vector<partition_reply>& replies, const std::string& service,
                        const std::string& receiver) {
   const auto is_in = [&](auto list) {
@@ -268,8 +311,9 @@ class operator_call {
             call_.access.authorize(user_role::read, {.keys = {prefix}}, call_.reply))
       return call_.reply.send(*refusal);
     const auto fill = [entity = find_entity().name, prefix](OperatorRequest::Builder step) {
-      step.initListKeys().setEntity(entity);
-      step.getListKeys().setPrefix(data_of(prefix));
+      auto filter = step.initListKeys();
+      filter.setEntity(entity);
+      filter.setPrefix(data_of(prefix));
     };
     page(round(host_.find_service(call_.names[0]), fill, key_list));
   }
@@ -289,18 +333,22 @@ class operator_call {
     const auto fill = [service = call_.names[0], &entity, key](auto step) {
       entities::set_address(step.initInspect(), {service, entity.name}, key);
     };
-    round(nullptr, fill, write)->ask_all(true);
+    // Pending work for the entity may be stored in any partition of any service.
+    round(nullptr, fill, write)->ask_all(/*tolerates_failures=*/true);
   }
 
   void search() const {
     const auto& query = call_.request.query;
-    if (query.count("stuck_seconds") + query.count("step") + query.count("needs_step") +
-            (call_.is_true("unfinished") ? 1u : 0u) !=
-        1)
+    const auto filters = query.count("stuck_seconds") + query.count("step") +
+                         query.count("needs_step") + (call_.is_true("unfinished") ? 1u : 0u);
+    if (filters != 1)
       throw rejected{
           "pass exactly one of the parameters key, stuck_seconds, unfinished=true, step and "
           "needs_step"};
-    query.contains("stuck_seconds") ? list_stuck() : list_flows();
+    if (query.contains("stuck_seconds"))
+      list_stuck();
+    else
+      list_flows();
   }
 
   void fail() const {
@@ -320,7 +368,9 @@ class operator_call {
     round(owner, fill, report_nothing)->ask_once(owner->partition_of_entity(entity.name, key));
   }
 
+  /// Sends a message to one entity, or broadcasts it to all entities with a prefix.
   void send() const {
+    // The message must have a handler that writes, and that copes with the service's replication.
     const auto& entity = find_entity();
     const auto* owner = host_.find_service(call_.names[0]);
     const auto* handler = entity.find(type_id(&entity, call_.names[2]));
@@ -329,17 +379,23 @@ class operator_call {
     if (owner->is_multi_writer && !entity.tolerates_repeats)
       throw rejected{owner->name() + " has several writers, so " + entity.name +
                      " could get the message twice, but does not declare tolerates_repeats"};
+
+    // Check the id, which names the broadcast, and the message itself.
     const auto id = call_.text("id");
-    if (id.empty() || id.size() > 64 ||
-        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") != id.npos)
+    const bool is_valid_id =
+        !id.empty() && id.size() <= broadcast_id_bytes_max &&
+        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == id.npos;
+    if (!is_valid_id)
       throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
     capnp::MallocMessageBuilder body;
-    if (const auto parsed = from_json(call_.request.body.empty() ? "{}" : call_.request.body,
-                                      body.initRoot<capnp::DynamicStruct>(handler->request));
-        !parsed)
-      throw rejected{parsed.error().text};
+    const auto parsed = from_json(call_.request.body.empty() ? "{}" : call_.request.body,
+                                  body.initRoot<capnp::DynamicStruct>(handler->request));
+    if (!parsed) throw rejected{parsed.error().text};
+
+    // The partitions deliver independently, so each gets its share of the rate.
     const auto key = key_parameter("key");
-    const auto rate = static_cast<double>(call_.number("rate", 1000)) / owner->partitions;
+    const auto rate =
+        static_cast<double>(call_.number("rate", broadcast_rate_default)) / owner->partitions;
     const auto fill = [id, &entity, rate, key, prefix = key_parameter("prefix"),
                        type_id = handler->type(),
                        bytes = to_bytes(body)](OperatorRequest::Builder step) {
@@ -349,16 +405,21 @@ class operator_call {
       sent.setType(type_id);
       sent.setBody(data_of(bytes));
       sent.setRatePerSecond(rate);
-      key.empty() ? sent.setPrefix(data_of(prefix)) : sent.setKey(data_of(key));
+      if (key.empty())
+        sent.setPrefix(data_of(prefix));
+      else
+        sent.setKey(data_of(key));
     };
     const auto started = round(owner, fill, report_nothing);
-    key.empty() ? started->ask_all(false)
-                : started->ask_one(owner->partition_of_entity(entity.name, key));
+    if (key.empty())
+      started->ask_all(/*tolerates_failures=*/false);
+    else
+      started->ask_one(owner->partition_of_entity(entity.name, key));
   }
 
   void cancel() const {
     const auto fill = [id = call_.names[0]](auto step) { step.setCancelBroadcast(id); };
-    round(nullptr, fill, report_removal)->ask_all(false);
+    round(nullptr, fill, report_removal)->ask_all(/*tolerates_failures=*/false);
   }
 
   void summarize() const {
@@ -368,9 +429,8 @@ class operator_call {
         if (!failure.empty()) out.setIncomplete("a partition has not replied: " + failure);
       });
     };
-    round(
-        nullptr, [](auto step) { step.setSummarize(); }, write)
-        ->ask_all(true);
+    const auto fill = [](auto step) { step.setSummarize(); };
+    round(nullptr, fill, write)->ask_all(/*tolerates_failures=*/true);
   }
 
   void list_pending() const { if_receiver_exists(&operator_call::find_work); }
@@ -379,7 +439,7 @@ class operator_call {
 
   void unpark() const {
     const auto fill = [write = rule()](auto step) { write(step.initUnpark()); };
-    round(nullptr, fill, report_removal)->ask_all(false);
+    round(nullptr, fill, report_removal)->ask_all(/*tolerates_failures=*/false);
   }
 
  private:
@@ -391,9 +451,11 @@ class operator_call {
     return std::make_shared<partition_round>(call_.node, only, call_.reply, std::move(fill),
                                              std::move(write));
   }
+
+  /// Starts `started` for the page that the parameters `cursor` and `limit` select.
   void page(const std::shared_ptr<partition_round>& started) const {
     started->ask_for_page(call_.text("cursor"),
-                          static_cast<std::uint32_t>(call_.number("limit", 100)));
+                          static_cast<std::uint32_t>(call_.number("limit", page_size_default)));
   }
 
   /// Returns the receiver that the path names, or null if the program lacks it.
@@ -401,6 +463,7 @@ class operator_call {
     const auto* owner = host_.find_service(call_.names[0]);
     return owner == nullptr ? nullptr : owner->find(call_.names[1]);
   }
+
   const detail::receiver_info& find_entity() const {
     const auto& service = call_.names[0];
     if (host_.find_service(service) == nullptr)
@@ -415,6 +478,8 @@ class operator_call {
   /// receiver that a release has removed exists while it has pending work or a rule.
   void if_receiver_exists(void (operator_call::*then)() const) const {
     if (find_receiver() != nullptr) return (this->*then)();
+
+    // The program lacks the receiver, so ask the partitions whether they still know it.
     const auto decide = [call = call_, then](const auto& replies, const std::string& failure) {
       if (mentions_receiver(replies, call.names[0], call.names[1]))
         run(call, then);
@@ -425,9 +490,8 @@ class operator_call {
             404, "service " + call.names[0] + " has no entity type or effect " + call.names[1]));
       return std::string{};
     };
-    round(
-        nullptr, [](auto step) { step.setSummarize(); }, decide)
-        ->ask_all(true);
+    const auto fill = [](auto step) { step.setSummarize(); };
+    round(nullptr, fill, decide)->ask_all(/*tolerates_failures=*/true);
   }
 
   /// Returns the parameter `name`, which is a key or a prefix, or an empty string if it is absent.
@@ -441,22 +505,30 @@ class operator_call {
   /// only a step awaits has no handler there, so any receiver's name of a type counts.
   std::uint64_t type_id(const detail::receiver_info* receiver, const std::string& name) const {
     std::uint64_t id = 0;
-    if (name.empty() || (name.starts_with("@0x") &&
-                         std::from_chars(name.data() + 3, name.data() + name.size(), id, 16).ptr ==
-                             name.data() + name.size() &&
-                         id != 0))
-      return id;
+    if (name.empty()) return id;
+
+    // A type that the program no longer has can be named only by its id.
+    constexpr std::string_view id_prefix = "@0x";
+    if (name.starts_with(id_prefix)) {
+      const char* end = name.data() + name.size();
+      const auto parsed = std::from_chars(name.data() + id_prefix.size(), end, id, 16);
+      if (parsed.ptr == end && id != 0) return id;
+    }
+
+    // The receiver's own handler wins over the first type with this name elsewhere.
+    const bool has_steps = receiver != nullptr && !receiver->steps.empty();
     for (const auto& service : host_.services())
       for (const auto& each : service.definition.receivers())
-        for (const auto& handler : each.handlers)
-          if (handler.name() == name &&
-              (&each == receiver || (id == 0 && receiver != nullptr && !receiver->steps.empty())))
-            id = handler.type();
+        for (const auto& handler : each.handlers) {
+          if (handler.name() != name) continue;
+          if (&each == receiver || (id == 0 && has_steps)) id = handler.type();
+        }
     if (id != 0) return id;
     throw unknown_name{"the receiver has no message type " + name +
                        "; `pending list` shows the types, or their ids as @0x..."};
   }
 
+  /// Returns a function that writes the rule which the path and the parameters describe.
   std::function<void(message::ParkRule::Builder)> rule() const {
     return [names = call_.names, type = type_id(find_receiver(), call_.text("type")),
             key = key_parameter("key"), discards = call_.is_true("discard")](auto out) {
@@ -526,7 +598,7 @@ class operator_call {
 
   void set_rule() const {
     const auto fill = [write = rule()](auto step) { write(step.initPark()); };
-    round(nullptr, fill, report_nothing)->ask_all(false);
+    round(nullptr, fill, report_nothing)->ask_all(/*tolerates_failures=*/false);
   }
 
   const routed_request& call_;

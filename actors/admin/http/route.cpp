@@ -23,10 +23,14 @@ bool matches_path(std::string_view pattern, const http_request& request,
                   std::vector<std::string>& names) {
   std::string_view rest = request.path;
   names.clear();
+
+  // Consume the pattern and the path together, one placeholder or literal at a time.
   while (!pattern.empty() && !pattern.starts_with("{key}")) {
     if (pattern.front() == '{') {
-      if (names.emplace_back(rest.substr(0, rest.find('/'))).empty()) return false;
-      rest.remove_prefix(names.back().size());
+      const auto segment = rest.substr(0, rest.find('/'));
+      if (segment.empty()) return false;
+      names.emplace_back(segment);
+      rest.remove_prefix(segment.size());
       pattern.remove_prefix(pattern.find('}') + 1);
     } else {
       const auto literal = pattern.substr(0, pattern.find('{'));
@@ -35,30 +39,38 @@ bool matches_path(std::string_view pattern, const http_request& request,
       pattern.remove_prefix(literal.size());
     }
   }
+
   // Only a key may contain %2F, because a proxy that filters by path sees no separator there.
   const auto& slashes = request.encoded_slashes;
   if (!slashes.empty() && slashes.front() < request.path.size() - rest.size()) return false;
+
+  // If the pattern goes on, it does so with {key}, which takes the rest of the path.
   if (pattern.empty()) return rest.empty();
   names.emplace_back(rest);
   return true;
 }
 
+/// Returns false if `row` shares its path with another row, and is not meant for `request`.
 bool is_selected_by(const route& row, const http_request& request) {
   if (row.has(route::by_first_parameter))
     return request.query.contains(std::string{row.parameters.front().name});
   return !row.has(route::event_stream) || names_media_type(request, "Accept", "text/event-stream");
 }
 
+/// Returns the most helpful error for a request that no row matches.
 http_response no_route_response(const std::vector<route>& routes, const http_request& request) {
+  // A similar path begins with the same segment after /api/v1/.
   constexpr std::string_view api = "/api/v1/";
   const auto stem = request.path.substr(0, request.path.find('/', api.size())) + '/';
   std::set<std::string> similar;
   bool is_at_other_port = false;
-  for (std::vector<std::string> names; const auto& row : routes) {
+  std::vector<std::string> names;
+  for (const auto& row : routes) {
     if (!row.is_served_at(request.port)) {
       is_at_other_port |= matches_path(row.path, request, names);
       continue;
     }
+    // The path exists at this port, so the method is wrong.
     if (matches_path(row.path, request, names)) {
       auto response = http_error(405, fmt::format("this path takes only {}", row.method));
       response.headers.emplace("Allow", row.method);
@@ -80,7 +92,8 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
 std::optional<std::uint64_t> parse_decimal(std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  return error == std::errc{} && end == text.end() ? std::optional{number} : std::nullopt;
+  if (error != std::errc{} || end != text.end()) return std::nullopt;
+  return number;
 }
 
 status check_query_value(const query_parameter& declared, const std::string& value) {
@@ -105,11 +118,13 @@ std::string describe_parameters(const route& row) {
 
 /// Checks that `request` has no input beyond what `row` declares.
 status check_declared_input(const route& row, const http_request& request) {
-  if (std::holds_alternative<std::monostate>(row.body) && !request.body.empty() &&
-      request.body != "{}")
+  const bool has_body = !request.body.empty() && request.body != "{}";
+  if (has_body && std::holds_alternative<std::monostate>(row.body))
     return failure{errc::invalid_input, "this request takes no body; " + describe_parameters(row)};
+  // An operator who sends a condition must not believe that it was checked.
   if (row.role == user_role::operate && request.headers.contains(if_match_header))
     return failure{errc::invalid_input, "If-Match: only a request to a service can be conditional"};
+
   if (row.has(route::any_parameters)) return done{};
   for (const auto& [name, value] : request.query) {
     const auto declared = std::ranges::find(row.parameters, name, &query_parameter::name);
@@ -136,36 +151,61 @@ std::string summarize_body(std::string_view json) {
   bool is_escaped = false;
   for (const char c : json) {
     if (summary.size() >= summary_bytes_max) return summary + "...";
+
+    // Whitespace and brackets have a meaning only outside of strings.
     if (c == '"' && !is_escaped) is_quoted = !is_quoted;
     is_escaped = c == '\\' && !is_escaped;
-    if (!is_quoted && (c == ' ' || (c >= '\t' && c <= '\r'))) continue;
-    if (!is_quoted && depth == 1 && (c == ',' || c == '}')) member_bytes = 0;
-    if (!is_quoted) depth += (c == '{' || c == '[') - (c == '}' || c == ']');
-    if (member_bytes < member_bytes_max) summary += c;
-    if (member_bytes++ == member_bytes_max) summary += "...";
+    if (!is_quoted) {
+      const bool is_whitespace = c == ' ' || (c >= '\t' && c <= '\r');
+      if (is_whitespace) continue;
+      const bool ends_member = depth == 1 && (c == ',' || c == '}');
+      if (ends_member) member_bytes = 0;
+      if (c == '{' || c == '[') ++depth;
+      if (c == '}' || c == ']') --depth;
+    }
+
+    if (member_bytes < member_bytes_max)
+      summary += c;
+    else if (member_bytes == member_bytes_max)
+      summary += "...";
+    ++member_bytes;
   }
   return summary;
 }
 
+/// Returns the refusal unless the client has the role that `row` needs.
+std::optional<http_response> check_role_of_route(const route& row, const routed_request& call) {
+  const auto& access = call.access;
+  // The handler checks the keys, once it knows them.
+  if (row.has(route::some_keys)) {
+    if (access.rights()->role >= row.role) return std::nullopt;
+    return access.refuse(std::string{"the role "} + name_of(row.role));
+  }
+  if (row.role == user_role::none) return std::nullopt;
+
+  // authorize() checks again when the response is sent. That would hide the outcome from a client
+  // who has just withdrawn its own rights.
+  if (row.has(route::changes_rights)) return access.check(row.role, {});
+  return access.authorize(row.role, {}, call.reply);
+}
+
+/// Returns the refusal unless `call` may reach the handler of `row`.
 std::optional<http_response> admit(const route& row, routed_request& call) {
   const auto& request = call.request;
   auto& access = call.access;
   // This check comes first, because a node adopts the users of a view before it publishes the view.
   if (!row.has(route::before_first_view) && call.node->view()->is_provisional)
     return http_failure(503, "rejected", "noLeader", std::string{no_view_text}, users_pending_code);
+
+  // Find out for whom the client acts, and whether it may use this row.
   if (auto refusal = access.identify_caller(request)) return refusal;
   if (access.is_impersonating() && !row.has(route::end_users))
     return http_error(
         400,
         "only a request to an entity has a caller; omit Understudy-Caller, --as or on_behalf_of");
-  if (row.has(route::some_keys)) {
-    if (access.rights()->role < row.role)
-      return access.refuse(std::string{"the role "} + name_of(row.role));
-  } else if (row.role != user_role::none) {
-    if (auto refusal = row.has(route::changes_rights) ? access.check(row.role, {})
-                                                      : access.authorize(row.role, {}, call.reply))
-      return refusal;
-  }
+  if (auto refusal = check_role_of_route(row, call)) return refusal;
+
+  // The audit starts before the input is checked, so that it also records invalid attempts.
   if (row.role == user_role::operate && !row.has(route::own_audit)) {
     const auto body = escape_key(summarize_body(request.body));
     access.audit(request.method + " " + encode_target(request) + (body.empty() ? "" : " ") + body,
@@ -179,10 +219,9 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
 void parse_body_and_handle(const route& row, routed_request& call) {
   if (const auto* schema = std::get_if<capnp::StructSchema>(&row.body)) {
     call.message = std::make_shared<capnp::MallocMessageBuilder>();
-    if (const auto parsed = from_json(call.request.body.empty() ? "{}" : call.request.body,
-                                      call.message->initRoot<capnp::DynamicStruct>(*schema));
-        !parsed)
-      return call.reply.send(http_error(400, parsed.error().text));
+    const auto parsed = from_json(call.request.body.empty() ? "{}" : call.request.body,
+                                  call.message->initRoot<capnp::DynamicStruct>(*schema));
+    if (!parsed) return call.reply.send(http_error(400, parsed.error().text));
   }
   row.handler(call);
 }
@@ -200,6 +239,7 @@ std::uint64_t routed_request::number(const char* parameter, std::uint64_t fallba
 
 void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,
                  const http_reply& reply) {
+  // Find the row.
   std::vector<std::string> names;
   names.reserve(3);  // A service, an entity and a key.
   const auto row = std::ranges::find_if(routes, [&](const route& each) {
@@ -207,6 +247,8 @@ void serve_route(const std::vector<route>& routes, const node_ptr& node, http_re
            is_selected_by(each, request) && matches_path(each.path, request, names);
   });
   if (row == routes.end()) return reply.send(no_route_response(routes, request));
+
+  // Admit the request. A refused call of a service counts in that service's metrics.
   http_access access{*node, request};
   routed_request call{node, std::move(request), std::move(names), std::move(access), reply};
   if (const auto refusal = admit(*row, call)) {
@@ -214,8 +256,11 @@ void serve_route(const std::vector<route>& routes, const node_ptr& node, http_re
       count_request(*node, call.names.front(), 0, request_result::rejected);
     return reply.send(*refusal);
   }
+
+  // Run the handler, on this thread if it is quick, and otherwise on the worker.
   if (row->has(route::socket_thread)) return parse_body_and_handle(*row, call);
   reply.run_on_worker([row, call = std::move(call)]() mutable {
+    // The client may have lost its role while the request waited for the worker.
     if (!row->has(route::some_keys) && row->role != user_role::none)
       if (const auto refusal = call.access.check(row->role, {})) return call.reply.send(*refusal);
     parse_body_and_handle(*row, call);

@@ -16,17 +16,21 @@ namespace {
 /// Returns the text that `call` addresses. Responds and returns nullopt if the node has none.
 std::optional<versioned_text> current_text(const routed_request& call) {
   const auto& node = *call.node;
-  if (node.access.settings && node.view()->generation() > 0) {
-    const auto shared = node.access.settings->current();
-    return call.request.path == users_path ? shared->users : shared->settings;
+  if (!node.access.settings) {
+    call.reply.send(http_error(404, "this program reads its settings and users from files"));
+    return std::nullopt;
   }
-  call.reply.send(
-      node.access.settings
-          ? http_failure(
-                503, "rejected", "stopping",
-                "the node has not received the cluster's settings yet; start the other nodes")
-          : http_error(404, "this program reads its settings and users from files"));
-  return std::nullopt;
+
+  // The cluster's texts arrive with the first view.
+  if (node.view()->generation() == 0) {
+    call.reply.send(http_failure(
+        503, "rejected", "stopping",
+        "the node has not received the cluster's settings yet; start the other nodes"));
+    return std::nullopt;
+  }
+
+  const auto shared = node.access.settings->current();
+  return call.request.path == users_path ? shared->users : shared->settings;
 }
 
 /// Returns the text that the body of `call` replaces. Responds and returns nullopt if the new text
@@ -37,47 +41,57 @@ std::optional<versioned_text> replaced_text(const routed_request& call,
   const auto body = call.body<message::SharedText>();
   auto current = current_text(call);
   if (!current) return std::nullopt;
-  if (body.getText().size() == 0)
+
+  if (body.getText().size() == 0) {
     call.reply.send(http_error(400, "the body must have the text and the version from a GET"));
-  else if (!parsed)
+    return std::nullopt;
+  }
+  if (!parsed) {
     call.reply.send(http_error(400, parsed.error().text));
-  else if (body.getVersion() != current->version)
+    return std::nullopt;
+  }
+
+  // Optimistic concurrency: the client must have edited the current version, or it would undo
+  // another operator's change.
+  if (body.getVersion() != current->version) {
     call.reply.send(
         conflict_response(failure{errc::conflict, std::string{concurrent_change_text}}));
-  else
-    return current;
-  return std::nullopt;
+    return std::nullopt;
+  }
+  return current;
 }
 
 }  // namespace
 
 void send_shared_text(const routed_request& call) {
-  if (const auto current = current_text(call))
-    call.reply.send({200,
-                     make_json<message::SharedText>([&](auto out) {
-                       out.setText(current->text);
-                       out.setVersion(current->version);
-                     }),
-                     "application/json",
-                     {{"Cache-Control", "no-store"}}});
+  const auto current = current_text(call);
+  if (!current) return;
+  auto body = make_json<message::SharedText>([&](auto out) {
+    out.setText(current->text);
+    out.setVersion(current->version);
+  });
+  call.reply.send({200, std::move(body), "application/json", {{"Cache-Control", "no-store"}}});
 }
 
 void replace_users(const routed_request& call) {
   const std::string wanted = call.body<message::SharedText>().getText();
   const auto current = replaced_text(call, user_table::parse(wanted, "the users"));
   if (!current) return;
+
+  // The audit line describes the change instead of quoting the body, which has secrets. It also
+  // records a change that the rules refuse.
   const auto text =
       revise_users(current->text, wanted, call.node->cluster_time_ms(), call.is_true("force"));
   call.access.audit("POST " + encode_target(call.request) + " " +
                         describe_users_change(current->text, text ? *text : wanted),
                     call.reply);
   if (!text) return call.reply.send(conflict_response(text.error()));
-  respond_with_command(
-      call,
-      [&](auto command) {
-        write_text({*text, current->version}, command.initUpdateShared().initUsers());
-      },
-      /*awaits_nodes=*/true);
+
+  // The response waits for the nodes, because each enforces the rights of its own view.
+  const auto fill = [&](auto command) {
+    write_text({*text, current->version}, command.initUpdateShared().initUsers());
+  };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 void replace_settings(const routed_request& call, bool only_checks) {
@@ -87,14 +101,18 @@ void replace_settings(const routed_request& call, bool only_checks) {
   call.access.audit(
       "POST " + call.request.path + " " + describe_settings_change(current->text, wanted),
       call.reply);
+
+  // The text parses, but the running cluster must also be able to make this change.
   const versioned_text next{with_removed_services(wanted, current->text), current->version};
   const auto valid =
       call.node->access.settings->check(*call.node->view(), next, call.is_true("new_tables"));
   if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
-  respond_with_command(
-      call, [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); },
-      /*awaits_nodes=*/true);
+
+  const auto fill = [&](auto command) {
+    write_text(next, command.initUpdateShared().initSettings());
+  };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 }  // namespace understudy

@@ -49,8 +49,12 @@ class admin_actor final : public node_actor {
   };
 
   void collect_status(const node_snapshot_query& query) {
+    // A query that arrives during a collection shares its result.
     queries_.push_back(query);
     if (queries_.size() > 1) return;
+
+    // Ask for every partition, and for the metadata group. A replica that does not reply is left
+    // out.
     for (const auto& service : services_)
       for (std::uint32_t i = 0; i < service.partitions; ++i)
         unasked_replicas_.push_back({service.name, {i, service.partitions}});
@@ -70,12 +74,14 @@ class admin_actor final : public node_actor {
           [](auto) {},
           [this, replica](const auto& reply) {
             if (reply) statuses_[replica.service][replica.partition.index] = (*reply).message;
-            if (--outstanding_ == 0) publish_snapshot();
+            --outstanding_;
+            if (outstanding_ == 0) publish_snapshot();
           });
     }
     if (!unasked_replicas_.empty()) after({}, [this] { ask_replicas(); });
   }
 
+  /// Answers all waiting queries with the collected statuses and the node's own observations.
   void publish_snapshot() {
     node_snapshot next{node_table_->snapshot(),
                        std::exchange(statuses_, {}),
@@ -83,16 +89,23 @@ class admin_actor final : public node_actor {
                        now() - started_at_,
                        node().id,
                        node().view()};
+
+    // The metadata group was asked like a service, but has a field of its own.
     if (const auto group = next.services.extract(std::string{metadata_group_name}))
       next.metadata = group.mapped().begin()->second;
     next.first_view_version = node().views->first_version();
+
+    // Add the links that are cut, and the partitions for which requests keep failing.
     if (node().observed->links.has_cut_links())
       for (const auto& each : next.cluster->nodes)
         next.deaf_to[each.id] = node().observed->links.deaf_to(each.id);
     for (const auto& each : node().observed->failures.current(now(), node().timing.request_timeout))
       if (each.is_unserved) next.unserved.push_back(each.group);
+
+    // Take the queries out first, so that the next query starts a new collection.
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
-    for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
+    const auto queries = std::exchange(queries_, {});
+    for (const auto& each : queries) each.callback(snapshot);
   }
 
   // -- Leadership transfers
@@ -115,13 +128,17 @@ class admin_actor final : public node_actor {
     const auto view = node().view();
     const auto* assigned = view->find_assignment(command.service, command.partition.index);
     const bool has_proxy = assigned != nullptr && !assigned->involves(node().id);
+    const auto receiver = known.leader.is_none() || has_proxy ? node().id : known.leader;
     ask<message::TransferRequest, message::TransferReply>(
-        {known.leader.is_none() || has_proxy ? node().id : known.leader, known.replica},
-        command.timeout, [&](auto request) { request.setNode(command.target.value); },
+        {receiver, known.replica}, command.timeout,
+        [&](auto request) { request.setNode(command.target.value); },
         [this, command, deadline = now() + command.timeout](const auto& reply) {
           if (!reply) return report_timeout(command);
           if (!(*reply).body.getStarted())
             return command.callback({transfer_outcome::kind::rejected, (*reply).body.getReason()});
+
+          // The transfer has only started. Check it whenever the leader changes, and at the
+          // deadline.
           const auto replica = leader_of(command).replica;
           transfers_[replica].push_back({command, (*reply).message.head().from.node, deadline});
           node().observed->leaders.subscribe(replica, handle());
@@ -132,27 +149,32 @@ class admin_actor final : public node_actor {
 
   /// Ends the transfers of one partition that have succeeded or timed out.
   void check_transfers(actor_key replica) {
-    std::erase_if(transfers_[replica], [this](const started_transfer& each) {
-      const auto current = leader_of(each.command);
-      if (current.leader == each.command.target)
-        report_success(each, current.epoch);
-      else if (now() >= each.deadline)
-        report_timeout(each.command);
-      else
-        return false;
+    std::erase_if(transfers_[replica],
+                  [this](const started_transfer& each) { return report_if_ended(each); });
+  }
+
+  /// Returns true if `transfer` has ended, and then reports its outcome.
+  bool report_if_ended(const started_transfer& transfer) const {
+    const auto current = leader_of(transfer.command);
+    if (current.leader == transfer.command.target) {
+      report_success(transfer, current.epoch);
       return true;
-    });
+    }
+    if (now() < transfer.deadline) return false;
+    report_timeout(transfer.command);
+    return true;
   }
 
   void report_success(const started_transfer& transfer, understudy::epoch epoch) const {
     const auto& command = transfer.command;
-    command.callback(
-        {transfer_outcome::kind::done, node().name_of(command.target) + " leads " +
-                                           group_name(command.service, command.partition) +
-                                           (transfer.previous_leader == command.target
-                                                ? " already"
-                                                : " in epoch " + to_string(epoch) + ", after " +
-                                                      node().name_of(transfer.previous_leader))});
+    auto text =
+        node().name_of(command.target) + " leads " + group_name(command.service, command.partition);
+    if (transfer.previous_leader == command.target)
+      text += " already";
+    else
+      text +=
+          " in epoch " + to_string(epoch) + ", after " + node().name_of(transfer.previous_leader);
+    command.callback({transfer_outcome::kind::done, std::move(text)});
   }
 
   void report_timeout(const leader_transfer_command& command) const {

@@ -26,6 +26,7 @@ struct served_name {
   bool fails_open = false;
 };
 
+/// Joins `names`, and replaces the end of a long list by a count, as in "a, b, c and 5 more".
 std::string short_list(std::vector<std::string> names) {
   if (const auto count = names.size(); count > listed_names_max) {
     names.resize(listed_names_max - 1);
@@ -56,9 +57,11 @@ void add_server(served_name& name, const std::string& server,
   if (!has_live_backend) name.failing_servers.push_back(server);
 }
 
+/// Merges the reports of all name servers, by DNS name.
 std::map<std::string, served_name> served_names(const cluster_health& health) {
   std::map<std::string, served_name> names;
   for (const auto& node : health.nodes) {
+    // Group this server's backends by the names that they serve.
     std::map<std::string, std::vector<message::Backend::Reader>> reported;
     for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends())
       // A node that has just started has no opinion yet.
@@ -69,13 +72,17 @@ std::map<std::string, served_name> served_names(const cluster_health& health) {
   return names;
 }
 
+/// Returns the finding for a name with at least one dead backend.
 finding name_finding(const std::string& name, const served_name& state) {
+  // Name the dead backends, and the cause for the first of them.
   const bool is_one = state.down.size() == 1;
   auto down = fmt::format("{} {} down", short_list(state.down), is_one ? "is" : "are");
   if (!state.cause.empty())
     down += is_one ? ": " + state.cause : fmt::format("; {}: {}", state.down.front(), state.cause);
   const findings::dead_backends dead{
       .names = short_list(state.down), .description = down, .fails_open = state.fails_open};
+
+  // The severity depends on how many name servers have no live backend left: none, all, or some.
   const auto all = state.backends.size();
   if (state.failing_servers.empty())
     return findings::backend_down(name, all - state.down.size(), all, dead);
@@ -89,7 +96,8 @@ void add_outvoted_checks(const cluster_health& health, std::vector<finding>& fou
     std::vector<std::string> backends;
     std::string cause;
     for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends()) {
-      if (each.getLocal() != "down" || each.getState() == "down") continue;
+      const bool is_outvoted = each.getLocal() == "down" && each.getState() != "down";
+      if (!is_outvoted) continue;
       if (backends.empty()) cause = each.getReason();
       backends.push_back(each.getName());
     }
@@ -105,10 +113,15 @@ std::vector<finding> backend_findings(const cluster_health& health) {
   for (const auto& [name, state] : served_names(health))
     if (!state.down.empty()) found.push_back(name_finding(name, state));
   add_outvoted_checks(health, found);
+
+  // A large zone could crowd out all other findings, so keep the first few of each code.
   std::map<finding_code, std::size_t> counts;
   std::vector<finding> listed;
-  for (auto& each : rank_and_merge(std::move(found)))
-    if (++counts[each.code] <= backend_findings_max) listed.push_back(std::move(each));
+  for (auto& each : rank_and_merge(std::move(found))) {
+    auto& count = counts[each.code];
+    ++count;
+    if (count <= backend_findings_max) listed.push_back(std::move(each));
+  }
   return listed;
 }
 

@@ -30,24 +30,27 @@ constexpr std::uint64_t lagging_ms = 5000;
 
 std::size_t size_of(service_layout::quorum level, std::size_t voters) {
   using enum service_layout::quorum;
-  return level == one ? 1 : level == majority ? voters / 2 + 1 : voters;
+  if (level == one) return 1;
+  return level == majority ? voters / 2 + 1 : voters;
 }
 
 /// With leader-leader, `all` waits only for the reachable nodes.
 service_layout::quorum default_write_quorum(const service_config& service) {
   using enum service_layout::quorum;
   if (service.acknowledge == acknowledgement::async) return one;
-  return service.acknowledge == acknowledgement::all && has_coordinator(service.replication)
-             ? all
-             : majority;
+  const bool needs_all =
+      service.acknowledge == acknowledgement::all && has_coordinator(service.replication);
+  return needs_all ? all : majority;
 }
 
 service_layout::quorum default_read_quorum(const service_config& service) {
   using enum service_layout::quorum;
   using reads = read_policy::kind;
-  if (has_independent_replicas(service.replication) || service.reads.mode == reads::local ||
-      (service.reads.mode == reads::configured && service.acknowledge == acknowledgement::async))
-    return one;
+  // Without a read policy of its own, a service reads at the level at which it writes.
+  const bool reads_locally =
+      service.reads.mode == reads::local ||
+      (service.reads.mode == reads::configured && service.acknowledge == acknowledgement::async);
+  if (has_independent_replicas(service.replication) || reads_locally) return one;
   return service.reads.mode == reads::all ? all : majority;
 }
 
@@ -73,12 +76,15 @@ std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
   return static_cast<std::size_t>(it - nodes.begin());
 }
 
+/// Lists the nodes and decides the presence of each.
 std::vector<node_health> assess_nodes(const cluster_layout& layout,
                                       const std::vector<node_observation>& observations) {
   std::vector<node_health> nodes;
   const auto add = [&](const std::string& name) {
     if (nodes.size() < assessed_nodes_max && !position_of(nodes, name)) nodes.push_back({name});
   };
+
+  // The nodes that were asked come first, followed by the other nodes of the layout.
   for (const auto& each : observations)
     nodes.push_back(
         {.name = each.name,
@@ -88,35 +94,46 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
          .error = each.error,
          .is_foreign = each.is_foreign});
   for (const auto& name : layout.nodes) add(name);
+
+  // A node without a report still runs if a reporting node receives its heartbeats.
   for (const auto& each : observations) {
     if (!each.status) continue;
     for (auto other : each.status->getNodes()) {
       // A node with an older view may still list a removed node.
       if (each.status->getViewVersion() > layout.view->version) add(other.getName());
       const auto at = position_of(nodes, other.getName());
-      if (at && !nodes[*at].status && other.getState() == "alive")
-        nodes[*at].presence = *at < observations.size() ? node_presence::silent : node_presence::up;
+      if (!at || nodes[*at].status || other.getState() != "alive") continue;
+      const bool was_asked = *at < observations.size();
+      nodes[*at].presence = was_asked ? node_presence::silent : node_presence::up;
     }
   }
   return nodes;
 }
 
+/// Returns true if the cluster has revoked the keys of `node`, and accepts no newer key of it.
 bool is_revoked(const cluster_view& view, const peer& node) {
   const auto prefix = node_certificate_name("", node.name);
   const auto revoked = view.revoked_names.lower_bound(prefix);
-  return revoked != view.revoked_names.end() && revoked->first.starts_with(prefix) &&
-         node.file_keys.empty() &&
-         (node.key_hash.empty() || !view.accepts_key(node.key_hash, false));
+  const bool has_revoked_name =
+      revoked != view.revoked_names.end() && revoked->first.starts_with(prefix);
+  if (!has_revoked_name || !node.file_keys.empty()) return false;
+  return node.key_hash.empty() || !view.accepts_key(node.key_hash, false);
 }
 
 /// Adds what the view and the other nodes know about the absence of a node. A peer's dial error
 /// concerns the links, so it explains more than the error of the query.
 void explain_absences(const cluster_view& view, std::vector<node_health>& nodes) {
+  // In reverse order, the error of the first reporter is written last, and stays.
   for (auto reporter = nodes.rbegin(); reporter != nodes.rend(); ++reporter)
-    for (const auto other : reporter->status.value_or(message::NodeStatus::Reader{}).getNodes())
-      if (const auto at = other.hasDialError() ? position_of(nodes, other.getName()) : std::nullopt;
-          at && nodes[*at].presence == node_presence::unreachable && !nodes[*at].is_foreign)
-        nodes[*at].error = other.getDialError();
+    for (const auto other : reporter->status.value_or(message::NodeStatus::Reader{}).getNodes()) {
+      const auto at = other.hasDialError() ? position_of(nodes, other.getName()) : std::nullopt;
+      if (!at) continue;
+      auto& dialed = nodes[*at];
+      if (dialed.presence == node_presence::unreachable && !dialed.is_foreign)
+        dialed.error = other.getDialError();
+    }
+
+  // Only a view that the cluster has agreed on can show that a node is no member.
   for (auto& node : nodes) {
     const auto* known = view.find(node_id_of(node.name));
     node.is_in_cluster = known != nullptr || view.generation() == 0 || view.nodes.empty();
@@ -133,6 +150,7 @@ std::vector<partition_reports> reports_about(const service_layout& service,
     if (!nodes[i].status) continue;
     for (auto summary : nodes[i].status->getServices()) {
       if (summary.getName() != service.name) continue;
+      // The summary of a service with one partition is the report of that partition.
       if (service.partitions == 1) reports[0][i] = summary;
       for (auto each : summary.getPerPartition())
         if (each.getPartition() < service.partitions) reports[each.getPartition()][i] = each;
@@ -146,11 +164,14 @@ class node_links {
  public:
   explicit node_links(const std::vector<node_health>& nodes) {
     for (const auto& node : nodes) ids.push_back(node_id_of(node.name));
+
+    // A link fails if a node does not hear another one, although that one is running.
     for (std::size_t i = 0; i < nodes.size(); ++i)
-      for (const auto other : nodes[i].status.value_or(message::NodeStatus::Reader{}).getNodes())
-        if (const auto at = position_of(nodes, other.getName());
-            at && other.getState() != "alive" && nodes[*at].presence != node_presence::unreachable)
-          deaf_.emplace(ids[i], ids[*at]);
+      for (const auto other : nodes[i].status.value_or(message::NodeStatus::Reader{}).getNodes()) {
+        const auto at = position_of(nodes, other.getName());
+        if (!at || other.getState() == "alive") continue;
+        if (nodes[*at].presence != node_presence::unreachable) deaf_.emplace(ids[i], ids[*at]);
+      }
   }
 
   bool are_intact() const { return deaf_.empty(); }
@@ -179,11 +200,18 @@ class partition_assessor {
       health_.replicas.push_back(report ? replica_health{report->getRole(), read_condition(*report)}
                                         : replica_health{});
     if (has_total_order() || service_.has_holder()) health_.leader = find_leader();
-    if (!has_total_order() || !add_raft_members()) add_assigned_members();
+
+    // 1. A Raft group knows its own members. For any other group, the view says who they are.
+    const bool has_raft_members = has_total_order() && add_raft_members();
+    if (!has_raft_members) add_assigned_members();
+
+    // 2. Count the votes.
     add_lag();
     for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
+
+    // 3. Look for an outage. A freeze or a restore is the cause only if there is a quorum, because
+    // otherwise no command could end it.
     health_.needed = count_needed();
-    // Without a quorum, no command could end a freeze or a restore.
     if (health_.counting >= health_.needed) health_.outage = find_marker();
     if (!health_.outage && !is_available()) {
       health_.outage = explain_outage();
@@ -208,21 +236,22 @@ class partition_assessor {
     const auto named =
         reports_[node] ? position_of(nodes_, reports_[node]->getLeader()) : std::nullopt;
     if (!named || named == node) return named;
-    return is_reachable(*named) && condition(*named).service == service_state::UNKNOWN
-               ? named
-               : std::nullopt;
+    // If the named node has a report, only its own word counts.
+    if (is_reachable(*named) && condition(*named).service == service_state::UNKNOWN) return named;
+    return std::nullopt;
   }
 
   /// Returns the leader or holder with the highest epoch.
   std::optional<std::size_t> find_leader() const {
     std::optional<std::size_t> leader;
     std::uint64_t epoch = 0;
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (const auto named = executor_of(i);
-          named && (!leader || reports_[i]->getEpoch() > epoch)) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      const auto named = executor_of(i);
+      if (named && (!leader || reports_[i]->getEpoch() > epoch)) {
         leader = named;
         epoch = reports_[i]->getEpoch();
       }
+    }
     return leader;
   }
 
@@ -239,13 +268,18 @@ class partition_assessor {
       if (health_.leader == i) break;
     }
     if (!source) return false;
+
+    // A voter whose node has left the cluster still adds to the size of a quorum.
     for (auto member : source->getMembers()) {
       const bool votes = !member.getKind().startsWith("learner");
       const auto at = position_of(nodes_, member.getName());
-      health_.voters += votes;
-      health_.departed += votes && !at;
-      if (at) health_.replicas[*at].is_member = true;
-      if (at) health_.replicas[*at].is_voter = votes;
+      if (votes) ++health_.voters;
+      if (at) {
+        health_.replicas[*at].is_member = true;
+        health_.replicas[*at].is_voter = votes;
+      } else if (votes) {
+        ++health_.departed;
+      }
     }
     return true;
   }
@@ -255,9 +289,10 @@ class partition_assessor {
   void add_assigned_members() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
-      replica.is_voter = replica.is_member =
+      replica.is_member =
           row_ ? row_->has_replica(links_.ids[i]) : is_active_node(layout_, nodes_[i].name);
-      health_.voters += replica.is_voter;
+      replica.is_voter = replica.is_member;
+      if (replica.is_voter) ++health_.voters;
     }
     if (row_ == nullptr) return;
     health_.departed = row_->replicas.size() - std::min(row_->replicas.size(), health_.voters);
@@ -295,34 +330,47 @@ class partition_assessor {
     if (row_ == nullptr) return false;
     const bool is_settled = is_settled_replica(*row_, id);
     if (row_->involves(id) && !is_settled) return true;
+
     const auto version = nodes_[node].status ? nodes_[node].status->getViewVersion() : 0;
     const bool is_ahead = version > layout_.view->version &&
                           (!is_settled || condition(node).vote != vote_state::CURRENT);
-    return health_.replicas[node].is_member &&
-           (is_ahead || (version >= first_view_version(1) && version < row_->since(id)));
+    const bool predates_replica = version >= first_view_version(1) && version < row_->since(id);
+    return health_.replicas[node].is_member && (is_ahead || predates_replica);
   }
 
+  /// Decides whether the replica at `node` is behind, and whether a quorum can count on it.
   void judge_replica(std::size_t node) {
     auto& replica = health_.replicas[node];
     replica.is_moving = is_moving(node);
+
     // A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
+    // The comparison is valid only if the leader has the same view.
     const auto& judge = nodes_[health_.leader.value_or(node)].status;
-    if (row_ && !replica.is_voter && is_settled_replica(*row_, links_.ids[node]) && judge &&
-        judge->getViewVersion() == layout_.view->version)
-      replica.is_member = replica.is_behind = true;
+    const bool is_assigned = row_ && is_settled_replica(*row_, links_.ids[node]);
+    const bool has_same_view = judge && judge->getViewVersion() == layout_.view->version;
+    if (is_assigned && !replica.is_voter && has_same_view) {
+      replica.is_member = true;
+      replica.is_behind = true;
+    }
+
+    // A voter is lost if it runs, but cannot vote. Outside Raft, that is normal during a move.
     const auto vote = replica.condition.vote;
-    const bool is_lost = replica.is_voter && is_reachable(node) &&
-                         (vote == vote_state::LOST || vote == vote_state::ABSTAINS) &&
-                         (has_total_order() || !replica.is_moving);
-    replica.is_behind =
-        is_lost || (replica.is_member && !replica.is_moving && nodes_[node].status &&
-                    (replica.is_behind || vote != vote_state::CURRENT));
+    const bool is_running_voter = replica.is_voter && is_reachable(node);
+    const bool cannot_vote = vote == vote_state::LOST || vote == vote_state::ABSTAINS;
+    const bool is_lost =
+        is_running_voter && cannot_vote && (has_total_order() || !replica.is_moving);
+
+    // A moving replica is expected to lag, so it degrades the partition only if it is lost.
+    const bool should_be_current = replica.is_member && !replica.is_moving && nodes_[node].status;
+    const bool is_current = !replica.is_behind && vote == vote_state::CURRENT;
+    replica.is_behind = is_lost || (should_be_current && !is_current);
     if (replica.is_member && (replica.is_behind || !is_reachable(node)))
       health_.level = health_level::degraded;
+
     // A replica without a report is presumed to work while its node sends heartbeats.
-    if (replica.is_voter && is_reachable(node) && !is_lost &&
-        (has_vote(node) || replica.is_moving ||
-         replica.condition.service == service_state::UNKNOWN)) {
+    const bool may_work =
+        has_vote(node) || replica.is_moving || replica.condition.service == service_state::UNKNOWN;
+    if (is_running_voter && !is_lost && may_work) {
       counting_.push_back(links_.ids[node]);
       if (nodes_[node].has_stalled_disk) stalled_.push_back(links_.ids[node]);
     }
@@ -343,23 +391,31 @@ class partition_assessor {
   bool is_available() const {
     // Without a quorum, a holder still serves until its lease expires.
     if (service_.has_holder()) return health_.leader.has_value();
+
+    // Otherwise, it suffices that the requests of one replica reach an executor with a quorum.
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto at = has_total_order() ? health_.leader : executor_of(i);
       // During a move, a replica that forwards its own requests may still execute those of others.
       if (!at && !has_total_order() && reports_[i])
         at = position_of(nodes_, reports_[i]->getLeader());
-      if (at && is_reachable(*at) && condition(*at).service != service_state::REFUSES &&
-          has_quorum(*at, condition(i)))
-        return true;
+      const bool can_execute =
+          at && is_reachable(*at) && condition(*at).service != service_state::REFUSES;
+      if (can_execute && has_quorum(*at, condition(i))) return true;
     }
     return false;
   }
 
   bool has_quorum(std::size_t executor, replica_condition needs) const {
-    if (needs.write_quorum == 0) needs.read_quorum = needs.write_quorum = health_.needed;
+    // Without a report of the replica's own quorums, use those of the partition.
+    if (needs.write_quorum == 0) {
+      needs.read_quorum = health_.needed;
+      needs.write_quorum = health_.needed;
+    }
     // A node with an older view may count the replicas before a move.
     needs.read_quorum = std::min(needs.read_quorum, health_.voters);
     needs.write_quorum = std::min(needs.write_quorum, health_.voters);
+
+    // With intact links, counting suffices. A replica with a stalled disk counts only for reads.
     if (links_.are_intact())
       return counting_.size() >= std::max(needs.read_quorum, needs.write_quorum + stalled_.size());
     return is_linked_to_quorum(
@@ -376,16 +432,19 @@ class partition_assessor {
 
   /// A Raft follower may lag behind the end of a freeze or a restore, so its leader's word counts.
   std::optional<partition_outage> find_marker() const {
+    const bool has_leader_report = health_.leader && reports_[*health_.leader];
     for (const auto& [cause, code] : {std::pair{condition_cause::FROZEN, finding_code::frozen},
-                                      {condition_cause::RESTORING, finding_code::restoring}})
-      if (health_.leader && reports_[*health_.leader] ? condition(*health_.leader).cause == cause
-                                                      : find_cause(cause).has_value())
-        return partition_outage{code};
+                                      {condition_cause::RESTORING, finding_code::restoring}}) {
+      const bool is_marked = has_leader_report ? condition(*health_.leader).cause == cause
+                                               : find_cause(cause).has_value();
+      if (is_marked) return partition_outage{code};
+    }
     return std::nullopt;
   }
 
   /// Returns the first case that applies. Those that need an operator come first.
   partition_outage explain_outage() const {
+    // Collect the voters that do not count, and an explanation, preferably the leader's.
     std::vector<std::string> missing, lost;
     std::string detail;
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -394,24 +453,32 @@ class partition_assessor {
         missing.push_back(nodes_[i].name);
       else if (condition(i).vote == vote_state::LOST)
         lost.push_back(nodes_[i].name);
+
       // The findings about nodes and links explain NO_QUORUM. A holder's reason is about its role.
-      if (reports_[i] && !service_.has_holder() && (detail.empty() || health_.leader == i) &&
-          !(has_total_order() && condition(i).cause == condition_cause::NO_QUORUM))
-        detail = reports_[i]->getReason();
+      if (!reports_[i] || service_.has_holder()) continue;
+      if (has_total_order() && condition(i).cause == condition_cause::NO_QUORUM) continue;
+      if (detail.empty() || health_.leader == i) detail = reports_[i]->getReason();
     }
-    if (has_total_order() && row_ &&
-        (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader)))
-      return {finding_code::recovery_unfinished};
+
+    // These outages last until an operator acts.
+    const bool is_recovering =
+        row_ && (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader));
+    if (has_total_order() && is_recovering) return {finding_code::recovery_unfinished};
+    return {finding_code::recovery_unfinished};
     if (find_cause(condition_cause::ONLY_COPY_LOST))
       return {finding_code::only_copy_lost, lost, detail};
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
+
+    // This one ends when enough of the missing nodes return.
     if (!missing.empty() && health_.counting < health_.needed) {
       const bool needs_all = health_.counting == 0 && lost.size() >= health_.needed;
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
               missing, lost.empty() ? "" : detail,
               needs_all ? missing.size() : health_.needed - health_.counting, needs_all};
     }
+
+    // No missing node explains the outage, so report the symptom.
     if (service_.has_holder()) return {finding_code::no_holder};
     if (has_total_order())
       return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};
@@ -431,6 +498,7 @@ class partition_assessor {
   partition_health health_;
 };
 
+/// Assesses the metadata group, and finds the controller.
 metadata_health assess_metadata(const cluster_layout& layout, const std::vector<node_health>& nodes,
                                 const node_links& links) {
   metadata_health health;
@@ -440,11 +508,14 @@ metadata_health assess_metadata(const cluster_layout& layout, const std::vector<
   for (const auto& node : nodes) {
     if (node.presence == node_presence::unreachable && row->has_replica(node_id_of(node.name)))
       health.unreachable.push_back(node.name);
+    // A node that names itself as the controller is believed over one that names another.
     const auto at = node.status ? position_of(nodes, node.status->getController()) : std::nullopt;
     if (!at || nodes[*at].presence == node_presence::unreachable) continue;
     if (health.controller.empty() || nodes[*at].name == node.name)
       health.controller = nodes[*at].name;
   }
+
+  // The group is an ordinary Raft group with one partition, so the same rules apply.
   partition_reports reports;
   for (const auto& node : nodes)
     reports.push_back(node.status && node.status->hasMetadata()
@@ -482,6 +553,8 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
     for (std::uint32_t i = 0; i < partitions.size(); ++i)
       if (is_stuck(partitions[i])) stuck[{service->name, i}] = &partitions[i];
   if (stuck.empty()) return;
+
+  // Without a stuck partition, there was nothing to plan. Now gather the planner's input.
   metadata::node_statuses statuses;
   std::set<std::string> heard;
   for (const auto& node : health.nodes) {
@@ -489,6 +562,8 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
     statuses.emplace(node.name, *node.status);
     for (const auto name : node.status->getRecentlyHeard()) heard.insert(name);
   }
+
+  // An unreachable node counts as lost, unless it was heard moments ago and may still return.
   std::vector<std::string> lost;
   for (const auto& node : health.nodes) {
     if (node.presence != node_presence::unreachable) continue;
@@ -496,6 +571,8 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
     if (heard.contains(node.name)) health.recently_heard.push_back(node.name);
   }
   if (!health.recently_heard.empty()) return;
+
+  // Recommend the command only if the planner accepts it, and it would repair something.
   auto plan = metadata::plan_recovery(view, lost, statuses);
   if (!plan || plan->order.groups.empty()) return;
   health.recover_command =
@@ -505,6 +582,7 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
       found->second->needs_recovery = true;
 }
 
+/// Returns true if `node` runs, and has not reported that it is stopping.
 bool is_staying(const node_health& node) {
   return node.presence != node_presence::unreachable &&
          (!node.status || node.status->getStoppingSinceMillis() == 0);
@@ -520,6 +598,9 @@ std::vector<stop_turn> stop_turns(const cluster_view& view, const std::vector<no
     const auto* known = view.find(node_id_of(node));
     return known == nullptr || known->host.empty() ? node : known->host;
   };
+
+  // Each host takes its place by the time at which its first node began to stop. The name of the
+  // host breaks a tie.
   std::map<std::string, std::set<std::int64_t>> times;
   for (const auto& each : nodes)
     if (!is_staying(each))
@@ -527,13 +608,69 @@ std::vector<stop_turn> stop_turns(const cluster_view& view, const std::vector<no
   const auto place = [&](const std::string& node) {
     return std::pair{*times.at(host_of(node)).begin(), host_of(node)};
   };
+
   std::vector<stop_turn> turns;
-  for (const auto& each : nodes)
-    turns.push_back(is_staying(each) || place(each.name) > place(name) ? stop_turn::later
-                    : place(each.name) == place(name)                  ? stop_turn::together
-                                                                       : stop_turn::earlier);
+  for (const auto& each : nodes) {
+    if (is_staying(each) || place(each.name) > place(name))
+      turns.push_back(stop_turn::later);
+    else if (place(each.name) == place(name))
+      turns.push_back(stop_turn::together);
+    else
+      turns.push_back(stop_turn::earlier);
+  }
   return turns;
 }
+
+/// What it means for one group if the nodes whose turn is `together` stop now.
+enum class stop_effect {
+  harmless,      ///< The group keeps a quorum, or could never keep one without these nodes.
+  already_down,  ///< Too few voters are reachable for a quorum, even with these nodes.
+  loses_quorum   ///< The other nodes have no caught-up quorum yet.
+};
+
+stop_effect effect_of_stop(const partition_health& group, const std::vector<node_health>& nodes,
+                           const std::vector<stop_turn>& turns, const node_links& links) {
+  // Sort the voters into those that go now, and those that stay and are caught up.
+  std::size_t running = 0;
+  std::size_t going = 0;
+  bool takes_vote = false;
+  std::vector<node_id> rest;
+  for (std::size_t i = 0; i < group.replicas.size(); ++i) {
+    const auto& replica = group.replicas[i];
+    if (!replica.is_voter) continue;
+    if (nodes[i].presence != node_presence::unreachable) ++running;
+    const auto vote = replica.condition.vote;
+    if (turns[i] == stop_turn::together) {
+      ++going;
+      takes_vote |= vote == vote_state::CURRENT || vote == vote_state::BEHIND;
+    }
+    const bool is_caught_up =
+        vote == vote_state::CURRENT && !replica.is_behind && !nodes[i].has_stalled_disk;
+    if (turns[i] == stop_turn::later && is_caught_up) rest.push_back(links.ids[i]);
+  }
+
+  // Waiting is pointless if no vote goes, or if the other voters could never form a quorum.
+  if (!takes_vote || group.voters < going + group.needed) return stop_effect::harmless;
+  if (running < group.needed) return stop_effect::already_down;
+
+  // One of the remaining voters must be able to collect a quorum over the links that work.
+  const bool keeps_quorum = std::ranges::any_of(rest, [&](node_id executor) {
+    return is_linked_to_quorum(executor, {.read_quorum = group.needed}, rest,
+                               std::bind_front(&node_links::hears, &links),
+                               [](node_id) { return true; });
+  });
+  return keeps_quorum ? stop_effect::harmless : stop_effect::loses_quorum;
+}
+
+/// The background work of one partition.
+struct outbox_figures {
+  std::uint64_t messages = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t timers = 0;
+  std::uint64_t dead_letters = 0;
+  std::uint64_t replies = 0;
+  std::uint64_t reply_bytes = 0;
+};
 
 }  // namespace
 
@@ -546,17 +683,21 @@ bool is_linked_to_quorum(node_id executor, const replica_condition& needs,
                          const std::vector<node_id>& voters,
                          const std::function<bool(node_id, node_id)>& hears,
                          const std::function<bool(node_id)>& can_store) {
+  // Find the voters that a write reaches, directly or relayed, over links that work both ways.
   std::vector reached{executor};
   for (std::size_t i = 0; i < reached.size(); ++i)
     for (const auto each : voters)
       if (std::ranges::count(reached, each) == 0 && hears(each, reached[i]) &&
           hears(reached[i], each))
         reached.push_back(each);
-  std::size_t readers = 0, writers = 0;
+
+  // A voter counts only if the executor hears its answer.
+  std::size_t readers = 0;
+  std::size_t writers = 0;
   for (const auto each : voters) {
     if (each != executor && !hears(executor, each)) continue;
-    readers += each == executor || hears(each, executor);
-    writers += std::ranges::count(reached, each) > 0 && can_store(each);
+    if (each == executor || hears(each, executor)) ++readers;
+    if (std::ranges::count(reached, each) > 0 && can_store(each)) ++writers;
   }
   return readers >= needs.read_quorum && writers >= needs.write_quorum;
 }
@@ -612,48 +753,54 @@ const char* name_of(node_presence presence) {
   return names[static_cast<std::size_t>(presence)];
 }
 
-/// The replicas of a partition differ only by their lag. The highest figures hide no backlog.
 bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
                   std::string_view service, message::NodeStatus::Outbox::Builder out) {
-  std::map<std::uint32_t, std::array<std::uint64_t, 6>> partitions;
+  // The replicas of a partition differ only by their lag. The highest figures hide no backlog.
+  std::map<std::uint32_t, outbox_figures> partitions;
   for (const auto& node : statuses)
     for (const auto outbox : node.getOutboxes()) {
       if (outbox.getService().cStr() != service) continue;
       out.setService(outbox.getService());
-      if (const auto types = outbox.getTypes();
+
+      // The node with the largest backlog speaks for the cluster.
+      const auto types = outbox.getTypes();
+      const bool has_largest_backlog =
           types.size() > 0 &&
-          (out.getTypes().size() == 0 || types[0].getCount() > out.getTypes()[0].getCount()))
-        out.setTypes(types);  // The node with the largest backlog speaks for the cluster.
+          (out.getTypes().size() == 0 || types[0].getCount() > out.getTypes()[0].getCount());
+      if (has_largest_backlog) out.setTypes(types);
       if (outbox.hasBlocked() && !out.hasBlocked()) out.setBlocked(outbox.getBlocked());
       out.setOldestMillis(std::max(out.getOldestMillis(), outbox.getOldestMillis()));
+
       for (const auto each : outbox.getPerPartition()) {
-        auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] =
-            partitions[each.getPartition()];
-        messages = std::max(messages, each.getMessages());
-        bytes = std::max(bytes, each.getBytes());
-        timers = std::max(timers, each.getTimers());
-        dead_letters = std::max(dead_letters, each.getDeadLetters());
-        replies = std::max(replies, each.getKeptReplies());
-        reply_bytes = std::max(reply_bytes, each.getKeptReplyBytes());
+        auto& most = partitions[each.getPartition()];
+        most.messages = std::max(most.messages, each.getMessages());
+        most.bytes = std::max(most.bytes, each.getBytes());
+        most.timers = std::max(most.timers, each.getTimers());
+        most.dead_letters = std::max(most.dead_letters, each.getDeadLetters());
+        most.replies = std::max(most.replies, each.getKeptReplies());
+        most.reply_bytes = std::max(most.reply_bytes, each.getKeptReplyBytes());
       }
     }
+
   for (const auto& [partition, figures] : partitions) {
-    const auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] = figures;
-    out.setMessages(out.getMessages() + messages);
-    out.setBytes(out.getBytes() + bytes);
-    out.setTimers(out.getTimers() + timers);
-    out.setDeadLetters(out.getDeadLetters() + dead_letters);
-    out.setKeptReplies(out.getKeptReplies() + replies);
-    out.setKeptReplyBytes(out.getKeptReplyBytes() + reply_bytes);
+    out.setMessages(out.getMessages() + figures.messages);
+    out.setBytes(out.getBytes() + figures.bytes);
+    out.setTimers(out.getTimers() + figures.timers);
+    out.setDeadLetters(out.getDeadLetters() + figures.dead_letters);
+    out.setKeptReplies(out.getKeptReplies() + figures.replies);
+    out.setKeptReplyBytes(out.getKeptReplyBytes() + figures.reply_bytes);
   }
   return out.hasService();
 }
 
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations) {
+  // The nodes and their links come first, because every partition depends on them.
   cluster_health health{assess_nodes(layout, observations)};
   explain_absences(*layout.view, health.nodes);
   const node_links links{health.nodes};
+
+  // Assess each partition. A node with a replica of any partition is a member.
   for (const auto& service : layout.services) {
     auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
     const auto reports = reports_about(service, health.nodes);
@@ -665,9 +812,13 @@ cluster_health assess_cluster(const cluster_layout& layout,
     }
   }
   add_members_without_replicas(layout, health.nodes);
+
+  // A recovery covers the services and the metadata group, so both must be assessed before it.
   health.metadata = assess_metadata(layout, health.nodes, links);
   add_recovery(*layout.view, health);
   health.moves = count_moves(*layout.view);
+
+  // Note whether several nodes share a host, and so would fail together.
   auto storing = layout.view->nodes;
   std::erase_if(storing, [](const peer& each) {
     return each.is_witness || each.membership != node_membership::active;
@@ -681,8 +832,13 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
                         const std::string& name) {
   const auto& nodes = health.nodes;
   const auto self = position_of(nodes, name);
-  if (!self || !nodes[*self].status || is_staying(nodes[*self])) return {true, "its own report"};
-  if (view.is_provisional || nodes.size() == 1) return {false};
+
+  // Until its own report shows the stop, other stopping nodes may be counting on this node.
+  if (!self || !nodes[*self].status || is_staying(nodes[*self]))
+    return {.obstacle = "its own report"};
+  if (view.is_provisional || nodes.size() == 1) return {.is_worth_waiting = false};
+
+  // If no node stays, the whole cluster is stopping, and there is no quorum to preserve.
   if (std::ranges::none_of(nodes, is_staying)) {
     const auto silent =
         std::ranges::count(nodes, node_presence::unreachable, &node_health::presence);
@@ -690,8 +846,10 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
     if (silent + 1 < std::ssize(nodes)) advice.is_needed = false;
     return advice;
   }
+
+  // Otherwise, wait for the first group that would lose its quorum.
   const auto wait_for_quorum = [&](const std::string& group) {
-    stop_advice advice{true, "a caught-up quorum of " + group + " on the other nodes"};
+    stop_advice advice{.obstacle = "a caught-up quorum of " + group + " on the other nodes"};
     const auto says_that_it_stays = [](const auto& each) {
       return each.status && is_staying(each);
     };
@@ -702,36 +860,16 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
   const auto turns = stop_turns(view, nodes, name);
   const node_links links{nodes};
   const auto needs_node = [&](const partition_health& group) {
-    std::size_t running = 0, going = 0;
-    bool takes_vote = false;
-    std::vector<node_id> rest;
-    for (std::size_t i = 0; i < group.replicas.size(); ++i) {
-      const auto& replica = group.replicas[i];
-      if (!replica.is_voter) continue;
-      running += nodes[i].presence != node_presence::unreachable;
-      going += turns[i] == stop_turn::together;
-      const auto vote = replica.condition.vote;
-      takes_vote |= turns[i] == stop_turn::together &&
-                    (vote == vote_state::CURRENT || vote == vote_state::BEHIND);
-      if (turns[i] == stop_turn::later && vote == vote_state::CURRENT && !replica.is_behind &&
-          !nodes[i].has_stalled_disk)
-        rest.push_back(links.ids[i]);
-    }
-    if (!takes_vote || group.voters < going + group.needed) return false;
-    if (running < group.needed) {
-      lacks_quorum = true;
-      return false;
-    }
-    return std::ranges::none_of(rest, [&](node_id executor) {
-      return is_linked_to_quorum(executor, {.read_quorum = group.needed}, rest,
-                                 std::bind_front(&node_links::hears, &links),
-                                 [](node_id) { return true; });
-    });
+    const auto effect = effect_of_stop(group, nodes, turns, links);
+    if (effect == stop_effect::already_down) lacks_quorum = true;
+    return effect == stop_effect::loses_quorum;
   };
   for (const auto& [service, partitions] : health.services)
     if (!view.is_missing_somewhere(service->name) && std::ranges::any_of(partitions, needs_node))
       return wait_for_quorum(service->name);
   if (needs_node(health.metadata.group)) return wait_for_quorum("the metadata group");
+
+  // The node may stop. If a group is down, though, its silent nodes may still return and need it.
   if (lacks_quorum) return {.rests_on_silence = true};
   return {.is_needed = false};
 }

@@ -7,6 +7,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns the health of `instance` as this node sees it. See message::NodeStatus::Instance.
 const char* health_of_instance(const observed_instance& instance, const cluster_view& view,
                                time_point now) {
   switch (instance.state) {
@@ -15,6 +16,8 @@ const char* health_of_instance(const observed_instance& instance, const cluster_
     case instance_state::starting: return "starting";
     case instance_state::running: break;
   }
+
+  // A running instance may still be avoided: its node is leaving, or its calls have failed.
   const auto* member = view.find(instance.node);
   if (member != nullptr && member->membership != node_membership::active) return "draining";
   return now < instance.ejected_until ? "ejected" : "healthy";
@@ -36,6 +39,7 @@ reports_by_actor collect_instance_reports(
   for (const auto status : statuses)
     for (const auto each : status.getInstances()) {
       auto& known = actors[each.getActor()][each.getNode()];
+      // Only the instance's own node decides its health, but any caller's node can eject it.
       if (each.getNode() == status.getNode()) known.own_health = each.getHealth();
       if (each.getHealth() == "ejected") known.is_ejected = true;
       known.requests += each.getRequests();
@@ -59,6 +63,7 @@ void add_instance_status(const node_context& node, message::NodeStatus::Builder 
         listed.push_back(
             {actor, node.name_of(each.node), health_of_instance(each, *view, now), requests});
     }
+
   if (listed.empty()) return;
   auto out = status.initInstances(static_cast<unsigned>(listed.size()));
   for (unsigned i = 0; i < out.size(); ++i) {
@@ -77,6 +82,7 @@ std::vector<instance_summary> summarize_instances(
 
   std::vector<instance_summary> summaries;
   for (auto& [actor, by_node] : collect_instance_reports(statuses)) {
+    // The shares refer only to the listed nodes, so that they add up to 100.
     double total = 0;
     for (const auto& node : nodes) total += static_cast<double>(by_node[node].requests);
     for (const auto& node : nodes) {

@@ -50,11 +50,10 @@ class block_reader {
   /// Reads the next block. Fails with `corrupted` if no complete, valid block starts at offset().
   result<block> next() {
     auto bytes = read(offset_, snapshot_block_header_bytes);
-
-    // The length is checked against the file before it decides the size of a buffer.
-    const auto header = decode_block_header(*bytes);
+    if (!bytes) return bytes.error();
 
     // The length is not verified yet, so check it before it decides the size of a buffer.
+    const auto header = decode_block_header(*bytes);
     if (!header || offset_ + snapshot_block_header_bytes + header->length > size_)
       return corrupted_at(path_, offset_);
 

@@ -24,8 +24,8 @@
 
 namespace understudy::raft {
 
-/// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
-/// and is empty if the leadership transfer has started.
+/// Replies to a request for a leadership transfer. If the transfer has not `started`, the reply
+/// carries the text of the error.
 void send_transfer_reply(role_base* self, const status& started, const sender& to);
 /// Returns the handler with which all roles except the leader reject a TransferRequest.
 typed_handler transfer_rejection_handler(role_base* self);

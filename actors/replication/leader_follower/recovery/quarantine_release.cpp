@@ -2,6 +2,7 @@
 
 #include "actors/replication/leader_follower/role_actor.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
@@ -21,7 +22,6 @@ entry_id later_entry(const entry_id& first, const entry_id& second) {
 
 /// Returns the last entry that an intact record of the log names.
 result<entry_id> last_logged_entry(disk& storage, const std::string& directory) {
-  constexpr std::uint64_t record_alignment = 8;
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
 

@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The delay after each limits::chunk_bytes, which lets other work run.
+/// The delay after each replica_limits::snapshot_chunk_bytes, which lets other work run.
 constexpr duration pause = 1ms;
 /// The delay while the store accepts no entries, because the disk is full or a snapshot arrives.
 constexpr duration blocked_store_pause = 1s;

@@ -5,7 +5,7 @@
 /// 1. Download. The fetcher requests the snapshot, and a snapshot_download writes the snapshot to a
 ///    file. The replica keeps serving. A transfer is abandoned after 5 s without a chunk.
 /// 2. Verify. A background work item checks all blocks, and that the disk has space for a second
-/// copy.
+///    copy.
 /// 3. Merge. The fetcher reads one block at a time, merges the block into the records, and appends
 ///    the block to the log. Only the whole snapshot is consistent, so the store accepts no other
 ///    reads or writes meanwhile (store::is_merging()). The event loop stays responsive.

@@ -54,7 +54,7 @@ class log_compactor {
   std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is on the disk.
   snapshot_progress snapshot_;
   std::uint64_t data_at_snapshot_ = 0;  ///< The size of the records when the newest snapshot ended.
-  /// The value of entry_log::appended_bytes() when the newest snapshot started.
+  /// The value of entry_log::appended_bytes() when append_chunk() last started a snapshot.
   std::uint64_t appended_at_snapshot_ = 0;
   log_index last_attempt_index_;  ///< The end of the log at the last snapshot_if_fits().
   log_index synced_snapshot_;     ///< The first chunk of the newest synced snapshot.

@@ -53,7 +53,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
     schedule_check();
   }
 
-  /// Continues once the disk has finished the work items that are queued now. Subflows are FIFO, so
+  /// Continues once the disk has finished the work items that are queued now. Lanes are FIFO, so
   /// an empty work item on each lane suffices.
   void await_disk(std::size_t position) {
     constexpr std::array lanes{lane::bulk, lane::sync, lane::log};

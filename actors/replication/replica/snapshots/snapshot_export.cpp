@@ -37,7 +37,8 @@ void snapshot_export::before_change(const committed_records& records, std::strin
     added_bytes += saved_.back().size() - size_before;
   }
   charge(added_bytes);
-} catch (...) {  // The service's merge function has failed.
+} catch (...) {
+  // The service's merge function has failed. rejection_from_exception() rethrows a state_failure.
   fail({errc::invalid_input, rejection_from_exception().text});
 }
 

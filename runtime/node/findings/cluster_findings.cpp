@@ -21,10 +21,13 @@ std::string advise_repair(const dead_backends& dead) {
 std::string advise_on_absence(const absence& absent) {
   const bool is_one = absent.nodes.size() == 1;
   const auto removal = "nodes remove " + (is_one ? absent.nodes.front() : "NAME");
+  // A node with revoked keys cannot return, so advice to start it would mislead.
   if (absent.are_revoked)
     return fmt::format("give {} an empty directory and a new certificate, or run {}",
                        join_names(absent.nodes), removal);
   auto advice = fmt::format("start or restart {}, or repair the network", join_names(absent.nodes));
+
+  // A removal is advised only if the metadata group could carry it out.
   if (absent.can_remove)
     advice += fmt::format(
         "; if {} is lost for good, start a new machine under its name, or add a node with run "
@@ -144,6 +147,8 @@ finding memory_full(const node_names& nodes, const message_backlog& backlog) {
   const auto reason = fmt::format("{} {} reached {} memory limit, and {} writes that add data",
                                   join_names(nodes), agree(nodes, "has", "have"),
                                   agree(nodes, "its", "their"), agree(nodes, "rejects", "reject"));
+
+  // A long backlog may be the cause, so its remedy comes before the general advice.
   std::string next_step;
   if (!backlog.type.empty() && !backlog.receiver.empty())
     next_step = fmt::format(

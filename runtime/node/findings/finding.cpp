@@ -169,7 +169,8 @@ finding::finding(finding_code kind, std::vector<std::string> names, const std::s
 std::string join_names(const std::vector<std::string>& names, std::string_view conjunction) {
   std::string text;
   for (std::size_t i = 0; i < names.size(); ++i) {
-    if (i > 0) text += i + 1 < names.size() ? ", " : " " + std::string{conjunction} + " ";
+    const bool is_last = i + 1 == names.size();
+    if (i > 0) text += is_last ? " " + std::string{conjunction} + " " : ", ";
     text += names[i];
   }
   return text;

@@ -63,6 +63,8 @@ finding rebuild_clock_skew(const findings::node_names& nodes, const value_reader
 void add_nodes_to(finding& found, std::vector<std::string> nodes) {
   for (auto& name : nodes)
     if (std::ranges::count(found.nodes, name) == 0) found.nodes.push_back(std::move(name));
+
+  // The sentence names the nodes, so it is worded again.
   if (auto reworded = rebuild_finding(found.code, found.nodes, found.values)) {
     found.reason = std::move(reworded->reason);
     found.next_step = std::move(reworded->next_step);
@@ -209,7 +211,10 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
 }
 
 std::vector<finding> rank_and_merge(std::vector<finding> found) {
+  // The codes are in the order of their rank.
   std::ranges::stable_sort(found, {}, &finding::code);
+
+  // The first finding with a code and its values takes the nodes of all later ones.
   std::vector<finding> merged;
   std::map<std::pair<finding_code, std::vector<std::string>>, std::size_t> positions;
   for (auto& each : found) {

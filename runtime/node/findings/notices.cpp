@@ -49,6 +49,7 @@ finding unfit_profile(finding_code code, const node_names& nodes, const long_lin
       "the profile does not fit the network: the round trip from {} to {} takes {} ms, and the "
       "election timeout is {} ms",
       join_names(nodes), link.peer, link.round_trip.count(), link.election_timeout.count());
+  // Advise a profile if one fits, and otherwise a timeout.
   const bool has_profile = !link.fitting_profile.empty();
   const auto next_step =
       has_profile ? fmt::format("set profile = \"{}\", without a shorter election_timeout_min_ms",

@@ -28,6 +28,7 @@ std::string advise_start(const outage_facts& facts) {
 /// Lists the ways to regain a quorum, and the one that loses data last.
 std::string advise_regaining_quorum(const outage_facts& facts) {
   auto advice = advise_start(facts);
+  // Voters without data wait for every node, so even one that has lost its disk must start.
   if (facts.needs_all)
     advice += if_known("; if {} has lost its disk, start it with an empty data directory",
                        join_names(facts.nodes, "or"));

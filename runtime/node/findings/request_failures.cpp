@@ -31,6 +31,7 @@ void request_failures::record_silence(const std::string& group, time_point now, 
   const std::lock_guard lock{mutex_};
   if (now < excused_until_) return;
   auto& series = silences_.try_emplace(group, silence{now, now}).first->second;
+  // After a long gap, the old failures say nothing about the present.
   if (now - series.last > silence_gap_timeouts * timeout) series.first = now;
   series.last = now;
   has_silences_ = true;
@@ -55,12 +56,15 @@ void request_failures::record_busy_loop(duration length, time_point now, duratio
 std::vector<request_failures::failing_group> request_failures::current(time_point now,
                                                                        duration timeout) const {
   const std::lock_guard lock{mutex_};
+
+  // A series counts once it has lasted for a whole timeout, and until it expires.
+  const auto has_lasted = [&](const silence& series) {
+    return series.last - series.first >= timeout && now - series.last < unserved_timeouts * timeout;
+  };
   std::vector<failing_group> found;
   for (const auto& [group, last] : failures_) {
     const auto series = silences_.find(group);
-    const bool is_unserved = series != silences_.end() &&
-                             series->second.last - series->second.first >= timeout &&
-                             now - series->second.last < unserved_timeouts * timeout;
+    const bool is_unserved = series != silences_.end() && has_lasted(series->second);
     if (is_unserved || now - last.at < timeout)
       found.push_back({group, last.error, last.lacks_room, is_unserved});
   }

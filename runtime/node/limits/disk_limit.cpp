@@ -35,7 +35,9 @@ void disk_limit::set_replica_size(actor_key replica, std::uint64_t data_bytes,
                                   std::uint64_t memory_records, std::uint64_t file_bytes) {
   auto& size = replicas_[replica];
   const auto data = static_cast<std::int64_t>(data_bytes);
-  has_largest_shrunk_ |= data < size.data && size.data == usage_.largest_replica;
+
+  // If the largest replica shrinks, the next poll() searches for the new maximum.
+  if (data < size.data && size.data == usage_.largest_replica) has_largest_shrunk_ = true;
   const auto memory_bytes =
       memory_records == 0 ? 0 : data_bytes + memory_records * table_bytes_per_record;
   // A new copy needs no retained log, and compacts its own log once its disk is tight.
@@ -45,7 +47,8 @@ void disk_limit::set_replica_size(actor_key replica, std::uint64_t data_bytes,
 }
 
 void disk_limit::erase_replica(actor_key replica) {
-  has_largest_shrunk_ |= replicas_.erase(replica) > 0;
+  const auto erased = replicas_.erase(replica);
+  if (erased > 0) has_largest_shrunk_ = true;
 }
 
 void disk_limit::measure() {
@@ -59,17 +62,20 @@ std::int64_t disk_limit::room_of(node_id node) const {
   if (node == self_) return usage_.room();
   const auto found = peers_.find(node);
   if (found == peers_.end()) return unlimited_room;
-  const auto& [room, before] = found->second;
-  return room - static_cast<std::int64_t>(before - std::min(before, usage_.space.available));
+  const auto& [room, available_then] = found->second;
+  const auto used_since = available_then - std::min(available_then, usage_.space.available);
+  return room - static_cast<std::int64_t>(used_since);
 }
 
 std::vector<node_id> disk_limit::find_shortage(std::span<const node_id> nodes, std::size_t bytes,
                                                bool may_use_reserve) {
+  // A measurement takes a system call, so it happens only after enough bytes.
   unmeasured_bytes_ += bytes + log_overhead_bytes;
   if (unmeasured_bytes_ >= disk_measure_interval_bytes) measure();
+
   // Small writes need only positive room, so that all writes stop when the status says so.
-  const auto needed = (bytes < disk_measure_interval_bytes ? 0 : static_cast<std::int64_t>(bytes)) -
-                      (may_use_reserve ? usage_.for_logs() / 4 : 0);
+  std::int64_t needed = bytes < disk_measure_interval_bytes ? 0 : static_cast<std::int64_t>(bytes);
+  if (may_use_reserve) needed -= usage_.for_logs() / 4;
   std::vector<node_id> lacking;
   for (const auto each : nodes)
     if (room_of(each) <= needed) lacking.push_back(each);
@@ -84,19 +90,23 @@ std::shared_ptr<void> disk_limit::reserve_for_snapshot(std::uint64_t bytes) {
   };
   if (fits()) measure();  // Another snapshot may have been written since the last measurement.
   if (!fits()) return nullptr;
+
+  // The result owns nothing, and only its deleter matters. The counter may outlive this object.
   *snapshot_bytes_ += bytes;
   return {snapshot_bytes_.get(), [total = snapshot_bytes_, bytes](void*) { *total -= bytes; }};
 }
 
 bool disk_limit::poll() {
   measure();
-  if (std::exchange(has_largest_shrunk_, false)) {
+  if (has_largest_shrunk_) {
+    has_largest_shrunk_ = false;
     usage_.largest_replica = 0;
     for (const auto& [key, size] : replicas_)
       usage_.largest_replica = std::max(usage_.largest_replica, size.data);
   }
   const bool exhausted = usage_.room() <= 0;
-  return is_exhausted_.exchange(exhausted) != exhausted;
+  const bool was_exhausted = is_exhausted_.exchange(exhausted);
+  return exhausted != was_exhausted;
 }
 
 void disk_limit::on_peer_report(node_id peer, std::int64_t room) {

@@ -6,6 +6,7 @@ namespace understudy {
 
 namespace {
 
+/// Adds `part` to the usage of `user` (`sign` is 1), or subtracts it (`sign` is -1).
 void add_key_usage(key_usage_map& users, std::uint32_t user, const key_usage& part, int sign) {
   auto& total = users[user];
   total.bytes += sign * part.bytes;
@@ -46,6 +47,7 @@ key_claim::~key_claim() {
 
 void key_claim::charge_to(const std::shared_ptr<memory_account>& account) {
   if (memory_) return;
+  // The keys that the claim has already move into the node's totals.
   memory_.emplace(account, memory_use::idempotency_keys).set(bytes_);
   const std::lock_guard lock{node_keys().mutex_};
   node_keys().claims_.push_back(this);
@@ -67,6 +69,7 @@ void key_claim::change(std::uint32_t user, std::size_t bytes, int sign) {
                       static_cast<std::int64_t>(std::min(bytes, small_key_bytes_max))};
   add_key_usage(users_, user, key, sign);
   bytes_ += sign * key.bytes;
+  // Until charge_to(), only the claim itself counts its keys.
   if (!memory_) return;
   memory_->set(bytes_);
   const std::lock_guard lock{node_keys().mutex_};

@@ -53,6 +53,9 @@ void memory_account::fit_to(std::uint64_t free_bytes) {
   const auto surplus = half - std::min(half, rules::memory_headroom(node_limit_) / 2);
   half += std::min<std::uint64_t>(
       (held(memory_use::connections) + held(memory_use::idempotency_keys)) / 2, surplus);
+
+  // The pool is what the guaranteed shares leave, but it does not fall below their size while the
+  // account has that much.
   pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
 }
 
@@ -61,6 +64,7 @@ std::size_t memory_account::size() const {
 }
 
 std::size_t memory_account::bound(memory_use use) const {
+  // Each bound is a fraction of the node's memory. Some also have a cap for large nodes.
   using enum memory_use;
   switch (use) {
     case peer_handshakes:
@@ -86,6 +90,7 @@ std::size_t memory_account::bound(memory_use use) const {
 }
 
 std::size_t memory_account::left_for(memory_use use) const {
+  // A use has its guaranteed share, and the part of the pool that no other use has borrowed.
   const auto by_others = borrowed_ - borrowed_part(use, held_[static_cast<std::size_t>(use)]);
   return guaranteed_ + static_cast<std::size_t>(std::max<std::int64_t>(pool_ - by_others, 0));
 }
@@ -116,6 +121,7 @@ void memory_account::add(memory_use use, std::int64_t bytes) {
 }
 
 std::int64_t memory_account::borrowed_part(memory_use use, std::int64_t bytes) const {
+  // The keys have no guaranteed share.
   if (use == memory_use::idempotency_keys) return bytes;
   return std::max<std::int64_t>(bytes - static_cast<std::int64_t>(guaranteed_), 0);
 }
@@ -138,10 +144,13 @@ void memory_claim::set(std::size_t bytes) {
 }
 
 std::size_t memory_claim::limit() const {
-  const auto of_use = use_ == memory_use::idempotency_keys
-                          ? account_->key_share()
-                          : std::min(bound_, account_->left_for(use_));
-  const auto own = of_use - std::min(of_use, account_->held(use_) - bytes_);
+  const auto use_limit = use_ == memory_use::idempotency_keys
+                             ? account_->key_share()
+                             : std::min(bound_, account_->left_for(use_));
+
+  // The claims of one use share its limit.
+  const auto held_by_others = account_->held(use_) - bytes_;
+  const auto own = use_limit - std::min(use_limit, held_by_others);
   return use_ == memory_use::replication ? std::max(own, replica_share_bytes) : own;
 }
 
@@ -150,6 +159,8 @@ std::size_t memory_claim::limit() const {
 std::uint64_t rules::memory_limit_min(std::size_t replicas) {
   constexpr std::uint64_t idle_node_bytes = 25u << 20;
   constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;
+
+  // The headroom depends on the limit, so the limit is found by steps of one mebibyte.
   auto limit = idle_node_bytes;
   while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes)
     limit += 1u << 20;

@@ -26,8 +26,9 @@ std::int64_t signed_bytes(std::uint64_t bytes) {
 /// Returns true if a node with `room` and `limit` can take `write`.
 bool has_room_for(const memory_request& write, std::int64_t room, std::uint64_t limit) {
   if (write.is_background) room += signed_bytes(rules::memory_headroom(limit) / 4);
-  return room >
-         (write.bytes < measure_interval_bytes ? 0 : signed_bytes(copies_per_write * write.bytes));
+  const bool is_small = write.bytes < measure_interval_bytes;
+  const auto needed = is_small ? 0 : signed_bytes(copies_per_write * write.bytes);
+  return room > needed;
 }
 
 std::string shortage_text(const std::string& node, std::uint64_t limit) {
@@ -62,6 +63,8 @@ bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const key_usage&
                       key_kind kind) {
   if (held >= usable) return false;
   const auto free = usable - held;
+
+  // The user may hold four times what is free, but only as much as is free for an optional reply.
   const auto counted =
       kind == key_kind::temporary ? owned.bytes_without_large_replies : owned.bytes;
   const auto own = std::min(static_cast<std::uint64_t>(counted), held);
@@ -86,6 +89,8 @@ memory_limit::memory_limit(std::string node, std::shared_ptr<memory_probe> probe
 void memory_limit::measure() {
   unmeasured_bytes_ = 0;
   sample_ = probe_->sample();
+
+  // Near the limit, the probe may return free memory to the system, so the sample is repeated.
   const auto is_scarce = sample_.resident + rules::memory_headroom(sample_.limit) >= sample_.limit;
   probe_->set_scarce(is_scarce);
   if (is_scarce) sample_ = probe_->sample();
@@ -116,6 +121,8 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
   // Measure before each rejection, so that the write after a delete succeeds.
   if (unmeasured_bytes_ >= measure_interval_bytes || room() <= 0) measure();
   if (!has_room_for(write, room(), sample_.limit)) return shortage_text(node_, sample_.limit);
+
+  // A replica cannot refuse a replicated write, so its peers must do that for it.
   for (const auto& other : peers_)
     if (!has_room_for(write, room_of(other), other.reported.limit) && write.is_replica(other.id))
       return shortage_text(other.name, other.reported.limit);
@@ -149,6 +156,8 @@ std::string memory_limit::poll() {
   if (!is_limited()) return {};
   release_delivered_replies();
   measure();
+
+  // Publish the status for the other threads.
   memory_status next{sample_, room() <= 0};
   for (const auto& other : peers_)
     if (other.is_up && room_of(other) <= 0)
@@ -160,12 +169,14 @@ std::string memory_limit::poll() {
   // Hysteresis: at the limit, the room changes its sign with every few writes and deletes.
   const auto threshold = reported_exhausted_ ? rules::memory_headroom(sample_.limit) / 8 : 0;
   const bool exhausted = room() <= signed_bytes(threshold);
-  if (std::exchange(reported_exhausted_, exhausted) == exhausted) return {};
+  if (exhausted == reported_exhausted_) return {};
+  reported_exhausted_ = exhausted;
+
   const auto use = " (" + mebibytes_text(sample_.used) + " of " + mebibytes_text(sample_.limit);
-  return exhausted ? node_ + " has reached its memory limit" + use +
-                         ", the rest is headroom) and rejects writes that add data; delete data "
-                         "or raise memory_max"
-                   : node_ + " is below its memory limit again" + use + ")";
+  if (!exhausted) return node_ + " is below its memory limit again" + use + ")";
+  return node_ + " has reached its memory limit" + use +
+         ", the rest is headroom) and rejects writes that add data; delete data or raise "
+         "memory_max";
 }
 
 memory_report memory_limit::report() const {
@@ -244,12 +255,18 @@ std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes
   if (!is_limited()) return SIZE_MAX;
   const auto bytes_max = reply_memory_.limit();
   const auto bound = reply_memory_.bound();
+
+  // Recount the waiting replies only if the result could matter.
   const bool is_ample = bytes_max == bound;
   if (!is_ample || reply_memory_.bytes() + batch_bytes >= bytes_max) release_delivered_replies();
   const auto held = reply_memory_.bytes() + batch_bytes;
   if (is_ample && held < bytes_max) return SIZE_MAX;
-  return std::max({bytes_max - std::min(bytes_max, held), reply_reserve_.room(user, bytes_max),
-                   held < bytes_max + bound ? small_reply_bytes : tiny_reply_bytes});
+
+  // Memory is short. The reply may take what is left, or the user's part of the reserve. A small
+  // reply always fits.
+  const auto left = bytes_max - std::min(bytes_max, held);
+  const auto always_allowed = held < bytes_max + bound ? small_reply_bytes : tiny_reply_bytes;
+  return std::max({left, reply_reserve_.room(user, bytes_max), always_allowed});
 }
 
 void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
@@ -259,6 +276,7 @@ void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
 void memory_limit::release_delivered_replies() {
   std::erase_if(replies_, [this](const auto& tracked) {
     const auto& [each, ticket] = tracked;
+    // A frame that only this list refers to has been sent or received.
     if (each.is_shared()) return false;
     reply_reserve_.release(ticket, ticket);
     reply_memory_.remove(each.size());

@@ -37,9 +37,12 @@ std::uint64_t checksum_of(const std::string& resolved_vector) {
 
 void conflict_counter::add(const std::string& key) {
   ++counts_[key];
-  while (counts_.size() > tracked_keys_max)
-    for (auto it = counts_.begin(); it != counts_.end();)
-      it = (it->second /= 2) == 0 ? counts_.erase(it) : std::next(it);
+
+  // Halving evicts the keys with the fewest conflicts, and keeps the order of the others.
+  while (counts_.size() > tracked_keys_max) {
+    for (auto& entry : counts_) entry.second /= 2;
+    std::erase_if(counts_, [](const auto& entry) { return entry.second == 0; });
+  }
 }
 
 std::vector<conflict_list::record> conflict_counter::top_records(
@@ -55,7 +58,8 @@ status write_conflict_list(disk& storage, const std::string& directory,
                            const conflict_list& conflicts) {
   if (conflicts.empty()) {
     const auto removed = storage.remove(conflict_list_path(directory));
-    return removed || removed.error().code == errc::not_found ? status{done{}} : removed;
+    if (removed || removed.error().code == errc::not_found) return done{};
+    return removed;
   }
   capnp::MallocMessageBuilder message;
   auto list = message.initRoot<message::ConflictList>();
@@ -86,6 +90,7 @@ result<conflict_list> read_conflict_list(disk& storage, const std::string& direc
     const auto list = reader.getRoot<message::ConflictList>();
     conflict_list conflicts{
         list.getUnresolvedCount(), {}, std::string{text_of(list.getResolvedVector())}};
+    // A damaged vector could hide lost writes, so it is dropped. The rest is only informational.
     if (checksum_of(conflicts.resolved_vector) != list.getResolvedVectorHash())
       conflicts.resolved_vector.clear();
     for (const auto each : list.getRecords())

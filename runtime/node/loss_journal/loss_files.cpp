@@ -18,7 +18,22 @@ constexpr std::uint64_t loss_magic = 0x53534f4c53444e55;  // "UNDSLOSS"
 constexpr std::uint32_t format_version = 1;
 constexpr std::size_t loss_file_header_bytes = 48;
 constexpr std::size_t loss_record_header_bytes = 16;
+/// Spreads the file number over all bits of a checksum's seed. It is 2^64 divided by the golden
+/// ratio.
 constexpr std::uint64_t loss_seed_multiplier = 0x9e3779b97f4a7c15;
+
+/// The positions of the fields in a file's header. loss_files.hpp describes the format.
+namespace loss_header_offset {
+constexpr std::size_t version = 8;
+constexpr std::size_t file_id = 12;
+constexpr std::size_t number = 16;
+constexpr std::size_t first = 24;
+constexpr std::size_t dropped = 32;
+constexpr std::size_t checksum = 40;
+}  // namespace loss_header_offset
+
+/// The position of the checksum in a record's header.
+constexpr std::size_t loss_record_checksum_offset = 8;
 
 struct loss_file_header {
   std::uint64_t number = 0;
@@ -52,6 +67,7 @@ std::string encode_file_header(const loss_file_header& header, const file& handl
   return bytes;
 }
 
+/// The seed ties a record to its place, so that stale bytes from elsewhere do not pass as valid.
 std::uint64_t record_checksum(std::string_view payload, std::uint64_t number,
                               std::uint64_t offset) {
   return XXH3_64bits_withSeed(payload.data(), payload.size(),
@@ -76,21 +92,29 @@ result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_
   auto bytes_read = read_fully(**opened, 0, std::as_writable_bytes(std::span{loaded.bytes}));
   if (!bytes_read) return bytes_read.error();
   loaded.bytes.resize(*bytes_read);
+
+  // A file without a valid header is returned without one, and its bytes count as unreadable.
   const auto* data = loaded.bytes.data();
   if (loaded.bytes.size() < loss_file_header_bytes || get_u64(data) != loss_magic) return loaded;
-  // If the checksum matches with this program's version, then the version field is damaged.
-  std::string repaired{data, 8};
+  const auto stored_checksum = get_u64(data + loss_header_offset::checksum);
+
+  // A higher version means a newer program, unless the checksum matches with this program's
+  // version. In that case, the version field is damaged.
+  std::string repaired{data, loss_header_offset::version};
   put_u32(repaired, format_version);
-  repaired.append(data + 12, loss_file_header_bytes - 20);
-  if (const auto version = get_u32(data + 8);
-      version > format_version &&
-      XXH3_64bits(repaired.data(), repaired.size()) != get_u64(data + repaired.size()))
+  repaired.append(data + loss_header_offset::file_id,
+                  loss_header_offset::checksum - loss_header_offset::file_id);
+  const auto version = get_u32(data + loss_header_offset::version);
+  if (version > format_version && XXH3_64bits(repaired.data(), repaired.size()) != stored_checksum)
     return newer_format_error(path, "written in format", version, format_version);
-  if (XXH3_64bits(data, loss_file_header_bytes - 8) != get_u64(data + loss_file_header_bytes - 8))
-    return loaded;
-  const loss_file_header header{get_u64(data + 16), get_u64(data + 24), get_u64(data + 32)};
+  if (XXH3_64bits(data, loss_header_offset::checksum) != stored_checksum) return loaded;
+
+  // The header is valid only in the file whose number it has.
+  const loss_file_header header{get_u64(data + loss_header_offset::number),
+                                get_u64(data + loss_header_offset::first),
+                                get_u64(data + loss_header_offset::dropped)};
   if (header.number == number) loaded.header = header;
-  loaded.is_copied = is_copy(**opened, get_u32(data + 12));
+  loaded.is_copied = is_copy(**opened, get_u32(data + loss_header_offset::file_id));
   return loaded;
 }
 
@@ -105,8 +129,8 @@ std::uint64_t visit_records(const loss_file& file, const loss_visitor& visit) {
     const std::size_t length = get_u32(rest.data());
     if (length > rest.size() - loss_record_header_bytes) return rest.size();
     const auto payload = rest.substr(loss_record_header_bytes, length);
-    const bool intact =
-        get_u64(rest.data() + 8) == record_checksum(payload, file.header->number, offset);
+    const bool intact = get_u64(rest.data() + loss_record_checksum_offset) ==
+                        record_checksum(payload, file.header->number, offset);
     if (!intact || !decode_loss_entry(payload, visit)) return rest.size();
     offset += loss_record_header_bytes + length;
   }
@@ -128,6 +152,8 @@ status read_files_of_kind(disk& storage, const std::string& directory, loss_file
                           const loss_visitor& visit, loss_files_summary& summary) {
   auto numbers = list_file_numbers(storage, directory, kind);
   if (!numbers) return numbers.error();
+
+  // Read all files first, because the newest header says which of the others are dropped.
   std::vector<loss_file> files;
   std::uint64_t first = 0;
   std::uint64_t dropped = 0;
@@ -136,11 +162,15 @@ status read_files_of_kind(disk& storage, const std::string& directory, loss_file
     // The writer dropped the file concurrently.
     if (!file && file.error().code == errc::not_found) continue;
     if (!file) return file.error();
-    if (file->header) first = std::max(first, file->header->first);
-    if (file->header) dropped = std::max(dropped, file->header->dropped);
-    summary.has_copied_file = summary.has_copied_file || file->is_copied;
+    if (file->header) {
+      first = std::max(first, file->header->first);
+      dropped = std::max(dropped, file->header->dropped);
+    }
+    if (file->is_copied) summary.has_copied_file = true;
     files.push_back(std::move(*file));
   }
+
+  // A crash may have left a dropped file behind, whose losses are counted in `dropped` already.
   for (const auto& file : files)
     if (!file.header || file.header->number >= first)
       summary.unreadable_bytes += visit_records(file, visit);
@@ -191,6 +221,7 @@ status loss_writer::open() {
   return resync_file(numbers->back());
 }
 
+/// Learns the sizes and the counts of the existing files, before the first write.
 status loss_writer::scan_directory() {
   if (scanned_) return done{};
   if (auto created = make_log_directory(*disk_, directory_); !created) return created;
@@ -217,6 +248,7 @@ status loss_writer::scan_directory() {
 status loss_writer::drop_oldest() {
   while (!sealed_files_.empty() && sealed_bytes_ > bytes_max_ / 2) {
     const auto number = sealed_files_.front().number;
+    // A file below `first_number_` has been counted already.
     if (number >= first_number_) {
       auto file = read_file(*disk_, path_of(directory_, number, kind_), number);
       if (!file) return file.error();
@@ -231,6 +263,8 @@ status loss_writer::drop_oldest() {
 
 status loss_writer::roll_file() {
   if (auto scanned = scan_directory(); !scanned) return scanned;
+
+  // Seal the current file. Its valid records must be durable before a newer file exists.
   if (current_) {
     sealed_files_.push_back({current_number_, end_offset_});
     sealed_bytes_ += end_offset_;
@@ -240,6 +274,8 @@ status loss_writer::roll_file() {
     if (auto resynced = resync_file(current_number_); !resynced) return resynced;
   needs_resync_ = false;
   if (auto dropped = drop_oldest(); !dropped) return dropped;
+
+  // Create the next file. Its header records which files are dropped.
   ++current_number_;
   auto opened = disk_->open(path_of(directory_, current_number_, kind_), open_mode::create);
   if (!opened) return opened.error();
@@ -253,6 +289,8 @@ status loss_writer::roll_file() {
   }
   current_ = std::move(*opened);
   end_offset_ = bytes.size();
+
+  // The header is durable, so the dropped files can go.
   auto numbers = list_file_numbers(*disk_, directory_, kind_);
   if (!numbers) return numbers.error();
   for (const auto number : *numbers)

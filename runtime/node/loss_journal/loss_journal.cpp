@@ -23,11 +23,13 @@ result<std::unique_ptr<loss_journal>> loss_journal::open(const ports& node_ports
                                                          std::uint64_t bytes_max) {
   auto writer =
       std::make_shared<loss_writer>(node_ports.disk, directory, loss_file_kind::losses, bytes_max);
+
+  // Sync the newest file first, because the records that are read here count as durable.
   if (auto opened = writer->open(); !opened) return opened.error();
   std::unique_ptr<loss_journal> journal{new loss_journal{node_ports, directory, std::move(writer)}};
   auto summary = read_loss_files(
       *node_ports.disk, directory,
-      {[&](const loss& record) { journal->track(record, true); },
+      {[&](const loss& record) { journal->track(record, /*durable=*/true); },
        [&](const loss_update& update) { journal->set_state(update.key, update.state); }});
   if (!summary) return summary.error();
   journal->dropped_ = summary->dropped;
@@ -42,16 +44,24 @@ loss_journal::~loss_journal() {
 }
 
 void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
+  // The tasks on their way to the previous owner must no longer touch the journal.
   if (attachment_) attachment_->self = nullptr;
   attachment_ = std::make_shared<attachment>(attachment{this, std::move(owner)});
   on_changed_ = std::move(on_changed);
   notify_changed();
+
+  // The appends of the previous owner still run. An empty work item queues behind them, and so
+  // tells when they have finished.
   if (!pending_appends_.empty())
     submit(std::make_shared<append_work>(), [last = pending_appends_.back()](loss_journal& self) {
       self.complete_appends(last);
       self.notify_changed();
     });
-  writing_updates_ = retry_scheduled_ = poll_scheduled_ = false;
+
+  // The timers and callbacks of the previous owner are void, so these activities start anew.
+  writing_updates_ = false;
+  retry_scheduled_ = false;
+  poll_scheduled_ = false;
   write_updates();
   schedule_replay_poll();
 }
@@ -76,10 +86,13 @@ void loss_journal::add(std::vector<loss> losses,
   std::erase_if(losses, [this](const loss& record) { return contains(record.key); });
   auto item = std::make_shared<append_work>();
   for (const auto& record : losses) {
-    if (!track(record, false)) continue;  // An earlier add() is already writing this loss.
+    const bool is_new = track(record, /*durable=*/false);
+    if (!is_new) continue;  // An earlier add() is already writing this loss.
     item->losses.push_back(record.key);
     item->entries.push_back(encode(record));
   }
+
+  // An earlier append may carry some of these losses, so its failure also fails this call.
   pending_appends_.push_back(item);
   submit(item, [dependencies = pending_appends_, losses = std::move(losses),
                 callback = std::move(callback)](auto& self) {
@@ -94,15 +107,19 @@ void loss_journal::add(std::vector<loss> losses,
 void loss_journal::complete_appends(const std::shared_ptr<append_work>& last) {
   if (std::find(pending_appends_.begin(), pending_appends_.end(), last) == pending_appends_.end())
     return;
-  for (bool more = true; more; pending_appends_.pop_front()) {
+
+  // The appends finish in the order of their submission.
+  bool has_reached_last = false;
+  while (!has_reached_last) {
     const auto& item = pending_appends_.front();
-    more = item != last;
+    has_reached_last = item == last;
     for (const auto& key : item->losses) {
       if (item->outcome)
         losses_.at(key).durable = true;
       else
         untrack(key);
     }
+    pending_appends_.pop_front();
   }
 }
 
@@ -114,25 +131,37 @@ bool loss_journal::contains(const loss_key& key) const {
 bool loss_journal::track(const loss& record, bool durable) {
   const tracked_loss tracked{record.kind, loss_state::LOST, record.session, record.sequence,
                              durable};
-  if (!losses_.emplace(record.key, tracked).second) return false;
-  update_counts(record.key, tracked, true);
+  const bool is_new = losses_.emplace(record.key, tracked).second;
+  if (!is_new) return false;
+  update_counts(record.key, tracked, /*lost=*/true);
   schedule_replay_poll();
   return true;
 }
 
 void loss_journal::update_counts(const loss_key& key, const tracked_loss& tracked, bool lost) {
-  const auto adjust = [lost](std::size_t& number) { lost ? ++number : --number; };
+  const auto adjust = [lost](std::size_t& number) {
+    if (lost)
+      ++number;
+    else
+      --number;
+  };
   adjust(lost_count_);
   if (tracked.kind != loss_kind::ACKNOWLEDGED) return;
   adjust(lost_acknowledged_);
+
+  // Keep the index by which on_request_executed() finds the acknowledged losses.
   const request_id id{tracked.session, tracked.sequence};
-  if (lost) return void(by_request_.emplace(id, key));
+  if (lost) {
+    by_request_.emplace(id, key);
+    return;
+  }
   const auto [first, last] = by_request_.equal_range(id);
   const auto it = std::find_if(first, last, [&](const auto& each) { return each.second == key; });
   if (it != last) by_request_.erase(it);
 }
 
 void loss_journal::untrack(const loss_key& key) {
+  // Leaving the state LOST takes the loss out of the counts and the index.
   set_state(key, loss_state::SURVIVED);
   losses_.erase(key);
 }
@@ -173,6 +202,7 @@ void loss_journal::on_entry_survived(understudy::epoch epoch, log_index index) {
 void loss_journal::on_request_executed(session_id session, request_sequence sequence,
                                        bool changed) {
   const auto lost_before = lost_count_;
+  // record_update() removes the entry from the index, so each round looks the request up again.
   for (auto it = by_request_.find({session, sequence}); it != by_request_.end();
        it = by_request_.find({session, sequence})) {
     const auto key = it->second;
@@ -229,6 +259,7 @@ void loss_journal::notify_changed() const {
 }
 
 void loss_journal::write_updates() {
+  // One write runs at a time. The updates stay pending until it has succeeded.
   if (pending_updates_.empty() || writing_updates_ || !attachment_) return;
   writing_updates_ = true;
   auto item = std::make_shared<append_work>();
@@ -237,6 +268,7 @@ void loss_journal::write_updates() {
     self.writing_updates_ = false;
     if (!item->outcome) return self.schedule_update_retry();
     self.update_backoff_ = duration{0};
+    // Further updates may have arrived behind those that were written.
     self.pending_updates_.erase(
         self.pending_updates_.begin(),
         self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(item->entries.size()));

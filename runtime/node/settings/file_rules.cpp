@@ -8,6 +8,7 @@ namespace understudy {
 
 namespace {
 
+/// Returns true if the key decides the format of a service's files.
 bool is_format_key(const settings_difference& change) {
   const auto& key = change.key;
   return key.starts_with("service.") &&
@@ -18,10 +19,11 @@ bool is_format_key(const settings_difference& change) {
 bool has_same_format(const std::string& stored, const std::string& file) {
   auto before = parse_shared_settings(stored);
   auto after = parse_shared_settings(file);
-  return before && after && std::ranges::all_of(before->services, [&](const service_config& each) {
-           const auto* other = after->find_service(each.name);
-           return other != nullptr && has_same_layout(each, *other) && each.state == other->state;
-         });
+  if (!before || !after) return false;
+  return std::ranges::all_of(before->services, [&](const service_config& each) {
+    const auto* other = after->find_service(each.name);
+    return other != nullptr && has_same_layout(each, *other) && each.state == other->state;
+  });
 }
 
 bool may_weaken_access(const settings_difference& change) {
@@ -43,11 +45,14 @@ file_step next_file_step(const file_facts& file) {
 status check_start_with_file(const std::string& stored, const std::string& file,
                              bool has_file_changed) {
   const bool keeps_format = has_same_format(stored, file);  // A text may spell out a default.
-  for (const auto& each : compare_settings(stored, file))
-    if (each.key == "cluster.name" || (is_format_key(each) && !keeps_format) ||
-        (may_weaken_access(each) && !has_file_changed))
+  for (const auto& each : compare_settings(stored, file)) {
+    const bool changes_format = is_format_key(each) && !keeps_format;
+    // An old file must not undo a later change that has made the access stricter.
+    const bool weakens_access = may_weaken_access(each) && !has_file_changed;
+    if (each.key == "cluster.name" || changes_format || weakens_access)
       return failure{errc::invalid_config,
                      "the node cannot use its own file instead, which differs in " + each.key};
+  }
   return done{};
 }
 

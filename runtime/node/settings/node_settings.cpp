@@ -11,6 +11,7 @@ namespace {
 
 /// Returns false for the keys of a service or singleton that the node does not run.
 bool is_used_by(const cluster_config& node, const std::string& key) {
+  // The name is the second part of a key such as "service.kv.replicas".
   const auto dot = key.find('.');
   const auto name = key.substr(dot + 1, key.find('.', dot + 1) - dot - 1);
   if (key.starts_with("service.")) return node.find_service(name) != nullptr;
@@ -51,6 +52,8 @@ std::shared_ptr<const node_settings::snapshot> node_settings::current() const {
 void node_settings::follow(const cluster_view& view) {
   if (view.version < followed_version_) return;
   followed_version_ = view.version;
+
+  // Most views change neither the settings nor the users.
   const auto shared = repair_.applied_to({.settings = view.settings, .users = view.users});
   const auto previous = current();
   if (has_followed_ && shared.settings == previous->settings && shared.users == previous->users)
@@ -60,6 +63,8 @@ void node_settings::follow(const cluster_view& view) {
   next.users = shared.users;
   adopt_settings(next);
   has_followed_ = true;
+
+  // The users come after the settings, which decide the role of anonymous clients.
   auto table =
       user_table::parse(next.users.text, "the cluster's users", anonymous_role_of(next.parsed));
   if (table)
@@ -73,22 +78,32 @@ void node_settings::follow(const cluster_view& view) {
 void node_settings::adopt_settings(snapshot& next) {
   // The cluster may not have committed a service yet that this node is the first to run.
   const auto text = with_removed_services(next.settings.text, started_.shared_settings);
+
+  // Only a key that this node uses, and cannot follow while it runs, calls for a restart.
   auto differences = compare_settings(started_.shared_settings, text);
   std::erase_if(differences, [this](const settings_difference& each) {
     return each.is_live() || !is_used_by(started_, each.key);
   });
   next.restart_keys = keys_of(differences);
-  if (auto parsed = parse_shared_settings(text))
-    next.parsed = std::move(*parsed);
-  else
-    return log_->write(severity::error, "settings_rejected", {{"reason", parsed.error().text}});
+
+  // Settings that only a newer version can parse leave the previous ones in effect.
+  auto parsed = parse_shared_settings(text);
+  if (!parsed) {
+    log_->write(severity::error, "settings_rejected", {{"reason", parsed.error().text}});
+    return;
+  }
+  next.parsed = std::move(*parsed);
   snapshot_rate_.set(next.parsed.log.snapshot_rate);
   move_rate_.set(next.parsed.moves.bytes_per_second);
-  next.needs_new_start |=
-      (!has_followed_ && !started_.has_stored_settings && !differences.empty()) ||
-      std::ranges::any_of(started_.services, [&next](const service_config& each) {
-        return needs_new_files(each, next.parsed);
-      });
+
+  // The node cannot wait for the operator's restart if it has guessed the settings from its file,
+  // or if its replicas have the wrong files.
+  const bool has_guessed_wrong =
+      !has_followed_ && !started_.has_stored_settings && !differences.empty();
+  const bool has_wrong_files = std::ranges::any_of(
+      started_.services,
+      [&next](const service_config& each) { return needs_new_files(each, next.parsed); });
+  if (has_guessed_wrong || has_wrong_files) next.needs_new_start = true;
 }
 
 }  // namespace understudy

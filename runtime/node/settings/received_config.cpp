@@ -17,13 +17,17 @@ namespace {
 
 const auto& received_file = *new std::string{"the cluster's settings"};
 
+/// Returns the node's `[[node]]` table. The command line gives all values as text, whereas the
+/// reader expects some of them as numbers.
 toml::table own_node_table(const own_settings& own) {
   toml::table table{{"name", own.name}};
   for (const auto& [key, text] : own.keys) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if ((key == "weight" || key == "priority" || key == "memory_max" || key.ends_with("threads")) &&
-        error == std::errc{} && *end == '\0')
+    const bool takes_number =
+        key == "weight" || key == "priority" || key == "memory_max" || key.ends_with("threads");
+    const bool is_number = error == std::errc{} && *end == '\0';
+    if (takes_number && is_number)
       table.insert_or_assign(key, number);
     else
       table.insert_or_assign(key, text);
@@ -38,9 +42,11 @@ failure without_position(const config_error& error) {
   if (!text.starts_with("node."))
     return {errc::invalid_config,
             received_file + ": " + text + "; change the cluster's settings with `settings apply`"};
-  text.replace(0, 5, "--");
+
+  // Spell the key as its option: "node.memory_max" is "--memory-max", and "node.name" is "--node".
+  text.replace(0, std::string_view{"node."}.size(), "--");
   std::replace(text.begin(), std::ranges::find(text, ':'), '_', '-');
-  if (text.starts_with("--name:")) text.replace(0, 6, "--node");
+  if (text.starts_with("--name:")) text.replace(0, std::string_view{"--name"}.size(), "--node");
   return {errc::invalid_config, text};
 }
 
@@ -48,8 +54,12 @@ failure without_position(const config_error& error) {
 void keep_only_tables(toml::table& root, const char* kind, const std::vector<std::string>& names) {
   auto* tables = root[kind].as_table();
   if (tables == nullptr) return;
-  for (auto each = tables->begin(); each != tables->end();)
-    each = std::ranges::count(names, each->first.str()) > 0 ? std::next(each) : tables->erase(each);
+  for (auto each = tables->begin(); each != tables->end();) {
+    if (std::ranges::count(names, each->first.str()) > 0)
+      ++each;
+    else
+      each = tables->erase(each);
+  }
 }
 
 status check_has_services(const toml::table& root, const config_schema& schema) {
@@ -94,6 +104,8 @@ result<own_settings> complete_from_file(own_settings own, const std::string& fil
     } catch (const config_error&) {
       // An unset variable makes the file invalid, which does not keep a member from starting.
     }
+
+    // The node's own table supplies the keys that the command line has not set.
     for (const auto& node : from.elements_of("node")) {
       if (node.string("name") != own.name) continue;
       for (const auto& key : node.keys())
@@ -123,6 +135,7 @@ static result<cluster_config> config_with_settings(const std::string& settings,
                                                    const own_settings& own,
                                                    const config_schema& schema) {
   try {
+    // Assemble a file from the shared settings and the node's own table.
     auto table = toml::parse(settings);
     table.insert_or_assign("node", toml::array{own_node_table(own)});
     if (const auto known = check_has_services(table, schema); !known) return known.error();
@@ -131,6 +144,8 @@ static result<cluster_config> config_with_settings(const std::string& settings,
     any_table.read_tables = nullptr;  // Called below, once `file_settings` are the node's own.
     keep_only_tables(table, "service", schema.services);
     keep_only_tables(table, "singleton", schema.singletons);
+
+    // Read it as usual, and add what only this node knows.
     const toml_reader root{table, "", received_file};
     auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
     if (!own.file.empty()) config.file = own.file;
@@ -139,6 +154,8 @@ static result<cluster_config> config_with_settings(const std::string& settings,
     config.has_stored_settings = true;
     config.seeds = own.seeds;
     config.nodes.front().is_witness = own.is_witness;
+
+    // The program reads its own tables and makes its own checks last.
     if (schema.read_tables) schema.read_tables(root, config);
     if (schema.check_start)
       if (const auto valid = schema.check_start(config); !valid) return valid.error();
@@ -161,6 +178,8 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
   auto config = config_with_settings(stored, view, own, schema);
   if (config || !schema.falls_back_to_file) return config;
 
+  // The node cannot start with the stored settings. It may use its own file instead, unless that
+  // would endanger the data or the access rules.
   const auto file = with_removed_services(own.file_settings, stored);
   auto fallback = config_with_settings(file, view, own, schema);
   if (!fallback) return config;
@@ -183,6 +202,7 @@ status check_nodes_could_start(cluster_view view, const std::string& settings, b
                                const config_schema& schema) {
   view.settings.text = settings;
   for (const auto& each : view.nodes) {
+    // Describe the node as it would itself. The view lacks its local paths, so stand-ins do.
     own_settings own{each.name,
                      {{"address", each.address}, {"data", "unused"}, {"interface", "unused"}}};
     if (!each.admin.empty()) own.keys["admin"] = each.admin;

@@ -31,6 +31,7 @@ std::string catalog_type_name(capnp::Type type) {
   return names.at(type.which());
 }
 
+/// Returns the text of a field's default value, or "" for zero and for a null pointer.
 std::string catalog_default(capnp::schema::Value::Reader value) {
   const capnp::DynamicStruct::Reader dynamic = value;
   const auto member = KJ_ASSERT_NONNULL(dynamic.which());
@@ -39,6 +40,8 @@ std::string catalog_default(capnp::schema::Value::Reader value) {
     const std::string text = kj::str(dynamic.get(member)).cStr();
     return text == "\"\"" ? "" : text;
   }
+
+  // A struct or a list has no short text, so its canonical encoding is hashed.
   const auto words = capnp::AnyStruct::Reader{value}.canonicalize();
   return fmt::format("a value with the hash {:x}",
                      XXH3_64bits(words.begin(), words.asBytes().size()));
@@ -60,6 +63,8 @@ class layout_collector {
       type = type.asList().getElementType();
     const auto index = static_cast<std::uint32_t>(std::ranges::find(known_, type) - known_.begin());
     if (index < known_.size()) return index;
+
+    // Reserve the index before describing the fields, because the type may contain itself.
     known_.push_back(type);
     program_.layouts.emplace_back();
     type_layout layout;
@@ -84,6 +89,8 @@ class layout_collector {
     return field;
   }
 
+  /// Adds the fields of `group`, with those of its nested groups. `outer_case` is the union_case
+  /// that selects the group.
   void add_fields(type_layout& layout, capnp::StructSchema group, const std::string& prefix,
                   const std::string& outer_case) {
     for (const auto each : group.getFields()) {
@@ -112,6 +119,7 @@ class layout_collector {
 
 void collect_records(layout_collector& layouts, const service& from) {
   auto kinds = from.kinds().all();
+  // Skip the runtime's own records, and a kind that the program neither names nor uses.
   std::erase_if(kinds, [](const record_kinds::kind& each) {
     return each.name == entities::hidden_kind || !(each.has_name || each.is_used);
   });
@@ -131,6 +139,7 @@ void collect_receiver(layout_collector& layouts, const std::string& service_name
     layouts.add({service_name, fmt::format("the table \"{}\" of \"{}\"", each.name, from.name)},
                 each.row);
   for (const auto& each : from.handlers) {
+    // A read-only request is never stored, and an answer is described as a reply.
     if (each.is_answer || each.is_read_only) continue;
     layouts.add({service_name, fmt::format("a message to \"{}\"", from.name), each.type()},
                 each.request);
@@ -198,6 +207,8 @@ program_schemas read_program(message::SchemaCatalog::Program::Reader from) {
   program_schemas program{.version = from.getVersion(),
                           .names = read_catalog_names(from),
                           .fingerprint = from.getFingerprint()};
+
+  // The comparison follows the indexes of layouts without a check, so they are checked here.
   const auto count = from.getLayouts().size();
   for (const auto each : from.getTypes()) {
     KJ_REQUIRE(each.getLayout() < count);
@@ -224,6 +235,8 @@ program_schemas describe_stored_types(const std::vector<service>& services, std:
     collect_records(layouts, each);
     for (const auto& receiver : each.receivers()) collect_receiver(layouts, each.name(), receiver);
   }
+
+  // The fingerprint covers the content without the version, which is still empty. It is never 0.
   const auto content = encode_catalog({program});
   program.fingerprint = XXH3_64bits(content.data(), content.size()) | 1;
   program.version = std::move(version);

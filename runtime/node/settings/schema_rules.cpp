@@ -54,16 +54,21 @@ std::string_view ungrouped_name(const field_layout& field) {
 std::optional<std::uint16_t> former_ordinal(const type_layout& before, const type_layout& after,
                                             std::uint16_t current) {
   const auto& field = after.fields.at(current);
+  // The full name is the best evidence.
   for (const auto& [ordinal, old] : before.fields)
     if (old.name == field.name) return ordinal;
+
+  // A field that has kept its name and ordinal has only moved between groups.
   if (const auto old = before.fields.find(current);
       old != before.fields.end() && ungrouped_name(old->second) == ungrouped_name(field))
     return current;
+
+  // Otherwise look for the name at an ordinal that has lost it.
   for (const auto& [ordinal, old] : before.fields) {
     const auto now = after.fields.find(ordinal);
-    if (ungrouped_name(old) == ungrouped_name(field) &&
-        (now == after.fields.end() || ungrouped_name(now->second) != ungrouped_name(old)))
-      return ordinal;
+    const bool has_kept_name =
+        now != after.fields.end() && ungrouped_name(now->second) == ungrouped_name(old);
+    if (ungrouped_name(old) == ungrouped_name(field) && !has_kept_name) return ordinal;
   }
   return std::nullopt;
 }
@@ -117,7 +122,7 @@ type_difference compare_layouts(const program_schemas& stored, std::uint32_t sto
     const auto& [indexes, path] = waiting.front();
     const auto& before = stored.layouts[indexes.first];
     const auto& after = own.layouts[indexes.second];
-    found.lacks_fields |= after.fields.size() < before.fields.size();
+    if (after.fields.size() < before.fields.size()) found.lacks_fields = true;
     for (const auto& [ordinal, field] : after.fields) {
       const auto old = before.fields.find(ordinal);
       const bool is_new = old == before.fields.end();
@@ -128,10 +133,13 @@ type_difference compare_layouts(const program_schemas& stored, std::uint32_t sto
         return {field.name.empty() ? fmt::format("{} {}", name, change)
                                    : fmt::format("{} @{} {}", name, ordinal, change)};
       if (is_new) continue;
+
+      // Queue each pair of nested layouts once, which ends the recursion of a recursive type.
       const index_pair nested{old->second.layout, field.layout};
-      if (std::max(nested.first, nested.second) != field_layout::no_layout &&
-          seen.insert(nested).second)
-        waiting.emplace_back(nested, field.type == "List" ? name + "[]" : name);
+      if (nested.first == field_layout::no_layout || nested.second == field_layout::no_layout)
+        continue;
+      const bool is_unseen = seen.insert(nested).second;
+      if (is_unseen) waiting.emplace_back(nested, field.type == "List" ? name + "[]" : name);
     }
   }
   return found;
@@ -142,6 +150,8 @@ void remove_unused_layouts(program_schemas& program) {
   std::vector<type_layout> kept;
   std::map<std::uint32_t, std::uint32_t> new_indexes;
   std::deque<std::uint32_t> waiting;
+
+  // Gives a layout its new index at the first visit, and rewrites the reference to it.
   const auto keep = [&](std::uint32_t& index) {
     if (index == field_layout::no_layout) return;
     const auto [entry, is_new] =
@@ -149,10 +159,14 @@ void remove_unused_layouts(program_schemas& program) {
     if (is_new) waiting.push_back(index);
     index = entry->second;
   };
+
+  // Copy the layouts breadth first, which is the order of their new indexes.
   for (auto& [key, index] : program.types) keep(index);
-  for (; !waiting.empty(); waiting.pop_front())
-    for (auto& [ordinal, field] : kept.emplace_back(program.layouts[waiting.front()]).fields)
-      keep(field.layout);
+  while (!waiting.empty()) {
+    auto& layout = kept.emplace_back(program.layouts[waiting.front()]);
+    for (auto& [ordinal, field] : layout.fields) keep(field.layout);
+    waiting.pop_front();
+  }
   program.layouts = std::move(kept);
 }
 
@@ -178,15 +192,19 @@ constexpr refusal_wording refused_restore{
 /// to the version that has stored the type.
 status require_acceptance(const std::map<std::string, std::string>& changes,
                           std::string_view accepted, const refusal_wording& wording) {
+  // The id is a hash of all changes, although the error lists only the first few.
   std::uint64_t hash = 0;
   std::string list;
   for (std::size_t count = 0; const auto& [change, version] : changes) {
     hash = XXH3_64bits_withSeed(change.data(), change.size(), hash);
-    if (++count <= listed_changes_max) list += fmt::format("{} (stored by {}); ", change, version);
+    ++count;
+    if (count <= listed_changes_max) list += fmt::format("{} (stored by {}); ", change, version);
   }
   const auto id = fmt::format("{:08x}", hash >> 32);
-  if (changes.empty() || fmt::format(",{},", accepted).find(',' + id + ',') != std::string::npos)
-    return done{};
+
+  // `accepted` may list several ids, separated by commas.
+  const bool is_accepted = fmt::format(",{},", accepted).find(',' + id + ',') != std::string::npos;
+  if (changes.empty() || is_accepted) return done{};
   if (changes.size() > listed_changes_max)
     list += fmt::format("and {} more; ", changes.size() - listed_changes_max);
   return failure{errc::invalid_config, fmt::format("{}: {}{} with --accept-schema-change {}",
@@ -198,9 +216,13 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
                                                 const refusal_wording& wording) {
   auto catalog = decode_catalog(bytes);
   if (!catalog) return catalog.error();
+
+  // A listed version has been compared with all others before.
   if (own.fingerprint != 0 &&
       std::ranges::count(*catalog, own.fingerprint, &program_schemas::fingerprint) > 0)
     return catalog_comparison{{}, true};
+
+  // Compare the names and the types with those of each earlier version.
   stored_names known;
   for (const auto& stored : *catalog) known.insert(stored.names.begin(), stored.names.end());
   std::map<std::string, std::string> changes;
@@ -214,11 +236,14 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
       if (!found.change.empty())
         changes[fmt::format("in {} of service {}, {}", key.role, key.service, found.change)] =
             display_version(stored);
+      // The catalog forgets an earlier type only if the program has all of its fields.
       if (!found.lacks_fields) stored.types.erase(old);
     }
   }
   if (const auto allowed = require_acceptance(changes, accepted, wording); !allowed)
     return allowed.error();
+
+  // After an accepted change, the earlier versions may misread the data, and lose their listing.
   if (!changes.empty())
     for (auto& stored : *catalog) stored.fingerprint = 0;
   return catalog_comparison{std::move(*catalog)};
@@ -232,8 +257,10 @@ result<std::string> encode_compactly(schema_catalog catalog) {
   });
   if (catalog.empty()) return std::string{};
   for (auto& each : catalog) remove_unused_layouts(each);
-  for (; !catalog.empty(); catalog.erase(catalog.begin()))
+  while (!catalog.empty()) {
     if (auto bytes = encode_catalog(catalog); bytes.size() <= catalog_bytes_max) return bytes;
+    catalog.erase(catalog.begin());
+  }
   return failure{errc::invalid_config,
                  "the schemas of the program's stored types exceed 1 MiB; use fewer types"};
 }
@@ -274,6 +301,7 @@ result<std::string> add_schemas(std::string_view catalog, const program_schemas&
 result<std::string> add_versions(std::string_view catalog,
                                  const std::vector<program_schemas>& versions,
                                  std::string_view accepted) {
+  // Add the pending versions. A listed one discards those before it.
   std::string next{catalog};
   for (std::size_t i = 0; i + 1 < versions.size(); ++i) {
     if (const auto is_listed = check_schemas(catalog, versions[i]); is_listed && *is_listed)
@@ -283,8 +311,9 @@ result<std::string> add_versions(std::string_view catalog,
   }
   const auto& own = versions.back();
   auto complete = add_schemas(next, own, accepted);
-  if (complete || check_schemas(catalog, own) || !check_schemas(catalog, own, accepted))
-    return complete;
+  if (complete) return complete;
+  const bool needs_given_id = !check_schemas(catalog, own) && check_schemas(catalog, own, accepted);
+  if (!needs_given_id) return complete;
   // `run` first checks the catalog alone, so the operator must also keep the id for that check.
   return failure{complete.error().code, fmt::format("{},{}", complete.error().text, accepted)};
 }
@@ -305,6 +334,8 @@ result<std::string> add_schemas_to_backup(std::string_view catalog, const progra
 result<std::string> adopt_restored_catalog(std::string_view catalog, catalog_update restored) {
   auto next = decode_catalog(catalog);
   if (!next) return next.error();
+
+  // Each service keeps the types of the side from which its data comes.
   const auto& services = restored.restored_services;
   erase_services(*next, [&](const std::string& name) { return services.contains(name); });
   erase_services(restored.versions,
@@ -314,6 +345,9 @@ result<std::string> adopt_restored_catalog(std::string_view catalog, catalog_upd
     for (auto& each : restored.versions)
       if (std::ranges::count(*next, each.fingerprint, &program_schemas::fingerprint) == 0)
         each.fingerprint = 0;
+
+  // Likewise, the cluster's versions have not been compared with the backup's data. Those that both
+  // list stay listed through the backup's entries.
   for (auto& each : *next) each.fingerprint = 0;
   next->insert(next->end(), restored.versions.begin(), restored.versions.end());
   return encode_compactly(std::move(*next));

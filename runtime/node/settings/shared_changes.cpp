@@ -21,8 +21,14 @@ user_table users_or_none(const std::string& text) {
 /// Also escapes the separators, or the prefix "a,remove:bob" would read as two changes.
 std::string escape_value(const std::string& value) {
   std::string text;
-  for (const char c : escape_key(value))
-    text += c == ',' ? "\\x2c" : c == '+' ? "\\x2b" : std::string{c};
+  for (const char c : escape_key(value)) {
+    if (c == ',')
+      text += "\\x2c";
+    else if (c == '+')
+      text += "\\x2b";
+    else
+      text += c;
+  }
   return text;
 }
 
@@ -33,6 +39,7 @@ std::string describe_rights(const user& entry) {
   return entry.may_impersonate ? text + "+impersonate" : text;
 }
 
+/// Returns true if `owner` has every secret that `of` has.
 bool has_all_secrets(const user& owner, const user& of) {
   return std::ranges::all_of(of.secret_hashes, [&owner](const auto& hash) {
     return std::ranges::count(owner.secret_hashes, hash) > 0;
@@ -52,17 +59,26 @@ std::string describe_users_change(const std::string& before_text, const std::str
     if (!after.users().contains(name)) words.push_back("remove:" + name);
   for (const auto& [name, entry] : after.users()) {
     const auto* known = before.find({name});
-    if (known == nullptr || known->role != entry.role || known->prefixes != entry.prefixes ||
-        known->groups != entry.groups || known->may_impersonate != entry.may_impersonate)
-      words.push_back((known == nullptr ? "add:" : "set:") + name + ":" + describe_rights(entry));
-    if (known == nullptr) continue;
+    if (known == nullptr) {
+      words.push_back("add:" + name + ":" + describe_rights(entry));
+      continue;
+    }
+    const bool has_same_rights = known->role == entry.role && known->prefixes == entry.prefixes &&
+                                 known->groups == entry.groups &&
+                                 known->may_impersonate == entry.may_impersonate;
+    if (!has_same_rights) words.push_back("set:" + name + ":" + describe_rights(entry));
+
+    // "rotate" stands for a new secret, and "retire" for one that is gone.
     if (!has_all_secrets(*known, entry)) words.push_back("rotate:" + name);
     if (!has_all_secrets(entry, *known)) words.push_back("retire:" + name);
   }
+
+  // The removal of a user implies the revocation, which then needs no word of its own.
   for (const auto& [name, time_ms] : after.revocations()) {
     const auto known = before.revocations().find(name);
     const bool is_removal = before.users().contains(name) && !after.users().contains(name);
-    if (!is_removal && (known == before.revocations().end() || known->second < time_ms))
+    const bool is_newer = known == before.revocations().end() || known->second < time_ms;
+    if (is_newer && !is_removal)
       words.push_back(fmt::format("revoke_certificates:{}:{}", name, time_ms));
   }
   return join_changes(words);
@@ -70,6 +86,7 @@ std::string describe_users_change(const std::string& before_text, const std::str
 
 std::string describe_first_difference(const std::string& one_text, const std::string& other_text) {
   const auto one = users_or_none(one_text), other = users_or_none(other_text);
+  // Compare in both directions, to find a user or a secret that either file lacks.
   for (const auto& [first, second] : {std::pair{&one, &other}, std::pair{&other, &one}})
     for (const auto& [name, entry] : first->users()) {
       const auto known = second->users().find(name);

@@ -45,6 +45,7 @@ std::string merge_annotation_name(capnp::Type type, capnp::schema::Annotation::R
     case crdt::annotation_map: break;
     default: return {};
   }
+  // A map is named by the ordinal of its key field, which stays when that field is renamed.
   if (!type.isList() || !type.asList().getElementType().isStruct()) return {};
   for (const auto key : type.asList().getStructElementType().getFields())
     if (key.getProto().getName() == annotation.getValue().getText())
@@ -69,6 +70,8 @@ void add_merged_fields(stored_names& names, const std::string& service_name,
       if (name.empty()) continue;
       names[{service_name, name_part::merge_annotation, from.name, name + " on " + place}] = {
           from.display_name()};
+
+      // Any other annotation gives the field a cell of its own. A map also has merged entries.
       if (annotation.getId() == crdt::annotation_expires) continue;
       use.values = {suffix.empty() ? std::to_string(field.getIndex()) : "entry"};
       if (annotation.getId() == crdt::annotation_map && suffix.empty())
@@ -116,11 +119,13 @@ void add_receiver_names(stored_names& names, const std::string& service_name,
   for (const auto& each : from.tables) add(name_part::table, each.name);
   for (const auto& each : from.handlers) {
     const auto id = fmt::format("@{:#x}", each.type());
+    // A message can be stored if it is private, stays open, or is sent by the program itself.
     const bool is_stored = !each.is_public || each.has_responder ||
                            (from.usage != nullptr && from.usage->received.contains(each.type()));
     const auto part = each.is_answer ? name_part::answer_handler : name_part::handler;
     add(part, id) = {each.name(), {}, is_stored};
     if (each.is_answer) continue;
+    // A reply is stored for a request that stays open, or for an answer handler that reads it.
     add(name_part::reply, id) = {
         each.name(),
         {fmt::format("@{:#x}", each.reply.getProto().getId())},
@@ -151,12 +156,17 @@ std::string display_step(const catalog_name& key, const std::string& stored_name
 /// Describes the loss of the owner `key`, or returns "" if its service was merely dropped.
 std::string describe_lost_owner(const catalog_name& key, const catalog_name_use& before,
                                 const stored_names& own, const stored_names& known) {
-  for (const auto& [other, use] : own)
-    if (other.part == name_part::owner && other.owner == key.owner && !known.contains(other) &&
-        (!key.owner.empty() || use.label == before.label))
+  // The owner may have moved, if another service has newly got one of that name. An unnamed kind
+  // is recognized by its struct.
+  for (const auto& [other, use] : own) {
+    const bool is_new_owner = other.part == name_part::owner && !known.contains(other);
+    const bool is_same =
+        other.owner == key.owner && (!key.owner.empty() || use.label == before.label);
+    if (is_new_owner && is_same)
       return fmt::format(
           "{} has moved to service {} without its data: keep it in a service named {}",
           display_owner(key), other.service, key.service);
+  }
   if (!own.contains({key.service})) return {};
   return display_owner(key) +
          " is missing: keep its name in add() or kind(), even if the class or struct is renamed";
@@ -235,6 +245,7 @@ std::string describe_changed_values(const catalog_name& key, const catalog_name_
                          display_step(key, key.name, own), display_owner(key), list(after));
     case name_part::merged_field: return describe_moved_field(key, before, after);
     case name_part::plan:
+      // Steps may come and go. Only the order of those that both versions have matters.
       if (common_steps(before.values, after.values) == common_steps(after.values, before.values))
         return {};
       return fmt::format("{} has reordered its steps to [{}]: keep the order [{}]",
@@ -250,10 +261,11 @@ stored_names describe_stored_names(const std::vector<service>& services) {
   const auto read_replies = types_with_read_replies(services);
   for (const auto& each : services) {
     names[{each.name()}] = {"", sample_partition_keys(each), !each.kinds().all().empty()};
-    for (const auto& kind : each.kinds().all())
-      if (kind.name != entities::hidden_kind && kind.name != entities::ordered_kind &&
-          (kind.has_name || kind.is_used))
-        add_kind_names(names, each.name(), kind);
+    for (const auto& kind : each.kinds().all()) {
+      const bool is_built_in =
+          kind.name == entities::hidden_kind || kind.name == entities::ordered_kind;
+      if (!is_built_in && (kind.has_name || kind.is_used)) add_kind_names(names, each.name(), kind);
+    }
     for (const auto& receiver : each.receivers())
       add_receiver_names(names, each.name(), receiver, read_replies);
   }
@@ -269,6 +281,8 @@ std::vector<std::string> supersede_names(stored_names& earlier, const stored_nam
     const catalog_name owner{key.service, name_part::owner, key.owner};
     std::string change;
     bool remains = true;
+
+    // Either the program still has the name, or it has only the name's owner, or it has neither.
     if (const auto after = own.find(key); after != own.end()) {
       change = describe_changed_values(key, before, after->second, own);
       remains = !after->second.is_stored;  // The earlier version's messages may still be pending.
@@ -278,6 +292,8 @@ std::vector<std::string> supersede_names(stored_names& earlier, const stored_nam
     } else if (known.contains(owner)) {
       change = describe_lost_owner(owner, known.at(owner), own, known);
     }
+
+    // A changed name leaves the catalog, so that an accepted change is not reported again.
     if (!change.empty())
       changes.push_back(std::move(change));
     else if (remains)

@@ -8,14 +8,19 @@ namespace {
 
 /// Returns true if `next`, which may be null, can certainly do everything that `previous` could.
 bool keeps_rights(const user& previous, const user* next) {
-  return next != nullptr && next->role >= previous.role && next->prefixes == previous.prefixes &&
-         next->groups == previous.groups && next->may_impersonate >= previous.may_impersonate &&
-         std::ranges::all_of(previous.secret_hashes, [next](const std::string& hash) {
-           return std::ranges::count(next->secret_hashes, hash) > 0;
-         });
+  if (next == nullptr) return false;
+  const bool keeps_role =
+      next->role >= previous.role && next->may_impersonate >= previous.may_impersonate;
+  const bool keeps_scope = next->prefixes == previous.prefixes && next->groups == previous.groups;
+  const bool keeps_secrets =
+      std::ranges::all_of(previous.secret_hashes, [next](const std::string& hash) {
+        return std::ranges::count(next->secret_hashes, hash) > 0;
+      });
+  return keeps_role && keeps_scope && keeps_secrets;
 }
 
 bool keeps_all_rights(const user_table& previous, const user_table& next) {
+  // The empty login finds the rights of anonymous clients.
   return keeps_rights(*previous.find({}), next.find({})) &&
          std::ranges::all_of(previous.users(), [&next](const auto& each) {
            return keeps_rights(each.second, next.find({each.first}));
@@ -25,6 +30,7 @@ bool keeps_all_rights(const user_table& previous, const user_table& next) {
 }  // namespace
 
 user_role anonymous_role_of(const cluster_config& cluster) {
+  // By default, a cluster without users is open, and one with users requires a login.
   return parse_user_role(cluster.anonymous)
       .value_or(cluster.users.empty() ? user_role::operate : user_role::none);
 }
@@ -35,13 +41,18 @@ std::shared_ptr<const user_table> user_directory::current() const {
 }
 
 void user_directory::set_table(user_table next) {
-  if (table_ ? !keeps_all_rights(*table_, next) : next.restricts_anonymous()) ++withdrawal_count_;
+  // Without a table, every client has had all rights.
+  const bool withdraws_rights =
+      table_ ? !keeps_all_rights(*table_, next) : next.restricts_anonymous();
+  if (withdraws_rights) ++withdrawal_count_;
   table_ = std::make_shared<const user_table>(std::move(next));
 }
 
 void user_directory::replace(user_table next) {
   const std::lock_guard lock{mutex_};
-  if (table_ || !next.users().empty() || next.restricts_anonymous()) set_table(std::move(next));
+  // A node that has never restricted anybody stays without a table.
+  const bool is_open = next.users().empty() && !next.restricts_anonymous();
+  if (table_ || !is_open) set_table(std::move(next));
 }
 
 void user_directory::adopt_from_cluster(user_table next) {
@@ -64,7 +75,8 @@ bool user_directory::may_log_denial() const {
     denials_reset_at_ = now + std::chrono::seconds{1};
     recent_denials_ = 0;
   }
-  return ++recent_denials_ <= denials_per_second_max;
+  ++recent_denials_;
+  return recent_denials_ <= denials_per_second_max;
 }
 
 void user_directory::report(denial reason, const char* protocol, const std::string& peer,

@@ -27,16 +27,22 @@ accepted_socket::accepted_socket(socket_server& server, std::uint64_t socket_id,
 }
 
 void accepted_socket::on_ready(bool has_input) {
-  const auto self = shared_from_this();
+  const auto self = shared_from_this();  // The steps below may remove the socket from its server.
   const auto unsent_before = unsent_bytes_;
-  const bool is_new_input = has_input && !has_input_ended_ && !std::exchange(is_readable_, true);
+  const bool is_new_input = has_input && !has_input_ended_ && !is_readable_;
+  if (is_new_input) is_readable_ = true;
+
   flush_queue();
   if (!is_open()) continue_closing();
+  // The user hears only of what lets it go on: new input, or room in the queue.
   if (!is_closed() && (is_new_input || unsent_bytes_ < unsent_before)) on_change();
 }
 
 void accepted_socket::check_again() {
-  if (is_closed() || !std::exchange(is_readable_, false)) return;
+  if (is_closed() || !is_readable_) return;
+
+  // Forget the input, so that on_ready() reports it as new.
+  is_readable_ = false;
   server_.after({}, [self = shared_from_this()] {
     if (!self->is_closed()) self->on_ready(true);
   });
@@ -66,6 +72,8 @@ void accepted_socket::write_and_clear(std::string& bytes) {
     const auto sent = bytes.size() - rest.size();
     enqueue(std::move(bytes), sent);
   }
+
+  // The user's buffer must not keep a large capacity, because an idle socket should hold none.
   bytes.clear();
   if (bytes.capacity() > queue_piece_bytes) bytes.shrink_to_fit();
 }
@@ -73,6 +81,7 @@ void accepted_socket::write_and_clear(std::string& bytes) {
 /// Returns the bytes that must wait in the queue.
 std::string_view accepted_socket::send_directly(std::string_view bytes) {
   if (!is_open() || is_output_broken_) return {};
+  // New bytes must not overtake those in the queue.
   if (!queue_.empty() || bytes.empty()) return bytes;
   if (const auto sent = stream_->write(bytes)) return bytes.substr(*sent);
   break_output();
@@ -84,6 +93,8 @@ void accepted_socket::enqueue(std::string bytes, std::size_t sent) {
   unsent_bytes_ += bytes.size() - sent;
   queue_offset_ += sent;
   if (queue_.empty()) start_timeout();
+
+  // Small writes are joined, so that each does not cost a list entry and a system call.
   if (!queue_.empty() && queue_.back().size() + bytes.size() <= queue_piece_bytes) {
     queue_memory_ -= queue_memory_of(queue_.back());
     queue_.back() += bytes;
@@ -91,6 +102,8 @@ void accepted_socket::enqueue(std::string bytes, std::size_t sent) {
     queue_.push_back(std::move(bytes));
   }
   queue_memory_ += queue_memory_of(queue_.back());
+
+  // Far beyond the limit, the client is cut off without waiting for count_second().
   if (unsent_bytes_ > 4 * server_.options_.output_bytes_max) return abort(slow_reader_reason);
   server_.account(*this);
 }
@@ -104,6 +117,7 @@ void accepted_socket::flush_queue() {
     if (*sent > 0) has_progressed_ = true;
     unsent_bytes_ -= *sent;
     queue_offset_ += *sent;
+    // The stream is full, and reports when it has room again.
     if (*sent < rest.size()) break;
     queue_memory_ -= queue_memory_of(queue_.front());
     queue_.pop_front();
@@ -141,13 +155,18 @@ void accepted_socket::close(bool lingers) {
 /// Discards input, because many clients write all their requests before they read a reply.
 void accepted_socket::continue_closing() {
   if (is_closed()) return;
-  if (std::exchange(is_readable_, false)) {
+  if (is_readable_) {
+    is_readable_ = false;
     const auto input = stream_->read(queue_piece_bytes);
     has_input_ended_ = input.has_ended;
     if (state_ == state::lingering) has_progressed_ = true;
   }
   if (!queue_.empty()) return;
-  if (std::exchange(state_, state::lingering) == state::flushing) {
+
+  // All output is sent. Shut down the own side, and wait for the client to do the same.
+  const bool was_flushing = state_ == state::flushing;
+  state_ = state::lingering;
+  if (was_flushing) {
     stream_->shut_down();
     start_timeout();
   }
@@ -166,7 +185,12 @@ void accepted_socket::release() {
   const auto self = shared_from_this();
   discard();
   server_.remove(*this);
-  server_.after({}, [self] { std::exchange(self->on_change, {})(); });
+
+  // The last notification is deferred, because on_change never runs within a call of the user.
+  server_.after({}, [self] {
+    const auto notify = std::exchange(self->on_change, {});
+    notify();
+  });
 }
 
 void accepted_socket::discard() {
@@ -189,11 +213,20 @@ void accepted_socket::start_timeout() {
 /// Returns true if the socket still waits for its client.
 bool accepted_socket::count_second() {
   const bool has_progressed = std::exchange(has_progressed_, false);
+
+  // A lingering socket ends when the client falls silent, or has kept sending for too long.
   if (state_ == state::lingering) {
-    if (!has_progressed || ++stalled_seconds_ > stalled_seconds_max) release();
+    if (has_progressed) ++stalled_seconds_;
+    if (!has_progressed || stalled_seconds_ > stalled_seconds_max) release();
     return !is_closed();
   }
-  stalled_seconds_ = has_progressed || queue_.empty() ? 0 : stalled_seconds_ + 1;
+
+  if (has_progressed || queue_.empty())
+    stalled_seconds_ = 0;
+  else
+    ++stalled_seconds_;
+
+  // A client may stall with a short queue for as long as the connection stays in use.
   if (stalled_seconds_ > 0 && unsent_bytes_ > server_.options_.output_bytes_max)
     abort(slow_reader_reason);
   else if (stalled_seconds_ > stalled_seconds_max && (!is_open() || has_input_ended_))

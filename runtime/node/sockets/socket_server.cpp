@@ -20,6 +20,7 @@ metrics::counter make_drop_counter(const node_context& node, const std::string& 
 
 result<std::unique_ptr<socket_server>> socket_server::open(node_ptr node, const endpoint& address,
                                                            options settings) {
+  // The memory account bounds the number of connections, and the listener may lower it further.
   if (node->access.uses_tls()) settings.idle_bytes += tls_connection_bytes;
   auto& limit = settings.listening.connections_max;
   const auto requested = limit;
@@ -29,6 +30,8 @@ result<std::unique_ptr<socket_server>> socket_server::open(node_ptr node, const 
   if (!listener) return listener.error();
   auto& allowed = (*listener)->connections_max;
   allowed = std::min(allowed, limit);
+
+  // Tell the operator if the node allows fewer clients than the options ask for.
   const auto& protocol = settings.listening.protocol;
   if (allowed < requested && requested != SIZE_MAX)
     node->ports.log->write(severity::warning, protocol + "_clients_limited",
@@ -68,6 +71,7 @@ void socket_server::start(const caf::actor& owner,
 // -- Connections
 
 void socket_server::accept(std::unique_ptr<byte_stream> stream) {
+  // Unless the protocol has a rule of its own, each host gets a share of the connections.
   user_shares::ticket share;
   if (!rules.make_room) {
     auto acquired =
@@ -130,9 +134,13 @@ void socket_server::account(accepted_socket& socket) {
   const auto idle = socket.is_closed() ? 0 : options_.idle_bytes;
   const auto buffers = socket.is_closed() ? 0 : socket.held_bytes_ + socket.queue_memory_;
   const auto replace = [](memory_claim& total, std::size_t& part, std::size_t bytes) {
-    if (part != bytes) total.set(total.bytes() - std::exchange(part, bytes) + bytes);
+    if (part == bytes) return;
+    total.set(total.bytes() - part + bytes);
+    part = bytes;
   };
   const bool grows = buffers > socket.claimed_.buffers;
+
+  // Until its login, all memory of a socket counts against the claim for logins.
   replace(idle_memory_, socket.claimed_.idle, socket.awaits_login_ ? 0 : idle);
   replace(buffer_memory_, socket.claimed_.buffers, socket.awaits_login_ ? 0 : buffers);
   replace(login_memory_, socket.claimed_.login, socket.awaits_login_ ? idle + buffers : 0);
@@ -143,7 +151,10 @@ void socket_server::account(accepted_socket& socket) {
 
 void socket_server::enforce_memory_budget() {
   if (buffer_bytes() <= buffer_bytes_max()) return;
+
+  // Freeing unused buffers may suffice, in which case no socket is selected below.
   rules.shrink();
+  // An eviction changes `sockets_`, so the candidates are copied first.
   std::vector<std::shared_ptr<accepted_socket>> all;
   std::vector<memory_holder> holders;
   for (const auto& [id, socket] : sockets_) {
@@ -154,8 +165,12 @@ void socket_server::enforce_memory_budget() {
   const auto reason = "the buffers of this node's clients exceed " + mebibytes_text(limit) +
                       ", and this connection holds the most; let the client pipeline fewer or "
                       "smaller requests and read sooner, or raise memory_max";
-  for (const auto position : select_largest_holders(holders, limit))
-    rules.evict ? rules.evict(*all[position], reason) : all[position]->abort(reason);
+  for (const auto position : select_largest_holders(holders, limit)) {
+    if (rules.evict)
+      rules.evict(*all[position], reason);
+    else
+      all[position]->abort(reason);
+  }
 }
 
 // -- Timers
@@ -168,8 +183,12 @@ void socket_server::watch(const accepted_socket& socket) {
 void socket_server::schedule_tick() {
   if (std::exchange(is_tick_scheduled_, true)) return;
   after(std::chrono::seconds{1}, [this] {
-    for (const auto id : std::exchange(watched_, {}))
-      if (const auto socket = sockets_.at(id); socket->count_second()) watched_.insert(id);
+    // Only the sockets that still wait for their client stay watched.
+    for (const auto id : std::exchange(watched_, {})) {
+      const auto socket = sockets_.at(id);
+      const bool still_waits = socket->count_second();
+      if (still_waits) watched_.insert(id);
+    }
     enforce_memory_budget();  // The account may have shrunk.
     is_tick_scheduled_ = false;
     if (!watched_.empty() || buffer_bytes() > 0) schedule_tick();

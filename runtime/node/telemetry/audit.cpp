@@ -13,10 +13,12 @@ audit_record::audit_record(const node_context& node, const std::string& user,
       action_(std::move(action)) {}
 
 void audit_record::finish(outcome result) {
-  if (is_written_.exchange(true)) return;
-  const auto* name = result == outcome::ok       ? "ok"
-                     : result == outcome::failed ? "failed"
-                                                 : "unknown";
+  const bool was_written = is_written_.exchange(true);
+  if (was_written) return;
+
+  const char* name = "unknown";
+  if (result == outcome::ok) name = "ok";
+  if (result == outcome::failed) name = "failed";
   log_->write(severity::event, fmt::format("{} result={} action={}", head_, name, action_),
               {{"event", "audit"}});
 }

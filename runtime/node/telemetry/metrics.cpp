@@ -26,12 +26,14 @@ struct histogram_cells {
     prometheus::ClientMetric result;
     for (const auto& [name, value] : label_values) result.label.push_back({name, value});
     result.histogram.sample_sum = sum_seconds.load(std::memory_order_relaxed);
+
+    // Prometheus expects cumulative counts, and bounds in seconds. The last bucket has no bound.
     for (std::size_t i = 0; i < buckets.size(); ++i) {
       result.histogram.sample_count += buckets[i].load(std::memory_order_relaxed);
-      result.histogram.bucket.push_back(
-          {result.histogram.sample_count,
-           i < latency_bounds_us.size() ? static_cast<double>(scale * latency_bounds_us[i]) / 1e6
-                                        : std::numeric_limits<double>::infinity()});
+      const auto bound = i < latency_bounds_us.size()
+                             ? static_cast<double>(scale * latency_bounds_us[i]) / 1e6
+                             : std::numeric_limits<double>::infinity();
+      result.histogram.bucket.push_back({result.histogram.sample_count, bound});
     }
     return result;
   }
@@ -84,6 +86,7 @@ void metrics::histogram::observe(std::chrono::nanoseconds duration, std::uint64_
   if (handle_ == nullptr) return;
   auto& cells = *static_cast<histogram_cells*>(handle_);
   const std::chrono::duration<double> seconds = std::max(duration, std::chrono::nanoseconds{0});
+  // Dividing by the scale lets all histograms share one table of bounds.
   cells.buckets[latency_histogram::bucket_of(duration / cells.scale)].fetch_add(
       count, std::memory_order_relaxed);
   cells.sum_seconds.fetch_add(seconds.count() * static_cast<double>(count),
@@ -110,6 +113,7 @@ metrics::gauge metrics::make_gauge(const std::string& name, const std::string& h
 
 void metrics::remove_gauge(const std::string& name, const labels& label_values) {
   std::lock_guard lock{impl_->mutex};
+  // prometheus-cpp has no lookup by labels, but Add() returns the gauge that exists.
   if (const auto found = impl_->gauges.find(name); found != impl_->gauges.end())
     found->second->Remove(&found->second->Add(label_values));
 }
@@ -121,12 +125,14 @@ metrics::histogram metrics::make_histogram(const std::string& name, const std::s
   if (family.members.empty()) family.help = help;
   histogram metric;
   const auto [cells, is_new] = family.members.try_emplace(label_values);
+  // The buckets for flows are a thousand times as wide as those for requests.
   if (is_new && range == time_range::flows) cells->second.scale = 1000;
   metric.handle_ = &cells->second;
   return metric;
 }
 
 std::string metrics::text() const {
+  // prometheus-cpp has the counters and the gauges. The histograms are added in its format.
   auto families = impl_->registry->Collect();
   {
     std::lock_guard lock{impl_->mutex};

@@ -20,6 +20,8 @@ std::uint64_t latency_histogram::count() const {
 
 std::optional<duration> latency_histogram::quantile(double fraction) const {
   if (count() == 0) return std::nullopt;
+
+  // Find the bucket that contains the rank, and assume that its durations are evenly spread.
   auto rank = std::clamp(fraction, 0.0, 1.0) * static_cast<double>(count());
   for (std::size_t i = 0; i < latency_bounds_us.size(); ++i) {
     const auto size = static_cast<double>(buckets[i]);
@@ -30,6 +32,7 @@ std::optional<duration> latency_histogram::quantile(double fraction) const {
     }
     rank -= size;
   }
+  // The rank lies in the last bucket, which has no upper bound.
   return std::chrono::microseconds{latency_bounds_us.back()};
 }
 
@@ -45,6 +48,7 @@ std::uint64_t request_stats::answered() const {
 }
 
 std::uint64_t request_stats::still_open() const {
+  // A request may open on one node and close on another, so `closed` can exceed `opened`.
   return std::min(opened - std::min(opened, closed), count(request_result::done));
 }
 
@@ -86,6 +90,8 @@ struct telemetry::impl {
     auto& by_name = index_of(service).by_name;
     if (const auto found = by_name.find(type); found != by_name.end()) return found->second;
     if (all.size() >= series_max && type != other_type) return find_or_add(service, other_type);
+
+    // A new series registers its metrics at once, so that recording needs no lookup.
     auto& added = all.emplace_back(series_state{{std::string{service}, std::string{type}}});
     metrics::labels labels{{"service", added.label.service}, {"type", added.label.type}};
     added.latency = registry->make_histogram(
@@ -97,7 +103,11 @@ struct telemetry::impl {
       added.counters[i] = registry->make_counter(
           "understudy_requests_total", "Client requests that entered at this node", labels);
     }
-    return by_name[added.label.type] = {static_cast<std::uint16_t>(all.size())};
+
+    // A series is its index plus 1, because 0 means none.
+    const request_series series{static_cast<std::uint16_t>(all.size())};
+    by_name[added.label.type] = series;
+    return series;
   }
 
   std::shared_ptr<const closed_second> copy_open_second() const {
@@ -107,6 +117,7 @@ struct telemetry::impl {
     return copy;
   }
 
+  /// Closes the open second, unless it is `second`. Seconds without requests take no memory.
   void advance_to(std::int64_t second) {
     if (second == open_second) return;
     if (auto last = copy_open_second(); !last->stats.empty()) closed.push_back(std::move(last));
@@ -149,13 +160,17 @@ std::int64_t telemetry::started_ms() const {
 request_table telemetry::totals() const {
   request_table table;
   const std::lock_guard lock{impl_->mutex};
-  for (const auto& each : impl_->all)
-    if (!each.earlier.is_empty() || !each.open.is_empty())
-      (table[each.label] = each.earlier) += each.open;
+  for (const auto& each : impl_->all) {
+    if (each.earlier.is_empty() && each.open.is_empty()) continue;
+    auto& stats = table[each.label];
+    stats = each.earlier;
+    stats += each.open;
+  }
   return table;
 }
 
 std::map<std::int64_t, request_table> telemetry::history(std::int64_t first_second) const {
+  // Copy only pointers under the mutex, for which the recording of requests waits.
   std::vector<std::shared_ptr<const impl::closed_second>> seconds;
   std::vector<request_label> labels;
   {
@@ -164,6 +179,8 @@ std::map<std::int64_t, request_table> telemetry::history(std::int64_t first_seco
     seconds.push_back(impl_->copy_open_second());
     for (const auto& each : impl_->all) labels.push_back(each.label);
   }
+
+  // If the wall clock has stepped back, a second may lie in the future, or may appear twice.
   const auto now = impl_->wall_ms() / 1000;
   first_second = std::max(first_second, now - history_seconds + 1);
   std::map<std::int64_t, request_table> result;
@@ -219,6 +236,8 @@ void telemetry::record(std::span<const request_sample> samples) {
     const auto result = static_cast<std::size_t>(each.result);
     target.open.results[result] += each.count;
     target.counters[result].add(static_cast<double>(each.count));
+
+    // Only answered requests have a latency. An open one enters the history with its late reply.
     if (!is_answered(each.result)) continue;
     if (!each.is_open) target.open.latency.add(each.latency, each.count);
     target.latency.observe(each.latency, each.count);
@@ -291,6 +310,7 @@ class recording_sink final : public log_sink {
       const auto* found = std::ranges::find(fields, name, &log_field::name);
       return found == fields.end() ? std::string{} : found->value;
     };
+    // A record that names its kind is an event. Of the others, only some are worth showing.
     if (const auto kind = field("event"); !kind.empty()) {
       if (kind != "audit" || !is_audit_line_of_read(text)) recorder_->record_event(kind, text);
     } else if (level == severity::event) {

@@ -27,6 +27,7 @@ trace_context trace_context::deeper() const {
 
 trace_context trace_context::child(std::string_view name) const {
   auto next = deeper();
+  // The lowest bit keeps the id from being 0, which stands for no span.
   if (next) next.span = key_hash(encode().append(name)) | 1;
   return next;
 }
@@ -46,27 +47,44 @@ std::string trace_context::traceparent() const {
 std::string trace_context::encode() const {
   std::string bytes;
   for (const auto word : {trace_high, trace_low, span}) put_u64(bytes, word);
-  return bytes += {static_cast<char>(depth), static_cast<char>(is_link)};
+  bytes += static_cast<char>(depth);
+  bytes += static_cast<char>(is_link);
+  return bytes;
 }
 
 trace_context trace_context::decode(std::string_view bytes) {
-  if (bytes.size() < 26) return {};
+  // Three words of 8 bytes are followed by the depth and the flag.
+  constexpr std::size_t encoded_bytes = 3 * 8 + 2;
+  if (bytes.size() < encoded_bytes) return {};
   return {get_u64(&bytes[0]), get_u64(&bytes[8]), get_u64(&bytes[16]),
           static_cast<std::uint8_t>(bytes[24]), bytes[25] != 0};
 }
 
 std::optional<remote_parent> parse_traceparent(std::string_view text) {
+  // The fields are the version, the trace's id, the parent span's id and the flags.
   constexpr std::string_view form = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
+  constexpr std::size_t word_digits = 16;
+  constexpr std::size_t trace_at = 3;
+  constexpr std::size_t span_at = trace_at + 2 * word_digits + 1;
+  constexpr std::size_t flags_at = span_at + word_digits + 1;
+
+  // The version ff is invalid. Only a later version than 00 may append further fields.
   if (text.size() < form.size() || text.starts_with("ff")) return std::nullopt;
   if (text.size() > form.size() && (text.starts_with("00") || text[form.size()] != '-'))
     return std::nullopt;
-  for (std::size_t i = 0; i < form.size(); ++i)
-    if (std::string_view{form[i] == '-' ? "-" : "0123456789abcdef"}.find(text[i]) == text.npos)
-      return std::nullopt;
-  const trace_context parent{value_of_hex(text.substr(3, 16)), value_of_hex(text.substr(19, 16)),
-                             value_of_hex(text.substr(36, 16))};
+  for (std::size_t i = 0; i < form.size(); ++i) {
+    const std::string_view allowed = form[i] == '-' ? "-" : "0123456789abcdef";
+    if (allowed.find(text[i]) == allowed.npos) return std::nullopt;
+  }
+
+  // An id of all zeros is invalid.
+  const auto word_at = [text](std::size_t at) {
+    return value_of_hex(text.substr(at, word_digits));
+  };
+  const trace_context parent{word_at(trace_at), word_at(trace_at + word_digits), word_at(span_at)};
   if (!parent || parent.span == 0) return std::nullopt;
-  return remote_parent{parent, (value_of_hex(text.substr(53, 2)) & 1) != 0};
+  const bool is_sampled = (value_of_hex(text.substr(flags_at, 2)) & 1) != 0;
+  return remote_parent{parent, is_sampled};
 }
 
 span make_span(const trace_context& own, const trace_context& parent, std::string name,
@@ -76,6 +94,7 @@ span make_span(const trace_context& own, const trace_context& parent, std::strin
   made.attributes = {{"understudy.work", std::string{work}},
                      {"understudy.outcome", std::string{outcome}}};
   if (made.is_error) made.attributes["error.type"] = std::string{outcome};
+  // A span at the depth limit has no children, which the reader of the trace should know.
   if (!own.deeper()) made.attributes["understudy.truncated"] = "depth";
   return made;
 }
